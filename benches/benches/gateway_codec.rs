@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use fen_api::{replies, records, wire};
+use fen_api::{records, replies, wire};
 use fen_benches::{IdScheme, Random, transfers};
 use fen_book::{CreateTransferStatus, EVENTS_MAX, Outcome, Reply, Timestamp, Transfer};
 use prost::Message;

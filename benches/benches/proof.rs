@@ -9,7 +9,7 @@ use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::{IdScheme, full_chunks};
 use fen_book::{CHUNK_RECORDS, RecordNumber};
 use fen_proof::digest::origin;
-use fen_proof::tree::{Subtrees, TreeHead, PerfectTree, check_inclusion, inclusion, root};
+use fen_proof::tree::{PerfectTree, Subtrees, TreeHead, check_inclusion, inclusion, root};
 use fen_proof::{Digest, SigningKey, TreeHash};
 use fen_store::journal::Journal;
 use zerocopy::IntoBytes as _;
@@ -53,7 +53,8 @@ fn proof(criterion: &mut Criterion) {
     group.finish();
     let mut group = criterion.benchmark_group("proof");
     let size = 4 * CHUNK_RECORDS as u64;
-    let head = TreeHead { size, root: root(&mut SealedSegments(&journal), size).expect("the segments are intact") };
+    let head =
+        TreeHead { size, root: root(&mut SealedSegments(&journal), size).expect("the segments are intact") };
     let (index, leaf) =
         (70_000, TreeHash::leaf(journal.record(RecordNumber::new(70_000)).expect("sealed").as_bytes()));
     group.bench_function("root of 4 segments whose roots are kept", |bencher| {
@@ -61,7 +62,9 @@ fn proof(criterion: &mut Criterion) {
     });
     let path = inclusion(&mut SealedSegments(&journal), index, size).expect("the segments are intact");
     group.bench_function("a stranger's check of a path", |bencher| {
-        bencher.iter(|| check_inclusion(&leaf, index, size, &path, &head.root).expect("the inclusion proof is valid"));
+        bencher.iter(|| {
+            check_inclusion(&leaf, index, size, &path, &head.root).expect("the inclusion proof is valid")
+        });
     });
     let key = SigningKey::from_seed("bench.example", [7; 32]).expect("a name");
     let digest = Digest {

@@ -80,7 +80,9 @@ fn schedules(criterion: &mut Criterion) {
             bencher.iter(cycle_loans(|k| drop(black_box(schedule(&terms_of_loan(k)).expect("a schedule")))));
         });
         group.bench_function(BenchmarkId::new("exact", name), |bencher| {
-            bencher.iter(cycle_loans(|k| drop(black_box(exact_schedule(&terms_of_loan(k)).expect("a schedule")))));
+            bencher.iter(cycle_loans(|k| {
+                drop(black_box(exact_schedule(&terms_of_loan(k)).expect("a schedule")))
+            }));
         });
     }
     group.finish();

@@ -2,8 +2,10 @@
 
 pub mod loans;
 
-use fen_book::{Account, AccountId, Book, Chunk, Command, EVENTS_MAX, Prefetch, Timestamp, Transfer, TransferId};
-use fen_loadgen::workload::{GeneratedTransfer, AccountDistribution};
+use fen_book::{
+    Account, AccountId, Book, Chunk, Command, EVENTS_MAX, Prefetch, Timestamp, Transfer, TransferId,
+};
+use fen_loadgen::workload::{AccountDistribution, GeneratedTransfer};
 use fen_store::disk::RealDisk;
 use fen_store::journal::Journal;
 use std::path::Path;
@@ -82,8 +84,5 @@ pub fn journal(directory: &Path, count: usize, accounts: u64, ids: IdScheme) -> 
 
 /// Creates a directory on the build's disk, which is removed when the benchmark ends.
 pub fn temp_dir(parent: &str) -> TempDir {
-    tempfile::Builder::new()
-        .prefix("fen-bench-")
-        .tempdir_in(parent)
-        .expect("the build directory is writable")
+    tempfile::Builder::new().prefix("fen-bench-").tempdir_in(parent).expect("the build directory is writable")
 }

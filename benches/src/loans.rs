@@ -39,7 +39,9 @@ pub struct Bank {
 /// Returns the date that is a given number of days after 1 March 2026.
 pub fn date(days_after_march_1: u64) -> BusinessDate {
     let first = Day::from_ymd(2026, 3, 1).expect("1 March 2026 is a valid date");
-    let day = first.plus_days(i64::try_from(days_after_march_1).expect("the day offset fits in i64")).expect("the date is in range");
+    let day = first
+        .plus_days(i64::try_from(days_after_march_1).expect("the day offset fits in i64"))
+        .expect("the date is in range");
     BusinessDate::new(day.number())
 }
 
@@ -73,8 +75,14 @@ impl Bank {
             ..SpecifiedTerms::default()
         };
         let penalty_multiple = Percent::new(3, 2);
-        let product =
-            Product { id: PRODUCT, ledger: YUAN, terms, penalty_multiple, collects: auto_debit, ..Product::default() };
+        let product = Product {
+            id: PRODUCT,
+            ledger: YUAN,
+            terms,
+            penalty_multiple,
+            collects: auto_debit,
+            ..Product::default()
+        };
         let LoanReply::Product(outcome) = bank.loans(&LoanCommand::PutProduct(Box::new(product)).encode())
         else {
             panic!("expected a Product reply")
@@ -95,16 +103,17 @@ impl Bank {
 
     /// Executes a loan command.
     pub fn loans(&mut self, body: &[u8]) -> LoanReply {
-        let Reply::Loans(reply) = self.apply(&Command::Loans(body)) else {
-            panic!("expected a Loans reply")
-        };
+        let Reply::Loans(reply) = self.apply(&Command::Loans(body)) else { panic!("expected a Loans reply") };
         reply
     }
 
     /// Executes loan operations, all of which must succeed.
     pub fn execute_all(&mut self, body: &[u8]) {
         let LoanReply::Orders(outcomes) = self.loans(body) else { panic!("expected an Orders reply") };
-        assert!(outcomes.iter().all(|outcome| outcome.status == LoanStatus::Created), "all loan operations must succeed");
+        assert!(
+            outcomes.iter().all(|outcome| outcome.status == LoanStatus::Created),
+            "all loan operations must succeed"
+        );
     }
 
     /// Opens the borrowers' accounts.
@@ -138,9 +147,14 @@ impl Bank {
     }
 
     /// Encodes a command that disburses the borrowers' loans.
-    pub fn disbursement(&mut self, numbers: impl Iterator<Item = u64>, effective_date: BusinessDate) -> Vec<u8> {
+    pub fn disbursement(
+        &mut self,
+        numbers: impl Iterator<Item = u64>,
+        effective_date: BusinessDate,
+    ) -> Vec<u8> {
         self.command(numbers, effective_date, |number| {
-            let rate = Percent::new(2 + pseudo_random(number ^ 0xffff, 4), 100).expect("the rate is a valid percentage");
+            let rate = Percent::new(2 + pseudo_random(number ^ 0xffff, 4), 100)
+                .expect("the rate is a valid percentage");
             LoanAction::Disburse(Box::new(Opening {
                 product_id: PRODUCT,
                 account_id: AccountId::new(customer(number) | 1),

@@ -184,7 +184,9 @@ impl CaDirectory {
         let csr = request.or_else(|| generated.as_ref().map(|(_, csr)| csr.as_str())).unwrap_or_default();
         let text = self.authority.sign_request(csr, (&principal.to_string(), &principal.uri()), days)?;
         fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(file_error(dir))?;
-        for (name, text) in generated.iter().map(|(key, _)| ("client.key", key)).chain([("client.pem", &text)]) {
+        for (name, text) in
+            generated.iter().map(|(key, _)| ("client.key", key)).chain([("client.pem", &text)])
+        {
             let path = dir.join(name);
             write_private(&path, text).map_err(file_error(&path))?;
         }
@@ -204,7 +206,11 @@ impl CaDirectory {
     ///
     /// # Errors
     /// Returns the same errors as [`Self::revoke`].
-    pub fn revoke_and_merge(&self, cluster_crls: &str, certificate: &Path) -> Result<PathBuf, CertificateError> {
+    pub fn revoke_and_merge(
+        &self,
+        cluster_crls: &str,
+        certificate: &Path,
+    ) -> Result<PathBuf, CertificateError> {
         let text = fs::read_to_string(certificate).map_err(file_error(certificate))?;
         let crl = self.authority.revoke(&format!("{}\n{cluster_crls}", self.read_crl()?), &text)?;
         let path = self.dir.join("revoked.pem");
@@ -226,7 +232,11 @@ impl CaDirectory {
         // CAs.
         let is_present =
             fs::read_to_string(path).is_ok_and(|text| text.contains(self.authority.certificate().trim()));
-        if is_present { Ok(()) } else { write_private(path, self.authority.certificate()).map_err(file_error(path)) }
+        if is_present {
+            Ok(())
+        } else {
+            write_private(path, self.authority.certificate()).map_err(file_error(path))
+        }
     }
 }
 
@@ -240,7 +250,8 @@ fn node_certificate_names(config: &Config) -> Vec<String> {
     let listen_addresses = [config.client_address.ip(), config.peer_address.ip()];
     // Users usually address the local machine by this name.
     let local = listen_addresses.iter().any(IpAddr::is_loopback).then(|| "localhost".to_owned());
-    let listen_addresses = listen_addresses.iter().filter(|address| !address.is_unspecified()).map(IpAddr::to_string);
+    let listen_addresses =
+        listen_addresses.iter().filter(|address| !address.is_unspecified()).map(IpAddr::to_string);
     for name in advertised.chain(listen_addresses).chain(local).chain(config.clients.hosts.iter().cloned()) {
         let name = name.trim_matches(['[', ']']).to_owned();
         if !names.contains(&name) {
@@ -321,14 +332,19 @@ mod tests {
         let crl = authority.revoke(&client.join("client.pem")).unwrap();
         config.security.revoked = Some(crl);
         fen_net::Credentials::new(config.pem().unwrap().unwrap()).unwrap();
-        let (teller, manager): (Principal, Principal) = ("clerk-1".parse().unwrap(), "chief".parse().unwrap());
+        let (teller, manager): (Principal, Principal) =
+            ("clerk-1".parse().unwrap(), "chief".parse().unwrap());
         let (_, request) = fen_access::issue::request(&manager).unwrap();
         let out = dir.path().join("clerk-1");
         authority.issue_principal(&teller, Some(&request), &out, 90).unwrap();
         let issued = fs::read_to_string(out.join("client.pem")).unwrap();
         let (_, pem) = x509_parser::pem::parse_x509_pem(issued.as_bytes()).unwrap();
         let principal = Principal::from_certificate(&pem.contents).unwrap();
-        assert_eq!(principal, Some(teller.clone()), "the CA determines the principal, not the signing request");
+        assert_eq!(
+            principal,
+            Some(teller.clone()),
+            "the CA determines the principal, not the signing request"
+        );
         assert!(!out.join("client.key").exists(), "the key stays with the requester");
         authority.issue_principal(&teller, None, &out, 90).unwrap();
         assert!(out.join("client.key").exists());

@@ -14,10 +14,15 @@
 
 mod agreements;
 
-pub(crate) use agreements::{customer, agreement_operation};
+pub(crate) use agreements::{agreement_operation, customer};
 
-use agreements::{receivable_amount, deferred_transfer, leaves_customer, ledger_of_agreement, contingent_loan, immediate_amount};
-use fen_access::check::{ApprovalRole, PermissionTable, EffectivePermissions, Coverage, EventAttributes, combine_results};
+use agreements::{
+    contingent_loan, deferred_transfer, immediate_amount, leaves_customer, ledger_of_agreement,
+    receivable_amount,
+};
+use fen_access::check::{
+    ApprovalRole, Coverage, EffectivePermissions, EventAttributes, PermissionTable, combine_results,
+};
 use fen_access::day_sums::SumKind;
 use fen_access::{Operation, Permission, Principal, Rejection};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
@@ -35,7 +40,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, KnownLayout};
 
 /// The flags that post or void a reservation.
-const POST_OR_VOID: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+const POST_OR_VOID: TransferFlags =
+    TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 /// A ledger code and a product id, each zero if unknown.
 pub(crate) type LedgerAndProduct = (u32, ProductId);
@@ -172,7 +178,13 @@ fn moved_by_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<MovedByTransfer
     let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     let moved = |(ledger, amount): (LedgerCode, Amount)| {
         let amount = if posts { amount.get() } else { 0 };
-        MovedByTransfer { ledger, amount, kind: SumKind::Posted, is_counted: true, is_already_authorised: false }
+        MovedByTransfer {
+            ledger,
+            amount,
+            kind: SumKind::Posted,
+            is_counted: true,
+            is_already_authorised: false,
+        }
     };
     facts.reserved_with(end.pending_id).into_iter().map(moved).collect()
 }
@@ -191,7 +203,9 @@ pub(crate) fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, 
         LoanAction::Repay { amount, .. } => (Op::Repay, 0, *amount),
         LoanAction::Prepay { amount, .. } => (Op::Prepay, 0, *amount),
         LoanAction::Charge { amount, .. } => (Op::Charge, 0, *amount),
-        LoanAction::Waive { forgive, .. } => (Op::Waive, 0, forgive.map_or(Amount::ZERO, |(_, amount)| amount)),
+        LoanAction::Waive { forgive, .. } => {
+            (Op::Waive, 0, forgive.map_or(Amount::ZERO, |(_, amount)| amount))
+        }
         LoanAction::Reverse { .. } => (Op::Reverse, 0, Amount::ZERO),
         LoanAction::Chargeback { amount, .. } => (Op::Chargeback, 0, *amount),
         LoanAction::Refund { amount, .. } => (Op::Refund, 0, *amount),
@@ -223,9 +237,22 @@ pub(crate) fn is_standing(file: &BatchFile) -> bool {
 
 /// Returns whether submitting the amount requires maker-checker approval, on its own or together with the
 /// day's total.
-pub(crate) fn needs_approval(powers: &EffectivePermissions, ledger: LedgerCode, amount: u128, day_total: u128) -> bool {
-    let touched = EventAttributes { ledger: ledger.get(), amount, daily_total: day_total, ..EventAttributes::default() };
-    matches!(powers.covers(Permission::SubmitFiles, &touched), Coverage::AboveLimit(_) | Coverage::AboveDailyLimit(_))
+pub(crate) fn needs_approval(
+    powers: &EffectivePermissions,
+    ledger: LedgerCode,
+    amount: u128,
+    day_total: u128,
+) -> bool {
+    let touched = EventAttributes {
+        ledger: ledger.get(),
+        amount,
+        daily_total: day_total,
+        ..EventAttributes::default()
+    };
+    matches!(
+        powers.covers(Permission::SubmitFiles, &touched),
+        Coverage::AboveLimit(_) | Coverage::AboveDailyLimit(_)
+    )
 }
 
 /// Returns the operation for a command to the payment file registry.
@@ -281,13 +308,15 @@ impl MovedSums<'_> {
     fn add_moved(&mut self, moved: &MovedByTransfer, is_linked: bool) -> EventAttributes {
         let (ledger, facts) = (moved.ledger.get(), self.facts);
         let amount = if moved.is_already_authorised { 0 } else { moved.amount };
-        let Some(principal) = self.principal.filter(|_| moved.kind != SumKind::Paid && moved.amount > 0) else {
+        let Some(principal) = self.principal.filter(|_| moved.kind != SumKind::Paid && moved.amount > 0)
+        else {
             return self.add(ledger, amount, is_linked);
         };
         let reserves = moved.kind == SumKind::Reserved;
         let newly_reserved = if reserves { moved.amount } else { 0 };
-        let own_reserved =
-            add_to(&mut self.reserved, ledger, newly_reserved, || facts.moved_today(principal, ledger, SumKind::Reserved));
+        let own_reserved = add_to(&mut self.reserved, ledger, newly_reserved, || {
+            facts.moved_today(principal, ledger, SumKind::Reserved)
+        });
         let own_posted = if reserves { 0 } else { own_reserved.min(moved.amount) };
         for (_, sum) in self.reserved.iter_mut().filter(|(entry_ledger, _)| *entry_ledger == ledger) {
             *sum -= own_posted;
@@ -301,13 +330,17 @@ impl MovedSums<'_> {
     }
 
     /// Adds `amount`, of which `counted` goes towards the daily total.
-    fn add_counting(&mut self, ledger: u32, (amount, counted): (u128, u128), is_linked: bool) -> EventAttributes {
+    fn add_counting(
+        &mut self,
+        ledger: u32,
+        (amount, counted): (u128, u128),
+        is_linked: bool,
+    ) -> EventAttributes {
         let (facts, kind) = (self.facts, self.kind);
         let chain_total = if amount == 0 { 0 } else { add_to(&mut self.chain, ledger, amount, || 0) };
-        let day_total = self
-            .principal
-            .filter(|_| counted > 0)
-            .map_or(0, |principal| add_to(&mut self.day, ledger, counted, || facts.moved_today(principal, ledger, kind)));
+        let day_total = self.principal.filter(|_| counted > 0).map_or(0, |principal| {
+            add_to(&mut self.day, ledger, counted, || facts.moved_today(principal, ledger, kind))
+        });
         if !is_linked {
             self.chain.clear();
         }
@@ -320,14 +353,27 @@ impl<'a> CommandAuthoriser<'a> {
         self.behaviour >= Behaviour::FIFTH
     }
 
-    fn admit(&self, operation: Operation, events: impl Iterator<Item = EventAttributes>) -> Result<(), Rejection> {
+    fn admit(
+        &self,
+        operation: Operation,
+        events: impl Iterator<Item = EventAttributes>,
+    ) -> Result<(), Rejection> {
         self.holders.authorize(self.principal, self.approval, operation, events)
     }
 
     fn sums(&self, kind: SumKind) -> MovedSums<'a> {
-        let has_daily_limit = |principal: &&Principal| self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit);
+        let has_daily_limit = |principal: &&Principal| {
+            self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit)
+        };
         let principal = self.principal.filter(has_daily_limit).filter(|_| self.uses_current_rules());
-        MovedSums { facts: self.facts, principal, kind, chain: Vec::new(), day: Vec::new(), reserved: Vec::new() }
+        MovedSums {
+            facts: self.facts,
+            principal,
+            kind,
+            chain: Vec::new(),
+            day: Vec::new(),
+            reserved: Vec::new(),
+        }
     }
 
     /// Checks that the principal may submit all these records. Any other kind is treated as transfers.
@@ -335,10 +381,13 @@ impl<'a> CommandAuthoriser<'a> {
         let operation = records_operation(record_kind);
         match record_kind {
             kind::CREATE_ACCOUNTS => {
-                let in_ledger =
-                    |account: Account| EventAttributes { ledger: account.ledger.get(), ..EventAttributes::default() };
+                let in_ledger = |account: Account| EventAttributes {
+                    ledger: account.ledger.get(),
+                    ..EventAttributes::default()
+                };
                 self.admit(operation, records::<Account>(bytes).map(in_ledger))?;
-                let unlimited = records::<Account>(bytes).filter(|account| self.uses_current_rules() && has_no_limit(account));
+                let unlimited = records::<Account>(bytes)
+                    .filter(|account| self.uses_current_rules() && has_no_limit(account));
                 self.check_limits(unlimited.map(in_ledger))
             }
             kind::OPEN_ACCOUNTS => self.check_openings(bytes),
@@ -399,7 +448,8 @@ impl<'a> CommandAuthoriser<'a> {
             });
             self.admit(Operation::CreateTransfers, paid)?;
         }
-        let limited = check_openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
+        let limited =
+            check_openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
         self.check_limits(limited.map(|opening| touched_by(&opening, opening.limit.get())))
     }
 
@@ -432,7 +482,10 @@ impl<'a> CommandAuthoriser<'a> {
             // Evaluated lazily, only if there is a scope to check.
             let touched = std::iter::once_with(|| {
                 let (ledger, check_product) = self.facts.loan_ledger_and_product(order, product_id);
-                EventAttributes { product: check_product, ..sums.add(ledger, amount_of_order(order, self.facts).get(), false) }
+                EventAttributes {
+                    product: check_product,
+                    ..sums.add(ledger, amount_of_order(order, self.facts).get(), false)
+                }
             });
             self.admit(operation, touched)
         }))
@@ -447,12 +500,21 @@ impl<'a> CommandAuthoriser<'a> {
                 Operation::Repay | Operation::Prepay | Operation::Recover | Operation::Reverse
             );
             let amount = if counts { amount.get() } else { 0 };
-            let touched = std::iter::once_with(|| self.facts.loan_ledger_and_product(order, product_id)).flat_map(|ledger_and_product| {
-                let (ledger, check_product) = ledger_and_product;
-                let by_name = if product_id == 0 { 0 } else { ledger };
-                let by_name = EventAttributes { ledger: by_name, product: product_id, amount, ..EventAttributes::default() };
-                [by_name, EventAttributes { ledger, product: check_product, ..EventAttributes::default() }]
-            });
+            let touched = std::iter::once_with(|| self.facts.loan_ledger_and_product(order, product_id))
+                .flat_map(|ledger_and_product| {
+                    let (ledger, check_product) = ledger_and_product;
+                    let by_name = if product_id == 0 { 0 } else { ledger };
+                    let by_name = EventAttributes {
+                        ledger: by_name,
+                        product: product_id,
+                        amount,
+                        ..EventAttributes::default()
+                    };
+                    [
+                        by_name,
+                        EventAttributes { ledger, product: check_product, ..EventAttributes::default() },
+                    ]
+                });
             self.admit(operation, touched)
         }))
     }
@@ -481,13 +543,19 @@ impl<'a> CommandAuthoriser<'a> {
             if let AgreementAction::SetCustomer(record) = &order.act {
                 // A customer's status applies to all currencies, but each limit applies to one.
                 let limits = self.facts.limits_changed(order.account_id, record).into_iter();
-                let limits = limits.map(|ledger| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() });
+                let limits = limits
+                    .map(|ledger| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() });
                 self.admit(operation, limits)?;
             }
             if let Some((operation, to)) = deferred_transfer(&order.act)
                 && leaves_customer(order.account_id, to)
             {
-                let unbounded = EventAttributes { ledger, amount: u128::MAX, daily_total: u128::MAX, ..EventAttributes::default() };
+                let unbounded = EventAttributes {
+                    ledger,
+                    amount: u128::MAX,
+                    daily_total: u128::MAX,
+                    ..EventAttributes::default()
+                };
                 self.admit(operation, std::iter::once(unbounded))?;
             }
             contingent_loan(&order.act, ledger)
@@ -497,7 +565,11 @@ impl<'a> CommandAuthoriser<'a> {
 
     /// Checks that the principal may activate a product version.
     pub(crate) fn check_product(&self, check_product: &Product) -> Result<(), Rejection> {
-        let touched = EventAttributes { ledger: check_product.ledger.get(), product: check_product.id, ..EventAttributes::default() };
+        let touched = EventAttributes {
+            ledger: check_product.ledger.get(),
+            product: check_product.id,
+            ..EventAttributes::default()
+        };
         self.admit(Operation::PutProduct, std::iter::once(touched))
     }
 }
@@ -568,7 +640,8 @@ pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn Comma
         _transfers => {
             let mut earlier = EarlierReservations::default();
             let moved = |event: Transfer| {
-                let MovedByTransfer { ledger, amount, kind, is_counted, .. } = earlier.moved_by(&event, facts);
+                let MovedByTransfer { ledger, amount, kind, is_counted, .. } =
+                    earlier.moved_by(&event, facts);
                 (ledger.get(), kind, if is_counted { amount } else { 0 })
             };
             records::<Transfer>(bytes).map(moved).collect()

@@ -358,13 +358,21 @@ impl Config {
             return Err("clients.console_address: allowed on loopback addresses only".to_owned());
         }
         if !(4..=4_096).contains(&self.limits.segment_mb) {
-            return Err(format!("limits.segment_mb: {} is out of range; it must be 4 to 4096", self.limits.segment_mb));
+            return Err(format!(
+                "limits.segment_mb: {} is out of range; it must be 4 to 4096",
+                self.limits.segment_mb
+            ));
         }
         if !(1..=AUDIT_GB_MAX).contains(&self.audit.kept_gb) {
-            return Err(format!("audit.kept_gb: {} is out of range; it must be 1 to {AUDIT_GB_MAX}", self.audit.kept_gb));
+            return Err(format!(
+                "audit.kept_gb: {} is out of range; it must be 1 to {AUDIT_GB_MAX}",
+                self.audit.kept_gb
+            ));
         }
         let clients = &self.clients;
-        if clients.connections_max == 0 || clients.unfinished_mb < REQUEST_MB_MAX || clients.request_seconds == 0
+        if clients.connections_max == 0
+            || clients.unfinished_mb < REQUEST_MB_MAX
+            || clients.request_seconds == 0
         {
             return Err(format!(
                 "clients: connections_max and request_seconds must be at least 1, and unfinished_mb \
@@ -389,7 +397,9 @@ impl Config {
             }
             (false, 3) => Ok(()),
             (true, _) => Err("security: either plaintext or certificates, not both".to_owned()),
-            (false, _) => Err("security: all three of authority, certificate and key are required".to_owned()),
+            (false, _) => {
+                Err("security: all three of authority, certificate and key are required".to_owned())
+            }
         }
     }
 
@@ -411,14 +421,15 @@ impl Config {
     /// Returns an error if the node listens on a wildcard address and has no corresponding advertised
     /// address.
     pub fn entry(&self) -> Result<wire::Node, String> {
-        let reachable_address = |advertised: &Option<String>, listen_address: SocketAddr, key: &str| match advertised {
-            Some(address) => Ok(address.clone()),
-            None if listen_address.ip().is_unspecified() => Err(format!(
-                "{key}_address: {listen_address} is a wildcard address; set advertise.{key} to the \
+        let reachable_address =
+            |advertised: &Option<String>, listen_address: SocketAddr, key: &str| match advertised {
+                Some(address) => Ok(address.clone()),
+                None if listen_address.ip().is_unspecified() => Err(format!(
+                    "{key}_address: {listen_address} is a wildcard address; set advertise.{key} to the \
                  address at which others reach this node"
-            )),
-            None => Ok(listen_address.to_string()),
-        };
+                )),
+                None => Ok(listen_address.to_string()),
+            };
         Ok(wire::Node {
             id: self.node,
             peer_address: reachable_address(&self.advertise.peer, self.peer_address, "peer")?,
@@ -545,7 +556,10 @@ mod tests {
         let tempo = format!("{VALID}[tempo]\nheartbeat = 40\n");
         assert!(read(&tempo).unwrap_err().contains("did you mean `heartbeat_ms`?"));
         let unrelated_error = error_for("node = 1", "node = 1\nzzzzzzzzzzzz = 1");
-        assert!(unrelated_error.contains("zzzzzzzzzzzz") && !unrelated_error.contains("did you mean"), "{unrelated_error}");
+        assert!(
+            unrelated_error.contains("zzzzzzzzzzzz") && !unrelated_error.contains("did you mean"),
+            "{unrelated_error}"
+        );
     }
 
     #[test]

@@ -13,24 +13,24 @@ pub mod batch_split;
 mod change;
 mod change_authorisation;
 pub(crate) mod command_content;
+mod daily_limits;
 mod description;
 mod machine;
 mod node_removal;
-mod skipped;
 mod shard_split;
 mod site;
-mod daily_limits;
+mod skipped;
 
 pub use change::DirectoryChange;
 pub use machine::DirectoryMachine;
 pub(crate) use machine::{
-    SUBDIRECTORY, IDLE, DirectoryBackup, idle_entry_batch, log_time_of, registry_entry_batch,
+    DirectoryBackup, IDLE, SUBDIRECTORY, idle_entry_batch, log_time_of, registry_entry_batch,
     registry_entry_batch_at, registry_entry_batch_by,
 };
 pub(crate) use node_removal::SINCE as LEAVING_SINCE;
+pub use site::{FollowedEntry, SiteChange, SiteFence, Standby, Takeover};
 pub(crate) use skipped::SINCE as PASSED_OVER_SINCE;
 pub use skipped::{Failure, SkippedCommand};
-pub use site::{FollowedEntry, SiteChange, SiteFence, Standby, Takeover};
 
 use fen_access::Access;
 use fen_book::home::{SLOTS, Slot, Slots};
@@ -290,7 +290,11 @@ impl Directory {
     /// Returns the information by which nodes identify each other.
     pub(crate) fn peers(&self) -> Peers {
         let addresses = self.nodes.iter().map(|(id, entry)| (*id, entry.peer_address.clone()));
-        Peers { data_dir_ids: self.folders.clone(), addresses: addresses.collect(), removed: self.retired.clone() }
+        Peers {
+            data_dir_ids: self.folders.clone(),
+            addresses: addresses.collect(),
+            removed: self.retired.clone(),
+        }
     }
 
     /// Returns a node's entry.

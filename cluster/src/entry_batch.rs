@@ -142,7 +142,8 @@ pub(crate) fn origin(entry_batch: &[u8]) -> Origin {
 /// Returns whether an entry batch only advances time.
 pub fn is_idle(entry_batch: &[u8]) -> bool {
     let pulse = |header: &[u8]| header.first_chunk() == Some(&PULSE.to_le_bytes()) && header[4..8] == [0; 4];
-    entry_batch.len().is_multiple_of(HEADER_BYTES) && entry_batch.chunks_exact(HEADER_BYTES).skip(1).all(pulse)
+    entry_batch.len().is_multiple_of(HEADER_BYTES)
+        && entry_batch.chunks_exact(HEADER_BYTES).skip(1).all(pulse)
 }
 
 /// Decodes the commands of an entry batch. The error describes why the bytes are invalid.
@@ -153,7 +154,9 @@ pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
     let (version, count) = (entry_batch.get_u16_le(), entry_batch.get_u16_le());
     entry_batch.advance(HEADER_BYTES - 4);
     if ![VERSION, FOLLOWED].contains(&version) {
-        return Err(format!("entry batch has version {version}; this release supports up to {FOLLOWED_ENDS}"));
+        return Err(format!(
+            "entry batch has version {version}; this release supports up to {FOLLOWED_ENDS}"
+        ));
     }
     let mut commands = Vec::with_capacity(usize::from(count).min(COMMANDS_MAX));
     for _command in 0..count {
@@ -164,7 +167,9 @@ pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
         entry_batch.advance(2);
         let length = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
         entry_batch.advance(8);
-        let padded_length = length.checked_next_multiple_of(HEADER_BYTES).filter(|padded_length| *padded_length <= entry_batch.len());
+        let padded_length = length
+            .checked_next_multiple_of(HEADER_BYTES)
+            .filter(|padded_length| *padded_length <= entry_batch.len());
         let padded_length = padded_length.ok_or("entry batch is truncated in a command body")?;
         let body = entry_batch.split_to(padded_length).slice(..length);
         commands.push(PackedCommand { kind, body });

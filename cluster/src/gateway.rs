@@ -35,7 +35,6 @@ mod access;
 mod admission;
 mod agreements;
 mod all_shards;
-mod initiators;
 mod backup;
 pub mod backup_check;
 mod batches;
@@ -49,14 +48,15 @@ mod cross_shard_transfers;
 mod customer_closing;
 mod customers;
 mod daily_limits;
-pub(crate) mod listener;
 mod effects;
 mod execute;
 mod feed;
 mod history;
-mod merged_statement;
+mod initiators;
 mod ledger;
+pub(crate) mod listener;
 mod loans;
+mod merged_statement;
 mod metrics_page;
 mod products;
 mod proposals;
@@ -120,7 +120,12 @@ impl Call {
 
     /// Returns a call with the same deadline that only leaders serve.
     fn leaders_only(&self) -> Self {
-        Self { deadline: self.deadline, allows_replica_reads: false, age_ms: AtomicU64::new(0), leader: AtomicU64::new(0) }
+        Self {
+            deadline: self.deadline,
+            allows_replica_reads: false,
+            age_ms: AtomicU64::new(0),
+            leader: AtomicU64::new(0),
+        }
     }
 
     fn record_age(&self, age_ms: u64) {
@@ -191,8 +196,7 @@ impl Gateway {
 /// The error for a node without a cluster. A node that lost its disk is in the same state and must not
 /// bootstrap a second cluster.
 fn not_bootstrapped() -> ServeError {
-    let message =
-        "this node does not belong to a cluster: run fen cluster status to see whether to bootstrap \
+    let message = "this node does not belong to a cluster: run fen cluster status to see whether to bootstrap \
          the cluster or replace the node";
     ServeError::Unavailable(message.to_owned())
 }

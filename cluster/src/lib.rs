@@ -19,7 +19,6 @@
 //! Every node serves every call. It handles requests for the shards that it leads and forwards the rest, at
 //! most once.
 
-pub mod peer_request;
 pub mod certificates;
 pub mod clock;
 mod command_subjects;
@@ -32,6 +31,7 @@ pub mod gateway;
 pub mod local;
 pub mod log_time;
 pub mod node;
+pub mod peer_request;
 mod server;
 pub mod shard;
 pub mod traces;

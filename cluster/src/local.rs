@@ -7,7 +7,9 @@
 //! Used by `fen dev`, the load generator and tests. A production cluster runs one node per machine.
 
 use crate::certificates::{self, CaDirectory, CertificateError, write_private};
-use crate::config::{AdvertiseConfig, AuditConfig, ClientLimits, Config, Limits, SecurityConfig, TimingConfig};
+use crate::config::{
+    AdvertiseConfig, AuditConfig, ClientLimits, Config, Limits, SecurityConfig, TimingConfig,
+};
 use crate::error::NodeError;
 use fen_api::{Client, ClientError, ClientOptions, wire};
 use fen_net::CERTIFICATE_DAYS;
@@ -40,8 +42,10 @@ const WORKER_THREADS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 #[derive(Debug, Error)]
 pub enum LocalError {
     /// The directory was set up for a different layout.
-    #[error("{0} was set up for a different number of nodes; specify the same number as before, or another \
-         directory")]
+    #[error(
+        "{0} was set up for a different number of nodes; specify the same number as before, or another \
+         directory"
+    )]
     LayoutMismatch(String),
     /// The directory was set up with certificates but plaintext was requested, or vice versa.
     #[error("{directory} was set up {advice}, or specify another directory")]
@@ -135,7 +139,10 @@ impl Layout {
                 } else {
                     "without certificates: add --plaintext"
                 };
-                return Err(LocalError::SecurityMismatch { directory: directory.display().to_string(), advice });
+                return Err(LocalError::SecurityMismatch {
+                    directory: directory.display().to_string(),
+                    advice,
+                });
             }
             certificates::renew_all(directory, &configs)?;
             return Ok(files);
@@ -195,8 +202,10 @@ impl Layout {
 
     fn address(self, index: u16, port_offset: u16) -> Result<SocketAddr, String> {
         let offset = port_offset + index;
-        let port =
-            self.port.checked_add(offset).ok_or_else(|| format!("port {} plus offset {offset} is out of range", self.port))?;
+        let port = self
+            .port
+            .checked_add(offset)
+            .ok_or_else(|| format!("port {} plus offset {offset} is out of range", self.port))?;
         Ok(SocketAddr::from((self.host(index), port)))
     }
 }
@@ -323,7 +332,8 @@ impl LocalCluster {
             return Ok(());
         }
         let launcher = self.launchers.get(index).into_iter().flatten().map(OsStr::new);
-        let mut command_line = launcher.chain(wrapper.iter().map(OsStr::new)).chain([self.program.as_os_str()]);
+        let mut command_line =
+            launcher.chain(wrapper.iter().map(OsStr::new)).chain([self.program.as_os_str()]);
         let mut command = Command::new(command_line.next().unwrap_or_default());
         command.args(command_line);
         command.arg("start").arg("--config").arg(&node.file).arg("--until-stdin-closes");

@@ -106,7 +106,10 @@ mod tests {
     #[test]
     fn cut_ends_at_the_first_later_entry() {
         let mut cut = Cut::new(10, 3);
-        assert_eq!([4, 0, 10, 2, 11, 5].map(|time| cut.includes(time)), [true, true, true, true, false, false]);
+        assert_eq!(
+            [4, 0, 10, 2, 11, 5].map(|time| cut.includes(time)),
+            [true, true, true, true, false, false]
+        );
         assert!(!Cut::new(10, 11).includes(0));
     }
 }

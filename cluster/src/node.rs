@@ -30,11 +30,11 @@ pub(crate) mod cross_shard_driver;
 pub(crate) mod customers;
 pub(crate) mod disk_space;
 pub(crate) mod failed_commands;
-pub(crate) mod leadership_transfer;
 pub(crate) mod health;
 pub(crate) mod identity;
 pub(crate) mod indexes;
 pub(crate) mod last_hour;
+pub(crate) mod leadership_transfer;
 pub(crate) mod log_archive;
 pub(crate) mod log_notices;
 mod member_check;
@@ -49,9 +49,9 @@ pub(crate) mod stale_disk;
 pub(crate) mod standby;
 pub(crate) mod upgrade;
 
-use crate::peer_request::{self, PeerRequest};
-use crate::directory::{Directory, DirectoryChange, NodeEntry, SUPPORTED_REPLICA_COUNTS, SHARDS_MAX};
+use crate::directory::{Directory, DirectoryChange, NodeEntry, SHARDS_MAX, SUPPORTED_REPLICA_COUNTS};
 use crate::error::ServeError;
+use crate::peer_request::{self, PeerRequest};
 use crate::shard::membership::status_message;
 use access::NodeAccess;
 use fen_api::wire;
@@ -106,7 +106,8 @@ impl NodeContext {
         let shards = proposers
             .iter()
             .map(|proposer| status_message(proposer.group().id(), &proposer.group().status()));
-        let directory_status = self.router.directory_group().map(|group| status_message(group.id(), &group.status()));
+        let directory_status =
+            self.router.directory_group().map(|group| status_message(group.id(), &group.status()));
         let mut groups: Vec<wire::GroupStatus> = directory_status.into_iter().chain(shards).collect();
         groups.sort_by_key(|group| group.group);
         for group in &mut groups {
@@ -221,7 +222,8 @@ impl NodeContext {
         if self.upgrade(None, deadline).await.is_err() {
             // One of the nodes may still be starting.
             let wait_deadline = deadline.min(Instant::now() + BOOTSTRAP_TIMEOUT);
-            while Instant::now() < wait_deadline && self.releases().await.iter().any(|node| !node.fault.is_empty())
+            while Instant::now() < wait_deadline
+                && self.releases().await.iter().any(|node| !node.fault.is_empty())
             {
                 tokio::time::sleep(BOOTSTRAP_POLL_INTERVAL).await;
             }
@@ -251,7 +253,10 @@ impl NodeContext {
         to: NodeId,
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        let request = PeerRequest::Membership(peer_request::MembershipRequest::TransferLeadership(wire::NodeIds { ids: vec![to.0] }));
+        let request =
+            PeerRequest::Membership(peer_request::MembershipRequest::TransferLeadership(wire::NodeIds {
+                ids: vec![to.0],
+            }));
         if group == GroupId::DIRECTORY {
             return self.router.request_directory(&request, deadline).await.map(|_| ());
         }

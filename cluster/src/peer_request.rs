@@ -149,7 +149,11 @@ pub(crate) fn take_time(mut bytes: Bytes) -> (Option<u64>, Bytes) {
 
 /// Returns whether nodes that use `protocol` can decode this encoded request.
 pub(crate) fn is_decodable_by(protocol: u16, request: &[u8]) -> bool {
-    protocol >= BY_NAME_SINCE || !matches!(request, [NAMED_QUERY_TAG, ..] | [STALE_READ_TAG | FOLLOWER_READ_TAG, NAMED_QUERY_TAG, ..])
+    protocol >= BY_NAME_SINCE
+        || !matches!(
+            request,
+            [NAMED_QUERY_TAG, ..] | [STALE_READ_TAG | FOLLOWER_READ_TAG, NAMED_QUERY_TAG, ..]
+        )
 }
 
 impl PeerRequest {
@@ -281,7 +285,10 @@ impl PeerRequest {
                 if matches!(request, Self::OnBehalfOf(..)) {
                     return Err("a request cannot have more than one caller".to_owned());
                 }
-                Ok(Self::OnBehalfOf(CallerContext { caller: Arc::from(caller), grants_version }, Box::new(request)))
+                Ok(Self::OnBehalfOf(
+                    CallerContext { caller: Arc::from(caller), grants_version },
+                    Box::new(request),
+                ))
             }
             27 => decode_message(bytes).map(TextsRequest::Store).map(Self::Texts),
             28 => decode_message(bytes).map(TextsRequest::Read).map(Self::Texts),
@@ -394,7 +401,10 @@ mod tests {
             PeerRequest::Change(Bytes::from_static(b"{}")),
             PeerRequest::Batch(Bytes::from_static(b"abc")),
             PeerRequest::Batches(wire::BatchQuery { limit: 9, ..wire::BatchQuery::default() }),
-            PeerRequest::StandingInstructions(wire::StandingQuery { limit: 9, ..wire::StandingQuery::default() }),
+            PeerRequest::StandingInstructions(wire::StandingQuery {
+                limit: 9,
+                ..wire::StandingQuery::default()
+            }),
             PeerRequest::Plan,
             PeerRequest::Release,
             PeerRequest::Report,
@@ -427,22 +437,38 @@ mod tests {
                 offset: 7,
                 ..Default::default()
             })),
-            PeerRequest::StaleRead(ShardQuestion::SegmentPiece(wire::SegmentPieceRequest { number: 3, offset: 7 })),
+            PeerRequest::StaleRead(ShardQuestion::SegmentPiece(wire::SegmentPieceRequest {
+                number: 3,
+                offset: 7,
+            })),
             PeerRequest::StaleRead(ShardQuestion::DayEndStatus),
             PeerRequest::FollowerRead(ShardQuestion::Portfolio),
             PeerRequest::Read(ShardQuestion::SearchTransfers(wire::TransferSearch {
                 limit: 7,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuestion::SearchAccounts(wire::AccountSearch { limit: 7, ..Default::default() })),
-            PeerRequest::Read(ShardQuestion::Turnover(wire::TurnoverRequest { by_day: true, ..Default::default() })),
+            PeerRequest::Read(ShardQuestion::SearchAccounts(wire::AccountSearch {
+                limit: 7,
+                ..Default::default()
+            })),
+            PeerRequest::Read(ShardQuestion::Turnover(wire::TurnoverRequest {
+                by_day: true,
+                ..Default::default()
+            })),
             PeerRequest::Read(ShardQuestion::Export(wire::ExportPartRequest {
                 from_record: 7,
                 ..Default::default()
             })),
             PeerRequest::Read(ShardQuestion::Head(wire::HeadsRequest { shard: 7, books: true })),
-            PeerRequest::Read(ShardQuestion::Inclusion(wire::InclusionRequest { size: 7, ..Default::default() })),
-            PeerRequest::Read(ShardQuestion::Consistency(wire::ConsistencyRequest { shard: 1, older: 2, newer: 3 })),
+            PeerRequest::Read(ShardQuestion::Inclusion(wire::InclusionRequest {
+                size: 7,
+                ..Default::default()
+            })),
+            PeerRequest::Read(ShardQuestion::Consistency(wire::ConsistencyRequest {
+                shard: 1,
+                older: 2,
+                newer: 3,
+            })),
             PeerRequest::StaleRead(ShardQuestion::Archive(wire::ArchiveRequest { before: -7 })),
         ];
         for request in all {
@@ -462,7 +488,10 @@ mod tests {
             // Arbitrary input is decoded or rejected, without a panic.
             let _decoded = PeerRequest::decode(Bytes::copy_from_slice(&[tag, 0xff, 0xff, 0xff]));
         }
-        assert!(PeerRequest::decode(Bytes::from_static(&[STALE_READ_TAG, 1, 0, 0])).is_err(), "a command must not decode as a read");
+        assert!(
+            PeerRequest::decode(Bytes::from_static(&[STALE_READ_TAG, 1, 0, 0])).is_err(),
+            "a command must not decode as a read"
+        );
         assert!(PeerRequest::decode(Bytes::new()).is_err());
     }
 }

@@ -26,18 +26,20 @@ use crate::node::router::Router;
 use crate::node::stale_disk::{self, DiskRecords};
 use crate::node::upgrade::is_too_old;
 use crate::node::{
-    NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, leadership_transfer,
-    last_hour, log_notices, reconciler, standby,
+    NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
+    leadership_transfer, log_notices, reconciler, standby,
 };
 use crate::shard::proposer::Proposer;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
-use crate::shard::{ShardMachine, shard_dir, read_meta};
+use crate::shard::{ShardMachine, read_meta, shard_dir};
 use fen_customers::CustomerStore;
 use fen_lookup::Lookup;
 use fen_net::{
     ClusterId, Credentials, Links, Listener, ListenerHandle, NodeId, PeerVersions, Release, Security,
 };
-use fen_raft::{GroupId, Groups, Inbox, LogWriter, SnapshotMark, Members, Peer, ReplicationGroup, GroupContext};
+use fen_raft::{
+    GroupContext, GroupId, Groups, Inbox, LogWriter, Members, Peer, ReplicationGroup, SnapshotMark,
+};
 use fen_store::disk_space::DiskSpace;
 use fen_store::wal::WalOptions;
 use futures_util::future::BoxFuture;
@@ -119,16 +121,19 @@ impl Node {
         let node = config.node_id();
         let credentials = config.pem()?.map(Credentials::new).transpose()?;
         if is_partially_restored(&*environment.disk) {
-            let reason = "the data directory holds a partially restored backup: run fen cluster restore again";
+            let reason =
+                "the data directory holds a partially restored backup: run fen cluster restore again";
             return Err(NodeError::Data(reason.to_owned()));
         }
         let security = credentials.clone().map_or(Security::Plain, Security::Mutual);
         let log_writer = open_log(&environment, &config, (cluster, node)).await?;
         let (failed, disk_space) = (log_writer.failed(), log_writer.disk_space().clone());
         let records = Arc::new(DiskRecords::new(Identity::open(&*environment.disk)?, log_writer.witness()));
-        let peer_versions = PeerVersions::new(environment.release).with_identity(records.incarnation()).with_disk_history(records.clone());
-        let links =
-            Links::over(environment.wire.clone(), cluster, node, security.clone()).with_peer_versions(peer_versions.clone());
+        let peer_versions = PeerVersions::new(environment.release)
+            .with_identity(records.incarnation())
+            .with_disk_history(records.clone());
+        let links = Links::over(environment.wire.clone(), cluster, node, security.clone())
+            .with_peer_versions(peer_versions.clone());
         let (machine, changes) =
             DirectoryMachine::open(environment.disk.clone(), Path::new(directory::SUBDIRECTORY))?;
         if let Some(reason) = is_too_old(environment.release, &changes.borrow()) {
@@ -144,7 +149,8 @@ impl Node {
         let machine = machine.with_log_time(router.clocks().log_time().clone());
         let builder = Builder { config, environment, log_writer, links, inbox, groups, router };
         let (wire, address) = (&*builder.environment.wire, builder.config.peer_address);
-        let listener = Listener::bind_on(wire, address, cluster, node, security).await?.with_versions(peer_versions);
+        let listener =
+            Listener::bind_on(wire, address, cluster, node, security).await?.with_versions(peer_versions);
         let peer_listener = builder.start_directory(machine, listener).await?;
         let machine = match builder.environment.listener {
             ClientListener::Network => {
@@ -201,9 +207,20 @@ impl Node {
                     tokio::join!(last_hour::sample_loop(context.clone()), customers::catch_up(context));
                 }
             };
-            let (texts, log_notice_task) = (catch_up::run(router.clone()), log_notices::watch(router.clone()));
+            let (texts, log_notice_task) =
+                (catch_up::run(router.clone()), log_notices::watch(router.clone()));
             let monitoring = async { tokio::join!(clock_monitor::watch(router), log_notice_task, sampling) };
-            tokio::join!(background_tasks, monitoring, texts, certificate_task, archiving, disk_full_task, stale_disk_task, failed_commands_task, sites);
+            tokio::join!(
+                background_tasks,
+                monitoring,
+                texts,
+                certificate_task,
+                archiving,
+                disk_full_task,
+                stale_disk_task,
+                failed_commands_task,
+                sites
+            );
         });
         let (release, changes_clone) = (builder.environment.release, changes.clone());
         let shard_supervisor = tokio::spawn(builder.supervise_shards(changes));
@@ -287,7 +304,15 @@ impl Node {
     /// Shuts down gracefully: rejects new calls, completes those in flight, then stops the groups. Durable
     /// data is kept. Writes that are waiting for disk space are aborted.
     pub fn stop(self) -> BoxFuture<'static, ()> {
-        let Self { context, disk_space, client_listener, shard_supervisor, background_tasks, peer_listener, .. } = self;
+        let Self {
+            context,
+            disk_space,
+            client_listener,
+            shard_supervisor,
+            background_tasks,
+            peer_listener,
+            ..
+        } = self;
         Box::pin(async move {
             disk_space.close();
             shard_supervisor.abort();
@@ -430,7 +455,8 @@ impl Builder {
 
     /// Returns whether this node must now make the final copy that a new shard starts from.
     fn makes_final_copy(&self, shard: &ShardEntry, directory: &Directory) -> bool {
-        let shard_split = directory.active_split().filter(|shard_split| shard_split.shard.group == shard.group);
+        let shard_split =
+            directory.active_split().filter(|shard_split| shard_split.shard.group == shard.group);
         shard_split.is_some_and(|shard_split| shard_split.let_go_at.is_some())
             && shard.founders.first() == Some(&self.config.node)
     }
@@ -476,7 +502,11 @@ impl Builder {
         Ok(true)
     }
 
-    async fn start_shard(&self, shard: &ShardEntry, directory: &Directory) -> Result<StartOutcome, NodeError> {
+    async fn start_shard(
+        &self,
+        shard: &ShardEntry,
+        directory: &Directory,
+    ) -> Result<StartOutcome, NodeError> {
         let id = GroupId(shard.group);
         if !self.ensure_copy(shard, directory).await? {
             return Ok(StartOutcome::NotYet);
@@ -485,8 +515,15 @@ impl Builder {
         let shard_path = shard_dir(shard.group);
         let (number, behaviour_max, disk_space) =
             (shard.group, self.environment.release.behaviour, self.log_writer.disk_space().clone());
-        let open =
-            move || ShardMachine::open(number, behaviour_max, executor, ShardDir::open(disk, shard_path)?, &disk_space);
+        let open = move || {
+            ShardMachine::open(
+                number,
+                behaviour_max,
+                executor,
+                ShardDir::open(disk, shard_path)?,
+                &disk_space,
+            )
+        };
         let machine = match self.environment.executor.run_blocking(open.clone()).await? {
             Err(error) if CorruptionError::is_corruption(&error) => {
                 tracing::error!(shard = shard.group, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
@@ -500,8 +537,10 @@ impl Builder {
         let journal = machine.shard().journal().clone();
         let repairer = repair::repairer(self.router.clone(), self.environment.executor.clone(), id, journal);
         let log_time = self.router.clocks().log_time().clone();
-        let machine =
-            machine.with_witness(self.environment.observer.clone()).with_repairer(repairer).with_log_time(log_time);
+        let machine = machine
+            .with_witness(self.environment.observer.clone())
+            .with_repairer(repairer)
+            .with_log_time(log_time);
         let failures = self.router.failures().for_shard(shard.group);
         let machine = machine.with_failures(failures.clone());
         let (next_expiry, board) = (machine.next_expiry(), machine.board());
@@ -520,7 +559,8 @@ impl Builder {
         let lookup = self.environment.indexes.as_ref().map(|data| Arc::new(Lookup::new(&shard_path(data))));
         let node_environment = (self.config.node_id(), self.environment.clone());
         let files = (self.log_writer.disk_space().clone(), lookup);
-        let proposer = Proposer::start(group, next_expiry, board.clone(), node_environment, files).with_failures(failures);
+        let proposer = Proposer::start(group, next_expiry, board.clone(), node_environment, files)
+            .with_failures(failures);
         self.router.add(id, proposer.clone());
         tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
         tokio::spawn(repair::scrub(self.router.clone(), proposer.clone()));

@@ -19,14 +19,14 @@ pub mod kind;
 pub mod machine;
 pub(crate) mod membership;
 pub(crate) mod new_ids;
-pub mod skipped;
 pub mod proposer;
 pub(crate) mod reads;
 pub mod shard_dir;
+pub mod skipped;
 pub mod slot_ownership;
 pub(crate) mod snapshot;
 pub(crate) mod tally;
 
 pub use machine::ShardMachine;
 pub(crate) use machine::followed::set_followed;
-pub(crate) use machine::{TIME_PAGE, shard_dir, log_time_in, read_books, read_meta, set_meta};
+pub(crate) use machine::{TIME_PAGE, log_time_in, read_books, read_meta, set_meta, shard_dir};

@@ -61,7 +61,9 @@ fn link_to_parent(call: &Span, headers: &HeaderMap) {
     }
 
     if !call.is_disabled() {
-        let parent = opentelemetry::global::get_text_map_propagator(|propagator| propagator.extract(&Headers(headers)));
+        let parent = opentelemetry::global::get_text_map_propagator(|propagator| {
+            propagator.extract(&Headers(headers))
+        });
         // Setting the parent fails harmlessly if no span collector is installed.
         let _result = call.set_parent(parent);
     }

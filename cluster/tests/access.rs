@@ -111,7 +111,9 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node should start enforcing grants");
+    tokio::time::timeout(Duration::from_mins(1), enforced)
+        .await
+        .expect("every node should start enforcing grants");
 
     // Granted operations still succeed; all others are rejected.
     assert_eq!(post(&teller, pay(2, BANK, anna, 5_000)).await, CreateTransferStatus::Created);
@@ -185,5 +187,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
         lines.extend(reply);
     }
     assert!(lines.iter().any(|line| line.op == "create_transfers" && line.ended == "refused"), "{lines:?}");
-    assert!(access_request(&teller, Request::Audit(AuditQuery::default())).await.unwrap_err().contains("auditor"));
+    assert!(
+        access_request(&teller, Request::Audit(AuditQuery::default())).await.unwrap_err().contains("auditor")
+    );
 }

@@ -8,7 +8,7 @@ use crate::test_cluster;
 
 use fen_api::{Client, wire};
 use fen_book::{CreateTransferStatus as Status, Transfer};
-use fen_cluster::backup::{self, RestorePoint, Progress, RestorableSpan};
+use fen_cluster::backup::{self, Progress, RestorableSpan, RestorePoint};
 use fen_cluster::{ArchiveConfig, Config, Limits};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -113,7 +113,8 @@ async fn restored(backups: &Path, restore_point: &RestorePoint) -> TestCluster {
         for config in configs.iter_mut() {
             "feed".clone_into(&mut config.cluster);
         }
-        let restored = backup::restore_until(backups, (None, restore_point), configs, None, &ignore_progress).unwrap();
+        let restored =
+            backup::restore_until(backups, (None, restore_point), configs, None, &ignore_progress).unwrap();
         assert_eq!((restored.shards, &restored.nodes[..]), (2, &[1, 2, 3][..]));
     };
     TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), restore).await
@@ -125,9 +126,17 @@ async fn check(test_cluster: &TestCluster, restore_point: u64, calls: &[Call]) {
         let ids: Vec<_> = (*first..first + BATCH).map(|number| payment(number).id).collect();
         let found = test_cluster.client.lookup_transfers(&ids).await.unwrap();
         if *acked_at < restore_point {
-            assert!(found.iter().all(Option::is_some), "acknowledged {} ns before the restore point", restore_point - acked_at);
+            assert!(
+                found.iter().all(Option::is_some),
+                "acknowledged {} ns before the restore point",
+                restore_point - acked_at
+            );
         } else if *sent_at > restore_point {
-            assert!(found.iter().all(Option::is_none), "sent {} ns after the restore point", sent_at - restore_point);
+            assert!(
+                found.iter().all(Option::is_none),
+                "sent {} ns after the restore point",
+                sent_at - restore_point
+            );
         }
     }
 }
@@ -160,7 +169,8 @@ async fn point_in_time_restore_is_consistent() {
     }
     let calls = load.calls.lock().unwrap().clone();
 
-    let (last, span) = (restore_points[2], |removes| backup::span(backups.path(), archive.path(), removes).unwrap());
+    let (last, span) =
+        (restore_points[2], |removes| backup::span(backups.path(), archive.path(), removes).unwrap());
     wait_until("the logs should be archived", async || span(false).ranges[0].1 > last).await;
     let RestorableSpan { ranges: spans, corrupt, .. } = span(true);
     assert!(spans.len() == 1 && spans[0].0 > before && corrupt.is_empty(), "{spans:?} {corrupt:?}");
@@ -171,7 +181,13 @@ async fn point_in_time_restore_is_consistent() {
     let at = |nanoseconds| RestorePoint { nanoseconds, archive: archive.path().to_owned() };
     let restore_error = |restore_point| {
         let configs = [Config { cluster: "feed".to_owned(), ..test_cluster.configs[0].clone() }];
-        let restored = backup::restore_until(backups.path(), (None, &at(restore_point)), &configs, None, &ignore_progress);
+        let restored = backup::restore_until(
+            backups.path(),
+            (None, &at(restore_point)),
+            &configs,
+            None,
+            &ignore_progress,
+        );
         restored.unwrap_err().to_string()
     };
     assert!(restore_error(before).contains("no backup is from before"), "{}", restore_error(before));

@@ -100,16 +100,21 @@ async fn backup_under_load_is_consistent_and_restorable() {
     let funds: Vec<Transfer> = (1..=CUSTOMERS).map(fund).collect();
     test_cluster.client.create_transfers(&funds).await.unwrap();
 
-    let load =
-        Arc::new(Load { stop: AtomicBool::new(false), sent: AtomicU64::new(0), acknowledged: Mutex::default() });
+    let load = Arc::new(Load {
+        stop: AtomicBool::new(false),
+        sent: AtomicU64::new(0),
+        acknowledged: Mutex::default(),
+    });
     let payers: Vec<_> =
         (0..4).map(|_| tokio::spawn(send_payments(test_cluster.client.clone(), load.clone()))).collect();
     let directory = tempfile::tempdir().unwrap();
     let ignore_progress = |_progress: Progress| {};
-    let (first, full_progress) = backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
+    let (first, full_progress) =
+        backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
     let acknowledged = load.acknowledged.lock().unwrap().clone();
     assert!(!acknowledged.is_empty(), "some payments should have been acknowledged");
-    let report = backup::take_checked(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
+    let report =
+        backup::take_checked(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
     assert!(report.is_checked && report.errors.is_empty(), "{report:?}");
     let (last, incremental_progress) = (report.name, report.progress);
     // The ledger is verified while payments continue.
@@ -121,20 +126,29 @@ async fn backup_under_load_is_consistent_and_restorable() {
         payer.await.unwrap();
     }
     assert!(first != last && full_progress.bytes_fetched > 0, "{first} {last}");
-    assert!(incremental_progress.bytes_done == incremental_progress.bytes && incremental_progress.bytes_fetched < incremental_progress.bytes, "{incremental_progress:?}");
+    assert!(
+        incremental_progress.bytes_done == incremental_progress.bytes
+            && incremental_progress.bytes_fetched < incremental_progress.bytes,
+        "{incremental_progress:?}"
+    );
 
     // Reusing the cluster id or a data directory in use is rejected, and the error gives the remedy.
     let mut same_cluster = test_cluster.configs.clone();
-    assert!(restore(directory.path(), &mut same_cluster).unwrap_err().to_string().contains("an id of its own"));
+    assert!(
+        restore(directory.path(), &mut same_cluster).unwrap_err().to_string().contains("an id of its own")
+    );
     let restored_cluster = |configs: &mut [Config]| {
         for config in configs.iter_mut() {
             config.cluster = "feed".to_owned();
         }
         let restored = restore(directory.path(), configs).unwrap();
         assert_eq!((&restored.backup, &restored.nodes[..]), (&last, &[1, 2, 3][..]));
-        assert!(restore(directory.path(), configs).unwrap_err().to_string().contains("it holds a node's data"));
+        assert!(
+            restore(directory.path(), configs).unwrap_err().to_string().contains("it holds a node's data")
+        );
     };
-    let restored_cluster = TestCluster::start_uninitialised(Vec::new(), None, &limits(), restored_cluster).await;
+    let restored_cluster =
+        TestCluster::start_uninitialised(Vec::new(), None, &limits(), restored_cluster).await;
     assert_consistent(&restored_cluster.client).await;
     let ids: Vec<_> = acknowledged.iter().map(|number| payment(*number).id).collect();
     for chunk in ids.chunks(4_000) {
@@ -182,7 +196,8 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     assert!(error.starts_with(page.to_str().unwrap()), "a missing file must also be named: {error}");
     let start_error = fen_cluster::Node::start(configs[0].clone()).await.err().unwrap().to_string();
     assert!(start_error.contains("half a restored backup"), "{start_error}");
-    let (_, progress) = backup::take(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
+    let (_, progress) =
+        backup::take(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
     assert!(progress.bytes_fetched > 0);
     restore(directory.path(), &mut configs).unwrap();
 
@@ -193,19 +208,23 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
         backup::BackupDirectory::from(directory.path()).with_keys(Some(keys))
     };
     let encrypted = || encrypted_with(&[&key]);
-    let (_, progress) = backup::take(&test_cluster.client, encrypted(), false, &ignore_progress).await.unwrap();
+    let (_, progress) =
+        backup::take(&test_cluster.client, encrypted(), false, &ignore_progress).await.unwrap();
     assert!(progress.bytes_fetched > 0, "existing plaintext files must also be encrypted");
     backup::take(&test_cluster.client, encrypted(), true, &ignore_progress).await.unwrap();
     configs[0].data = target.path().join("sealed");
     assert!(restore(directory.path(), &mut configs).unwrap_err().to_string().contains("--key"));
-    let error = backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap_err();
+    let error =
+        backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap_err();
     assert!(error.to_string().contains("are encrypted"), "{error}");
     backup::restore(encrypted(), None, &configs, None, &ignore_progress).unwrap();
 
     // After a backup that reads everything, the new key alone can restore it.
     let both = || encrypted_with(&[&newer, &key]);
     backup::take(&test_cluster.client, both(), false, &ignore_progress).await.unwrap();
-    let error = backup::take(&test_cluster.client, encrypted_with(&[&newer]), false, &ignore_progress).await.unwrap_err();
+    let error = backup::take(&test_cluster.client, encrypted_with(&[&newer]), false, &ignore_progress)
+        .await
+        .unwrap_err();
     assert!(error.to_string().contains("with another key"), "{error}");
     backup::take(&test_cluster.client, both(), true, &ignore_progress).await.unwrap();
     configs[0].data = target.path().join("newer");
@@ -222,10 +241,15 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
     let test_cluster = TestCluster::bootstrap_with(1, None, &limits()).await;
     let directory = tempfile::tempdir().unwrap();
     let take = async |reads_all| {
-        backup::take_checked(&test_cluster.client, directory.path(), reads_all, &|_progress| {}).await.unwrap()
+        backup::take_checked(&test_cluster.client, directory.path(), reads_all, &|_progress| {})
+            .await
+            .unwrap()
     };
     let files = |subdirectory: &str| -> BTreeSet<PathBuf> {
-        std::fs::read_dir(directory.path().join(subdirectory)).unwrap().map(|entry| entry.unwrap().path()).collect()
+        std::fs::read_dir(directory.path().join(subdirectory))
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+            .collect()
     };
     let first = directory.path().join(take(false).await.name);
     let first_contents = files("contents");
@@ -273,7 +297,9 @@ async fn backup_reports_unmounted_archive_disk() {
             moved += replicas.iter().map(|replica| replica.moved).sum::<u32>();
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), is_archived).await.expect("each replica should seal a segment");
+    tokio::time::timeout(Duration::from_mins(1), is_archived)
+        .await
+        .expect("each replica should seal a segment");
     let rename = |from: &str, to: &str| {
         for config in &test_cluster.configs {
             let journal = config.data.join("shards/1/journal");
@@ -282,7 +308,8 @@ async fn backup_reports_unmounted_archive_disk() {
     };
     let (directory, ignore_progress) = (tempfile::tempdir().unwrap(), |_progress: Progress| {});
     rename("archive", "away");
-    let error = backup::take(client, directory.path(), false, &ignore_progress).await.unwrap_err().to_string();
+    let error =
+        backup::take(client, directory.path(), false, &ignore_progress).await.unwrap_err().to_string();
     assert!(error.contains("shard 1 on node") && error.contains("there?"), "{error}");
     rename("away", "archive");
     backup::take(client, directory.path(), false, &ignore_progress).await.unwrap();

@@ -129,7 +129,11 @@ async fn batches_are_split_by_shard_under_mutual_tls() {
         assert_eq!((second.status, second.timestamp), (CreateTransferStatus::Exists, first.timestamp));
     }
     let bank = test_cluster.client.lookup_accounts(&[BANK]).await.unwrap()[0].unwrap();
-    assert_eq!(bank.debits_posted.get(), (1..=40).map(|id| id * 100).sum::<u128>(), "the per-shard parts must add up");
+    assert_eq!(
+        bank.debits_posted.get(),
+        (1..=40).map(|id| id * 100).sum::<u128>(),
+        "the per-shard parts must add up"
+    );
     let found =
         test_cluster.client.lookup_transfers(&[TransferId::new(7), TransferId::new(77)]).await.unwrap();
     assert_eq!((found[0].unwrap().amount.get(), found[1]), (700, None));
@@ -281,7 +285,11 @@ async fn writes_blocked_on_full_disks_do_not_block_reads() {
         client.create_transfers(&transfers).await
     });
     let results = join_all(payments).await;
-    assert!(results.iter().any(|results| matches!(results, Err(ClientError::NoRoom(_)))), "{:?}", results.last());
+    assert!(
+        results.iter().any(|results| matches!(results, Err(ClientError::NoRoom(_)))),
+        "{:?}",
+        results.last()
+    );
     let balance = tokio::time::timeout(Duration::from_secs(30), test_cluster.balance(anna)).await.unwrap();
     let paid = results.iter().filter(|results| results.is_ok()).count() as u128 * 8_000;
     assert!(balance >= paid, "balance is {balance}, but {paid} payments were acknowledged");
@@ -350,7 +358,9 @@ async fn wait_until_healthy(test_cluster: &TestCluster) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), healthy).await.expect("all replicas should have the same digest");
+    tokio::time::timeout(Duration::from_secs(30), healthy)
+        .await
+        .expect("all replicas should have the same digest");
 }
 
 /// Flips a bit in the middle of the first segment.
@@ -429,7 +439,9 @@ async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), shard_stopped).await.expect("the node should stop serving the shard");
+    tokio::time::timeout(Duration::from_secs(30), shard_stopped)
+        .await
+        .expect("the node should stop serving the shard");
     assert!(!next.exists() && current.join("aside").exists(), "nothing must be fetched");
     assert!(shard_dir.join("journal").join(name).exists(), "the journal must be unchanged");
     assert_eq!(test_cluster.balance(anna).await, 80_000);

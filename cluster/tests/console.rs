@@ -28,7 +28,9 @@ struct Page {
 impl Browser {
     /// Logs in by following the link that a node issues to a certificate holder.
     async fn log_in(client: &Client) -> Self {
-        let Ok(AccessReply::Link { url }) = access_request(client, Request::Link).await else { panic!("no link") };
+        let Ok(AccessReply::Link { url }) = access_request(client, Request::Link).await else {
+            panic!("no link")
+        };
         let (address, path) = url.strip_prefix("http://").unwrap().split_once('/').unwrap();
         let mut browser = Self { address: address.to_owned(), cookies: BTreeMap::new() };
         assert_eq!(browser.open(&format!("/{path}")).await.status, 200);
@@ -117,7 +119,9 @@ async fn console_enforces_user_permissions() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node should start enforcing grants");
+    tokio::time::timeout(Duration::from_mins(1), enforced)
+        .await
+        .expect("every node should start enforcing grants");
 
     // The operator sees a healthy cluster and transfers leadership.
     let mut operator = Browser::log_in(&operator).await;

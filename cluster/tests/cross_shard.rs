@@ -23,7 +23,7 @@ use fen_proof::TreeHash;
 use fen_proof::tree::{TreeHead, check_consistency, check_inclusion};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use test_cluster::{BANK, CNY, TestCluster, customer, pay_until_stopped, pay, post};
+use test_cluster::{BANK, CNY, TestCluster, customer, pay, pay_until_stopped, post};
 
 const SHARDS: u32 = 3;
 const CUSTOMERS: u64 = 24;
@@ -77,12 +77,9 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     let first = client.create_transfers(&batch).await.unwrap();
     assert!(first.iter().all(|outcome| outcome.status == Status::Created), "{first:?}");
     let retried = client.create_transfers(&batch).await.unwrap();
-    assert!(
-        retried
-            .iter()
-            .zip(&first)
-            .all(|(retried, first)| { (retried.status, retried.timestamp) == (Status::Exists, first.timestamp) })
-    );
+    assert!(retried.iter().zip(&first).all(|(retried, first)| {
+        (retried.status, retried.timestamp) == (Status::Exists, first.timestamp)
+    }));
     let ids: Vec<TransferId> = batch.iter().map(|transfer| transfer.id).collect();
     for ((found, request), outcome) in
         client.lookup_transfers(&ids).await.unwrap().into_iter().zip(&batch).zip(&first)
@@ -194,10 +191,15 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
         }
         assert!(timestamps.is_sorted());
     }
-    let bank_search = AccountSearch { debits_posted: Bounds::only(Amount::new(24_000)), ..AccountSearch::default() };
+    let bank_search =
+        AccountSearch { debits_posted: Bounds::only(Amount::new(24_000)), ..AccountSearch::default() };
     let bank_search = AccountSearch { limit: 10, ..bank_search };
     let (found, _) = client.search_accounts(&bank_search, &Period::All, "").await.unwrap();
-    assert_eq!(found.iter().map(|account| account.id).collect::<Vec<_>>(), [BANK], "the bank's account is summed over all shards");
+    assert_eq!(
+        found.iter().map(|account| account.id).collect::<Vec<_>>(),
+        [BANK],
+        "the bank's account is summed over all shards"
+    );
 
     let (mut rows, mut after) = (BTreeMap::new(), String::new());
     loop {
@@ -216,7 +218,8 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
     let id = batch[0].id;
     for (shard, head) in &heads {
         let proof = client.inclusion(*shard, id, head.head.size).await.unwrap();
-        let is_on_shard = rows.iter().any(|((record_shard, _), record)| record_shard == shard && record.id == id);
+        let is_on_shard =
+            rows.iter().any(|((record_shard, _), record)| record_shard == shard && record.id == id);
         assert_eq!(is_on_shard, proof.is_covered);
         if is_on_shard {
             let path = fen_api::proofs::path(&proof.path).unwrap();
@@ -327,9 +330,11 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
     for (id, action) in [(110, post_flag), (111, void)] {
         assert_eq!(post(client, resolve(id, leg_id, action, 0)).await, Status::PendingTransferNotFound);
     }
-    let receipts = client.create_transfers_with_balances(&[resolve(112, leg_id, post_flag, 40)]).await.unwrap();
+    let receipts =
+        client.create_transfers_with_balances(&[resolve(112, leg_id, post_flag, 40)]).await.unwrap();
     assert_eq!(receipts[0].outcome.status, Status::PendingTransferNotFound);
-    let chain = format!(r#"{{"op":"post_pending_chains","events":[{{"id":"113","pending_id":"{leg_id}"}}]}}"#);
+    let chain =
+        format!(r#"{{"op":"post_pending_chains","events":[{{"id":"113","pending_id":"{leg_id}"}}]}}"#);
     assert!(client.execute(&chain).await.unwrap().contains("not_found"));
     assert_eq!(post(client, resolve(101, 100, post_flag, 25)).await, Status::Created);
     assert_eq!(post(client, resolve(101, 100, post_flag, 25)).await, Status::Exists);
@@ -344,7 +349,10 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
     assert!(both.iter().all(|outcome| outcome.status == Status::Created), "{both:?}");
     let found = client.lookup_transfers(&[TransferId::new(200), TransferId::new(201)]).await.unwrap();
     assert!(
-        found.iter().flatten().all(|transfer| (transfer.debit_account_id, transfer.credit_account_id) == (anna, bea))
+        found
+            .iter()
+            .flatten()
+            .all(|transfer| (transfer.debit_account_id, transfer.credit_account_id) == (anna, bea))
     );
     assert_eq!(found.iter().flatten().count(), 2);
     let short = Transfer { timeout: TimeoutSeconds::new(1), ..pending(300) };
@@ -407,8 +415,11 @@ async fn assert_agreements_apply_across_shards(test_cluster: &TestCluster, anna:
     // An amount due is paid on whichever shard the holder is. Neither a spending rule nor a daily limit
     // blocks it.
     execute_ok(format!(r#"{{"op":"set_rule","account_id":"{anna}","payees":["{BANK}"],"day_max":1}}"#)).await;
-    execute_ok(format!(r#"{{"op":"set_customer","account_id":"{anna}","ledger":{},"day_max":1}}"#, CNY.get()))
-        .await;
+    execute_ok(format!(
+        r#"{{"op":"set_customer","account_id":"{anna}","ledger":{},"day_max":1}}"#,
+        CNY.get()
+    ))
+    .await;
     assert_eq!(post(client, pay(403, anna, bea, 2)).await, Status::ExceedsCustomerDayMax);
     execute_ok(r#"{"op":"day_end","through":"2090-01-01"}"#.to_owned()).await;
     let response = client.execute(r#"{"op":"lookup_receivables","ids":[1]}"#).await.unwrap();
@@ -477,14 +488,19 @@ async fn read_feed(mut feed: Feed, expected_count: usize) -> (BTreeMap<u128, u32
 async fn feed_delivers_each_change_once_and_follows_new_ones() {
     let mut test_cluster = funded_cluster().await;
     let client = test_cluster.client.clone();
-    let feed_request = |from: &str, follow| FeedRequest { from: from.to_owned(), follow, ..FeedRequest::default() };
+    let feed_request =
+        |from: &str, follow| FeedRequest { from: from.to_owned(), follow, ..FeedRequest::default() };
     let (all, position) = read_feed(client.feed(feed_request("", false)), usize::MAX).await;
     assert_eq!(all, (1..=CUSTOMERS).map(|id| (u128::from(id), 1)).collect());
     let (none, same) = read_feed(client.feed(feed_request(&position, false)), usize::MAX).await;
     assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "no changes since the last position");
     let filtered = FeedRequest { code: Some(99), ..feed_request("", false) };
     let (none, same) = read_feed(client.feed(filtered), usize::MAX).await;
-    assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "filtered changes also advance the position");
+    assert_eq!(
+        (none.len(), same.as_str()),
+        (0, position.as_str()),
+        "filtered changes also advance the position"
+    );
     for position in ["9:0.0.0", "1:9999.0.7", "what"] {
         let mut feed = client.feed(feed_request(position, false));
         // Other shards may deliver their changes before one shard rejects its cursor.

@@ -120,7 +120,9 @@ fn imports(source: &Path) -> io::Result<Imports> {
     let modules: BTreeSet<String> = found.iter().filter_map(|file| module(file)).collect();
     let mut imports = Imports::new();
     for file in &found {
-        let Some(importer) = module(file).filter(|importer| importer != "lib" && importer != "main" && importer != "bin") else {
+        let Some(importer) =
+            module(file).filter(|importer| importer != "lib" && importer != "main" && importer != "bin")
+        else {
             continue;
         };
         for name in imported_names(&strip_comments_and_tests(&fs::read_to_string(file)?)) {
@@ -171,7 +173,8 @@ fn layer_violations(imports: &Imports) -> Vec<String> {
     for (index, layer) in LAYERS.iter().enumerate() {
         for (above, file) in imports.get(*layer).into_iter().flatten() {
             if LAYERS[..index].contains(&above.as_str()) {
-                violations.push(format!("{}: {layer} lies below {above} and must not import it", file.display()));
+                violations
+                    .push(format!("{}: {layer} lies below {above} and must not import it", file.display()));
             }
         }
     }

@@ -13,7 +13,7 @@ use fen_cluster::Limits;
 use fen_ledger::TurnoverQuery;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use test_cluster::{BANK, PRODUCT, TestCluster, execute_status, customer, pay_until_stopped, pay, post};
+use test_cluster::{BANK, PRODUCT, TestCluster, customer, execute_status, pay, pay_until_stopped, post};
 
 const CUSTOMERS: u64 = 16;
 
@@ -131,7 +131,8 @@ async fn shard_split_moves_half_the_customers_under_load() {
             flags,
             ..Transfer::default()
         };
-        let resolution = Transfer { amount: if posts { event.amount } else { resolution.amount }, ..resolution };
+        let resolution =
+            Transfer { amount: if posts { event.amount } else { resolution.amount }, ..resolution };
         assert_eq!(post(&client, resolution).await, Status::Created);
         assert_eq!(post(&client, resolution).await, Status::Exists);
         if posts {

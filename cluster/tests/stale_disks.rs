@@ -32,7 +32,10 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     assert!(message.starts_with(&format!("node {node} runs on an older copy of its disk")), "{message}");
     assert!(message.contains(&format!("fen cluster replace-node --lost {node}")), "{message}");
     let rejected = cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers();
-    assert!(rejected.iter().any(|(rejected, _)| *rejected == node), "the peer should report the node as rejected: {rejected:?}");
+    assert!(
+        rejected.iter().any(|(rejected, _)| *rejected == node),
+        "the peer should report the node as rejected: {rejected:?}"
+    );
 
     // The node is accepted again on its latest disk.
     cluster.disks[stale] = newest;

@@ -59,7 +59,9 @@ async fn standby(backups: &Path, archive: &Path) -> TestCluster {
         for config in configs.iter_mut() {
             "feed".clone_into(&mut config.cluster);
         }
-        let started = backup::restore_standby(backups, (None, "north", archive), configs, None, &ignore_progress).unwrap();
+        let started =
+            backup::restore_standby(backups, (None, "north", archive), configs, None, &ignore_progress)
+                .unwrap();
         assert_eq!(started.shards, 2);
     })
     .await
@@ -130,7 +132,8 @@ async fn lost(primary: &Client, north: &Client, from: String) -> BTreeSet<Transf
     let (mut from, mut lost) = (from, BTreeSet::new());
     loop {
         let page = primary.lost(&from).await.unwrap();
-        let created: Vec<_> = page.transfers.iter().map(|created| records::transfer(created).unwrap().id).collect();
+        let created: Vec<_> =
+            page.transfers.iter().map(|created| records::transfer(created).unwrap().id).collect();
         let known = north.lookup_transfers(&created).await.unwrap();
         lost.extend(created.into_iter().zip(known).filter(|(_, known)| known.is_none()).map(|(id, _)| id));
         if page.is_end {
@@ -166,7 +169,8 @@ async fn standby_takes_over_after_site_loss_under_load() {
     assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
 
     // On a busy machine the standby lags further behind, and reports that lag.
-    let loss_window = RECOVERY_POINT_OBJECTIVE.max(replication_lag(&north.client).await + Duration::from_secs(1));
+    let loss_window =
+        RECOVERY_POINT_OBJECTIVE.max(replication_lag(&north.client).await + Duration::from_secs(1));
     for index in 0..3 {
         primary.kill(index);
     }
@@ -176,7 +180,10 @@ async fn standby_takes_over_after_site_loss_under_load() {
     }
     north.client.promote("south").await.unwrap_err();
     north.client.promote("north").await.unwrap();
-    wait_until("timed out waiting for the standby to take over", async || north.client.status().await.unwrap().takeover.is_some()).await;
+    wait_until("timed out waiting for the standby to take over", async || {
+        north.client.status().await.unwrap().takeover.is_some()
+    })
+    .await;
     wait_until("timed out waiting for verification to pass", async || {
         let reply = north.client.verify(&|_loans| {}).await.unwrap();
         reply.faults.is_empty() && reply.members.iter().all(|member| member.faults.is_empty())
@@ -185,9 +192,15 @@ async fn standby_takes_over_after_site_loss_under_load() {
     let sent = sent.lock().unwrap().clone();
     let payments: Vec<Transfer> = sent.iter().map(|(payment, _)| *payment).collect();
     let present = found(&north, &payments).await;
-    for (payment, acknowledged_at) in sent.iter().filter_map(|(payment, acknowledged_at)| Some((payment, (*acknowledged_at)?))) {
+    for (payment, acknowledged_at) in
+        sent.iter().filter_map(|(payment, acknowledged_at)| Some((payment, (*acknowledged_at)?)))
+    {
         let must_survive = acknowledged_at + loss_window < failed_at;
-        assert!(present.contains(&payment.id) || !must_survive, "lost a payment acknowledged {:?} before the failure", failed_at - acknowledged_at);
+        assert!(
+            present.contains(&payment.id) || !must_survive,
+            "lost a payment acknowledged {:?} before the failure",
+            failed_at - acknowledged_at
+        );
     }
 
     for index in 0..3 {
@@ -199,10 +212,14 @@ async fn standby_takes_over_after_site_loss_under_load() {
     .await;
     let rejected = primary.client.create_transfers(&payments[..1]).await.unwrap_err().to_string();
     assert!(rejected.contains("site north takes its place"), "{rejected}");
-    assert!(primary.client.lookup_accounts(&customers).await.is_err(), "a fenced site must also reject reads");
+    assert!(
+        primary.client.lookup_accounts(&customers).await.is_err(),
+        "a fenced site must also reject reads"
+    );
     let feed = north.client.status().await.unwrap().takeover.unwrap().feed;
     let listed = lost(&primary.client, &north.client, feed).await;
-    let acknowledged = sent.iter().filter(|(_, acknowledged_at)| acknowledged_at.is_some()).map(|(payment, _)| payment.id);
+    let acknowledged =
+        sent.iter().filter(|(_, acknowledged_at)| acknowledged_at.is_some()).map(|(payment, _)| payment.id);
     let missing: BTreeSet<_> = acknowledged.filter(|id| !present.contains(id)).collect();
     assert!(missing.is_subset(&listed), "{missing:?} {listed:?}");
     // Resend the lost payments; the new primary accepts them.

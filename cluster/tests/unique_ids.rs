@@ -1,7 +1,7 @@
 //! Customers on different shards concurrently request the same loan, receivable or decision id. Exactly one
 //! of them succeeds.
 
-use crate::test_cluster::{PRODUCT, TestCluster, execute_status, customer};
+use crate::test_cluster::{PRODUCT, TestCluster, customer, execute_status};
 use fen_api::Client;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -92,6 +92,9 @@ async fn decision_id_is_unique_across_shards() {
         };
         let statuses = race(&test_cluster.client, decision).await;
         let rejected = statuses.iter().filter(|status| *status == "exists_with_different_decision");
-        assert!(rejected.count() == statuses.len() - 1 && statuses.contains(&"created".to_owned()), "{statuses:?}");
+        assert!(
+            rejected.count() == statuses.len() - 1 && statuses.contains(&"created".to_owned()),
+            "{statuses:?}"
+        );
     }
 }

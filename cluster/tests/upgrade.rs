@@ -66,7 +66,9 @@ async fn assert_old_release_fails(config: &Config) {
 /// one does.
 async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     let directory = tempfile::tempdir().unwrap();
-    backup::take(&test_cluster.client, &directory.path().join("backup"), false, &|_progress| {}).await.unwrap();
+    backup::take(&test_cluster.client, &directory.path().join("backup"), false, &|_progress| {})
+        .await
+        .unwrap();
     let config = Config {
         cluster: "feed".to_owned(),
         data: directory.path().join("data"),
@@ -123,7 +125,10 @@ async fn rolling_upgrade_activates_new_behaviour() {
         test_cluster.releases[index] = Release::NEXT;
         test_cluster.start(index).await;
         let target = paid.load(Ordering::Relaxed) + 20;
-        wait_until("timed out waiting for payments to resume", async || paid.load(Ordering::Relaxed) >= target).await;
+        wait_until("timed out waiting for payments to resume", async || {
+            paid.load(Ordering::Relaxed) >= target
+        })
+        .await;
         if index < 2 {
             wait_until("timed out waiting for the error to name the outdated node", async || {
                 let rejected = test_cluster.client.upgrade(None).await.unwrap_err().to_string();
@@ -136,11 +141,17 @@ async fn rolling_upgrade_activates_new_behaviour() {
     assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(Release::CURRENT.behaviour));
     let unknown = test_cluster.client.upgrade(Some(next + 1)).await.unwrap_err().to_string();
     assert!(unknown.contains("not known everywhere"), "{unknown}");
-    wait_until("timed out waiting for all nodes to support the version", async || test_cluster.client.upgrade(None).await.is_ok()).await;
-    wait_until("timed out waiting for the shards to activate the version", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
-        .await;
+    wait_until("timed out waiting for all nodes to support the version", async || {
+        test_cluster.client.upgrade(None).await.is_ok()
+    })
+    .await;
+    wait_until("timed out waiting for the shards to activate the version", async || {
+        test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty())
+    })
+    .await;
     let target = paid.load(Ordering::Relaxed) + 20;
-    wait_until("timed out waiting for payments to resume", async || paid.load(Ordering::Relaxed) >= target).await;
+    wait_until("timed out waiting for payments to resume", async || paid.load(Ordering::Relaxed) >= target)
+        .await;
     stop.store(true, Ordering::Relaxed);
     payer.await.unwrap();
 
@@ -149,8 +160,10 @@ async fn rolling_upgrade_activates_new_behaviour() {
     assert_verifies(&test_cluster.client).await;
     assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(next));
     test_cluster.client.add_shard(3, vec![2, 3, 1], 0).await.unwrap();
-    wait_until("timed out waiting for the new shard", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
-        .await;
+    wait_until("timed out waiting for the new shard", async || {
+        test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty())
+    })
+    .await;
     assert_verifies(&test_cluster.client).await;
     assert_restore_preserves_version(&test_cluster).await;
 

@@ -27,5 +27,8 @@ pub fn releases() -> Vec<PathBuf> {
 
 /// Returns the recorded entries that no longer exist.
 pub fn missing_entries<'a>(recorded: &'a str, current: &std::collections::BTreeSet<String>) -> Vec<&'a str> {
-    recorded.lines().filter(|line| !line.starts_with('#') && !line.is_empty() && !current.contains(*line)).collect()
+    recorded
+        .lines()
+        .filter(|line| !line.starts_with('#') && !line.is_empty() && !current.contains(*line))
+        .collect()
 }

@@ -28,7 +28,9 @@ pub fn words(directory: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::E
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
             if path.is_dir() && !name.starts_with('.') && !INTERNAL_DIRECTORIES.contains(&name) {
                 directories.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") && !name.contains(".generated.") {
+            } else if path.extension().is_some_and(|extension| extension == "rs")
+                && !name.contains(".generated.")
+            {
                 let text = std::fs::read_to_string(&path)?;
                 let tokens: TokenStream =
                     text.parse().map_err(|error| format!("{}: {error}", path.display()))?;
@@ -40,8 +42,9 @@ pub fn words(directory: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::E
 }
 
 fn is_external_name(text: &str) -> bool {
-    let is_allowed =
-        |character: char| character.is_ascii_lowercase() || character.is_ascii_digit() || "_-./{}".contains(character);
+    let is_allowed = |character: char| {
+        character.is_ascii_lowercase() || character.is_ascii_digit() || "_-./{}".contains(character)
+    };
     text.len() > 1
         && text.starts_with(|first: char| first.is_ascii_lowercase() || first == '/')
         && text.ends_with(|last: char| last.is_ascii_alphanumeric() || last == '}')
@@ -102,7 +105,9 @@ fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<St
         match token {
             TokenTree::Literal(literal) => collect_from_literal(&literal.to_string(), words),
             TokenTree::Ident(name) if name == "struct" || name == "enum" => is_type = true,
-            TokenTree::Punct(punct) if punct.as_char() == ';' => (is_serde, is_type) = (in_response_macro, false),
+            TokenTree::Punct(punct) if punct.as_char() == ';' => {
+                (is_serde, is_type) = (in_response_macro, false)
+            }
             TokenTree::Group(group) => {
                 let text = group.stream().to_string();
                 if group.delimiter() == Delimiter::Bracket && text.starts_with("derive") {

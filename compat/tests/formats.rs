@@ -106,7 +106,9 @@ fn normalised_log(disk: &Arc<dyn Disk>) -> Vec<u8> {
     let (directory, options) = (Path::new("log"), WalOptions::new(IDENTITY));
     let scratch_disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let ignore_frame = &mut |_, _: RecoveredFrame<'_>| Ok(());
-    let (mut wal, _) = Wal::open(Arc::clone(&scratch_disk), directory, &options, SegmentNumber::FIRST, ignore_frame).unwrap();
+    let (mut wal, _) =
+        Wal::open(Arc::clone(&scratch_disk), directory, &options, SegmentNumber::FIRST, ignore_frame)
+            .unwrap();
     let mut copy = |_, found: RecoveredFrame<'_>| {
         match found {
             RecoveredFrame::Entry(entry) => wal.append(&entry).unwrap(),
@@ -154,7 +156,8 @@ fn written_formats() -> Vec<(String, Vec<u8>)> {
     // A behaviour version is activated by a log entry and stored in checkpoints.
     let behaviour = Behaviour::NEWEST;
     let log_number = format!("log {}.{}.{behaviour}", fen_ledger::DATA_FORMAT, number(&log));
-    let checkpoint = format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{behaviour}", number(&manifest));
+    let checkpoint =
+        format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{behaviour}", number(&manifest));
     vec![
         (log_number, log),
         (checkpoint, [manifest, pages].concat()),

@@ -69,7 +69,8 @@ fn declared_type(line: &str) -> Option<&str> {
     let (kind, rest) = declaration.split_once(' ')?;
     let is_type =
         matches!(kind, "struct" | "enum" | "trait" | "union") || kind == "type" && !line.starts_with(' ');
-    let end = rest.find(|character: char| !character.is_alphanumeric() && character != '_').unwrap_or(rest.len());
+    let end =
+        rest.find(|character: char| !character.is_alphanumeric() && character != '_').unwrap_or(rest.len());
     (is_type && rest.starts_with(|first: char| first.is_ascii_uppercase())).then(|| &rest[..end])
 }
 

@@ -71,7 +71,11 @@ fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Co
             // The order of enum values and parameter references is irrelevant.
             let is_present = |old: &Value| {
                 new.iter().any(|new| {
-                    let mut trial = Comparison { seen: comparison.seen.clone(), missing_paths: Vec::new(), ..*comparison };
+                    let mut trial = Comparison {
+                        seen: comparison.seen.clone(),
+                        missing_paths: Vec::new(),
+                        ..*comparison
+                    };
                     collect_missing(old, new, location, &mut trial);
                     trial.missing_paths.is_empty()
                 })
@@ -91,8 +95,14 @@ fn no_rest_route_parameter_or_field_is_removed() {
     let current = parse(&workspace().join("cluster/api/openapi.json"));
     for release in releases() {
         let old = parse(&release.join("openapi.json"));
-        let mut comparison = Comparison { old: &old, new: &current, seen: BTreeSet::new(), missing_paths: Vec::new() };
+        let mut comparison =
+            Comparison { old: &old, new: &current, seen: BTreeSet::new(), missing_paths: Vec::new() };
         collect_missing(&old, &current, "", &mut comparison);
-        assert!(comparison.missing_paths.is_empty(), "removed since {}: {:#?}", release.display(), comparison.missing_paths);
+        assert!(
+            comparison.missing_paths.is_empty(),
+            "removed since {}: {:#?}",
+            release.display(),
+            comparison.missing_paths
+        );
     }
 }

@@ -89,8 +89,10 @@ fn bytes_in(directory: &Path) -> u64 {
 
 fn written() -> u64 {
     let io = fs::read_to_string("/proc/self/io").expect("/proc/self/io is readable");
-    let line =
-        io.lines().find_map(|line| line.strip_prefix("write_bytes: ")).expect("/proc/self/io has write_bytes");
+    let line = io
+        .lines()
+        .find_map(|line| line.strip_prefix("write_bytes: "))
+        .expect("/proc/self/io has write_bytes");
     line.parse().expect("a number")
 }
 
@@ -187,7 +189,8 @@ fn timed<T>(times: usize, mut before: impl FnMut(), mut work: impl FnMut(usize) 
 
 fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
     let mut table: Vec<[String; 3]> = Vec::new();
-    let mut record = |name: &str, took: String, target: &str| table.push([name.to_owned(), took, target.to_owned()]);
+    let mut record =
+        |name: &str, took: String, target: &str| table.push([name.to_owned(), took, target.to_owned()]);
     let ledger = open(dir, true);
     for (name, account_id, limit, target) in [
         ("last 10 of the hot account", HOT, 10, ""),

@@ -46,7 +46,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
 
     let rate = Percent::parse("0.05").ok_or("invalid percentage rate")?;
-    let terms = SpecifiedTerms { rate: Some(Rate::daily(rate)), periods: Some(5), ..SpecifiedTerms::default() };
+    let terms =
+        SpecifiedTerms { rate: Some(Rate::daily(rate)), periods: Some(5), ..SpecifiedTerms::default() };
     let opening = Opening {
         product_id: 101,
         account_id: ANNA,
@@ -54,8 +55,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         terms,
         ..Opening::default()
     };
-    let order =
-        |id, on: &str, action| day(on).map(|effective_on| LoanOrder { id, loan_id: 5, effective_on, act: action });
+    let order = |id, on: &str, action| {
+        day(on).map(|effective_on| LoanOrder { id, loan_id: 5, effective_on, act: action })
+    };
     let events = vec![order(1, "2026-03-02", LoanAction::Disburse(Box::new(opening)))?];
     if let LoanReply::Orders(outcomes) = ledger.loans(&LoanCommand::Orders(events))? {
         outcomes.all_created()?;

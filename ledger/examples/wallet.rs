@@ -37,7 +37,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     // The bank's cash account may go below zero. Customer accounts may not.
     let customer_flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS | AccountFlags::HISTORY;
-    let accounts = [account(CASH, AccountFlags::NONE), account(ANNA, customer_flags), account(SHOP, customer_flags)];
+    let accounts =
+        [account(CASH, AccountFlags::NONE), account(ANNA, customer_flags), account(SHOP, customer_flags)];
     ledger.create_accounts(&accounts)?.all_created()?;
 
     // The id is an idempotency key: a retry after a lost connection returns `exists`.

@@ -31,10 +31,10 @@
 //! **Invariants.** The log records the caller whenever it changes, and history seals that record together
 //! with the transfers. Entries written before callers were recorded return `None`.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use crate::{Body, Ledger, Ticket};
-use fen_book::callers::{RecordedCallers, NAME_MAX, caller_before};
+use fen_book::callers::{NAME_MAX, RecordedCallers, caller_before};
 use fen_book::{AccountFlags, AccountId, Book, RecordNumber, Timestamp, TransferId};
 use fen_store::journal::Journal;
 use std::ops::Deref;
@@ -119,7 +119,12 @@ fn caller_records(caller_records: &RecordedCallers, number: RecordNumber) -> Opt
 }
 
 /// Finds the last caller recorded before a tail record and before a timestamp.
-fn caller_before_record(book: &Book, callers: &RecordedCallers, number: RecordNumber, timestamp: Timestamp) -> CallerLookup {
+fn caller_before_record(
+    book: &Book,
+    callers: &RecordedCallers,
+    number: RecordNumber,
+    timestamp: Timestamp,
+) -> CallerLookup {
     let tail_start = book.tail_start();
     match book.tail_caller_named(number, timestamp) {
         Some(name) => CallerLookup::Found(name),
@@ -131,11 +136,16 @@ fn caller_before_record(book: &Book, callers: &RecordedCallers, number: RecordNu
 
 /// Finds the caller of the tail record with this number, or of whatever immediately precedes it.
 fn tail_caller(book: &Book, callers: &RecordedCallers, number: RecordNumber) -> CallerLookup {
-    caller_records(callers, number).unwrap_or_else(|| caller_before_record(book, callers, number, Timestamp::MAX))
+    caller_records(callers, number)
+        .unwrap_or_else(|| caller_before_record(book, callers, number, Timestamp::MAX))
 }
 
 /// Finds the caller of a sealed record.
-fn sealed_caller(journal: &Journal, callers: &RecordedCallers, number: RecordNumber) -> LedgerResult<Option<String>> {
+fn sealed_caller(
+    journal: &Journal,
+    callers: &RecordedCallers,
+    number: RecordNumber,
+) -> LedgerResult<Option<String>> {
     match caller_records(callers, number) {
         Some(CallerLookup::Found(name)) => Ok(Some(name)),
         Some(_) => Ok(None),
@@ -210,7 +220,9 @@ pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec
         names.push(match (lookups, journal) {
             (CallerLookup::Found(name), _) => Some(name),
             (CallerLookup::Unknown, _) | (_, None) => None,
-            (CallerLookup::Sealed(number), Some(journal)) => search_sealed(journal, &callers, number, Timestamp::MAX)?,
+            (CallerLookup::Sealed(number), Some(journal)) => {
+                search_sealed(journal, &callers, number, Timestamp::MAX)?
+            }
             (CallerLookup::InJournal, Some(journal)) => {
                 let found = journal.find_transfers_before(tail_start, &[*id]).map_err(corrupt_history)?;
                 match found.first().map(|(_, found)| found.number) {
@@ -250,4 +262,4 @@ fn search_sealed(
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{requested_by as asked_by};
+pub use self::requested_by as asked_by;

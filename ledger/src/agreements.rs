@@ -24,7 +24,7 @@
 //! ```
 
 use crate::past::Past as _;
-use crate::{AccountId, LedgerResult, Ledger};
+use crate::{AccountId, Ledger, LedgerResult};
 
 pub use fen_book::agreement::command::{
     AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder, Correction,
@@ -35,7 +35,7 @@ pub use fen_book::customer::{Customer, CustomerRecord};
 pub use fen_book::deposit::product::{Charges, DepositProduct};
 pub use fen_book::deposit::sweep::Sweep;
 pub use fen_book::deposit::view::DepositView;
-pub use fen_book::purpose::register::{Held, AccountRestrictions};
+pub use fen_book::purpose::register::{AccountRestrictions, Held};
 pub use fen_book::purpose::rule::SpendingRule;
 pub use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 pub use fen_book::receivables::status::ReceivableStatus;
@@ -99,4 +99,7 @@ impl Ledger {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{AgreementAction as AgreementAct, AccountRestrictions as Standing, ReceivableAction as ReceivableAct, AssignmentView as HandoverView};
+pub use self::{
+    AccountRestrictions as Standing, AgreementAction as AgreementAct, AssignmentView as HandoverView,
+    ReceivableAction as ReceivableAct,
+};

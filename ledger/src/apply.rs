@@ -6,7 +6,7 @@
 //! wait for the rebuild and then get their normal replies.
 
 use crate::checkpoint::CheckpointWork;
-use crate::error::{LedgerResult, LedgerError};
+use crate::error::{LedgerError, LedgerResult};
 use crate::log::{Logged, send_reply};
 use crate::notification::Notification;
 use crate::recovery::{Rebuilt, Recoverer};

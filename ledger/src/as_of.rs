@@ -7,7 +7,7 @@
 //! **Invariants.** All accounts are reported as of one timestamp. The book keeps running while segments are
 //! read, and any chunk sealed in the meantime is read before the result is built.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use crate::statement::{Bound, bound};
 use fen_book::accounts::shown;

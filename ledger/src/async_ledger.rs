@@ -4,7 +4,7 @@
 //! first query, up to [`THREADS_MAX`], and end with the ledger. A panic in a query is reported only to its
 //! caller.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::stop::{StopReason, catch_panic};
 use crate::{Body, Coming, Ledger};
 use crossbeam_channel::{Receiver, Sender, unbounded};

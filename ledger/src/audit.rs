@@ -113,7 +113,10 @@ impl Audit {
     }
 
     /// Checks all loans in batches.
-    pub(crate) fn check_loans(mut self, mut check_batch: impl FnMut(u32) -> LedgerResult<Vec<String>>) -> LedgerResult<Self> {
+    pub(crate) fn check_loans(
+        mut self,
+        mut check_batch: impl FnMut(u32) -> LedgerResult<Vec<String>>,
+    ) -> LedgerResult<Self> {
         let loans = u32::try_from(self.loans).unwrap_or(u32::MAX);
         for first in (0..loans).step_by(LIVES as usize) {
             check_batch(first)?.into_iter().for_each(|message| self.record_error(message));
@@ -235,7 +238,10 @@ impl Recount {
         } else {
             self.audit.transfers += 1;
             if record.timestamp.get() <= self.last_transfer_timestamp {
-                self.record_error(format!("transfer {} does not have a later timestamp than the previous one", record.id));
+                self.record_error(format!(
+                    "transfer {} does not have a later timestamp than the previous one",
+                    record.id
+                ));
             }
             self.last_transfer_timestamp = record.timestamp.get();
         }

@@ -1,6 +1,6 @@
 //! The owned events of a command, as they pass from the caller through the log to the book.
 
-use crate::error::{LedgerResult, LedgerError};
+use crate::error::{LedgerError, LedgerResult};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::batches::BatchOrder;
 use fen_book::callers::NAME_MAX;

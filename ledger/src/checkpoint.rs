@@ -147,7 +147,9 @@ impl Checkpoints {
                     let _disconnected = self.notifications.send(Notification::CheckpointDone);
                 }
                 Err(error) => {
-                    let _disconnected = self.notifications.send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                    let _disconnected = self
+                        .notifications
+                        .send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
                     return;
                 }
             }

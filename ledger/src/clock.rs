@@ -17,6 +17,8 @@ pub struct SystemClock;
 impl Clock for SystemClock {
     fn now(&self) -> Timestamp {
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Timestamp::new(u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX).min(fen_book::TIMESTAMP_MAX.get()))
+        Timestamp::new(
+            u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX).min(fen_book::TIMESTAMP_MAX.get()),
+        )
     }
 }

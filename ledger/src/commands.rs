@@ -1,7 +1,7 @@
 //! Typed wrappers around [`Ledger::submit`], each with its own reply type. An [`Actor`] has the same methods,
 //! and an [`AsyncLedger`] has async versions.
 
-use crate::{Actor, LedgerResult, AsyncLedger, Body, Ledger};
+use crate::{Actor, AsyncLedger, Body, Ledger, LedgerResult};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::batches::{BatchOrder, BatchReply};

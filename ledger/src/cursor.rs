@@ -7,7 +7,7 @@
 //! **Invariants.** A page that starts at a cursor returns exactly the entries after it, regardless of what
 //! was booked since. Tested in `ledger/tests/history`.
 
-use crate::error::{LedgerResult, LedgerError};
+use crate::error::{LedgerError, LedgerResult};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use fen_book::{AccountId, RecordNumber, Timestamp, Transfer};
 use std::fmt;
@@ -65,13 +65,17 @@ impl Cursor {
     /// Checks that the cursor matches the query's account and direction.
     pub(crate) fn check(&self, account_id: AccountId, direction: Direction) -> LedgerResult<()> {
         if self.account_id != account_id {
-            let reason =
-                format!("it belongs to account {}, but the query is for account {account_id}", self.account_id);
+            let reason = format!(
+                "it belongs to account {}, but the query is for account {account_id}",
+                self.account_id
+            );
             return Err(cursor_error(&reason));
         }
         if self.direction != direction {
             let (cursor_order, query_order) = (self.direction.description(), direction.description());
-            return Err(cursor_error(&format!("it belongs to a statement sorted {cursor_order}, but this one is sorted {query_order}")));
+            return Err(cursor_error(&format!(
+                "it belongs to a statement sorted {cursor_order}, but this one is sorted {query_order}"
+            )));
         }
         Ok(())
     }
@@ -116,8 +120,7 @@ impl FromStr for Cursor {
     type Err = LedgerError;
 
     fn from_str(text: &str) -> LedgerResult<Self> {
-        let malformed =
-            || cursor_error(&"it is not a statement cursor: pass the value of `next` unchanged");
+        let malformed = || cursor_error(&"it is not a statement cursor: pass the value of `next` unchanged");
         let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| malformed())?;
         if bytes.len() != BYTES {
             return Err(malformed());
@@ -129,7 +132,8 @@ impl FromStr for Cursor {
         if body[0] != VERSION || body[1] > 1 {
             return Err(cursor_error(&"it was issued by a newer release: use that release"));
         }
-        let read_u64 = |offset: usize| body[offset..].first_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
+        let read_u64 =
+            |offset: usize| body[offset..].first_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
         let account = body[2..].first_chunk::<16>().map_or(0, |bytes| u128::from_be_bytes(*bytes));
         Ok(Self {
             account_id: AccountId::new(account),

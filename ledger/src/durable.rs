@@ -10,16 +10,16 @@ use crate::apply::{Apply, Progress, ReadRequest};
 use crate::body::Body;
 use crate::checkpoint::Checkpoints;
 use crate::clock::Clock;
-use crate::error::{LedgerResult, LedgerError};
+use crate::error::{LedgerError, LedgerResult};
 use crate::log::{Log, Submission};
 use crate::lookup::Indexer;
+use crate::maintenance::MaintenanceWorker;
 use crate::notification::Notification;
-use crate::skipped::{SkippedCommand, SkippedList};
-use crate::recovery::{Recovered, Recovery, MalformedEntry, checkpoint_header, recover};
+use crate::recovery::{MalformedEntry, Recovered, Recovery, checkpoint_header, recover};
 use crate::seal::Sealer;
 use crate::shard::Shard;
+use crate::skipped::{SkippedCommand, SkippedList};
 use crate::stop::{StopReason, catch_panic, spawn};
-use crate::maintenance::MaintenanceWorker;
 use crossbeam_channel::{Sender, TrySendError, bounded, unbounded};
 use fen_book::{Reply, Timestamp};
 use fen_lookup::Lookup;
@@ -86,7 +86,8 @@ impl Durable {
         options: &Options,
         lookup: Option<Lookup>,
     ) -> LedgerResult<Self> {
-        let Recovered { shard, store, wal, recovery, replayed_bytes, malformed: unreadable, recoverer } = recover(disk)?;
+        let Recovered { shard, store, wal, recovery, replayed_bytes, malformed: unreadable, recoverer } =
+            recover(disk)?;
         let (identity, skipped) = (recoverer.identity, recoverer.skipped.clone());
         let (submissions, submitted) = bounded::<Submission>(options.queue_commands_max);
         let (reads, read_queue) = unbounded::<ReadRequest>();
@@ -96,7 +97,8 @@ impl Durable {
         let (to_checkpoint, checkpoint_queue) = bounded(8);
         let (sealed, sealed_queue) = bounded(1);
         let release = Arc::new(AtomicU64::new(0));
-        let (disk_space, seal_disk_space, stop) = (DiskSpace::default(), DiskSpace::default(), StopReason::default());
+        let (disk_space, seal_disk_space, stop) =
+            (DiskSpace::default(), DiskSpace::default(), StopReason::default());
         let header = checkpoint_header(&store);
         let checkpointed_chunk = Arc::new(AtomicU32::new(header.book.chunk));
         // Set this before the first read can arrive, rather than when the apply thread starts.

@@ -9,7 +9,7 @@
 //! amounts therefore add up to the trial balance, and pending amounts less their resolutions to the amount
 //! reserved. Tested in `ledger/tests/export.rs` and, with external tools, by `ops/export/check`.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use crate::proof::TailRecords;
 use crate::statement::{Period, timestamps};
@@ -135,11 +135,16 @@ pub struct ExportPage {
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-pub fn page(history: &impl Past, request: &ExportRequest, page_request: PageRequest) -> LedgerResult<ExportPage> {
+pub fn page(
+    history: &impl Past,
+    request: &ExportRequest,
+    page_request: PageRequest,
+) -> LedgerResult<ExportPage> {
     let period = request.period;
     let (start, size) = history.look(move |book| (ExportStart::of(book, &period), record_count(book)))?;
     let below = page_request.below.unwrap_or(size).min(size);
-    let from = if page_request.from.is_zero() { start.first_record(history.journal()) } else { page_request.from };
+    let from =
+        if page_request.from.is_zero() { start.first_record(history.journal()) } else { page_request.from };
     let mut end = below.min(RecordNumber::new(from.get().saturating_add(RECORDS_PER_PAGE)));
     let mut tail = Vec::new();
     if history.journal().is_some() && from < start.tail_start {
@@ -205,7 +210,13 @@ impl ExportStart {
         {
             first = Timestamp::ZERO;
         }
-        Self { first, end, days: book.loans().days().clone(), explicit_value_dates, tail_start: book.tail_start() }
+        Self {
+            first,
+            end,
+            days: book.loans().days().clone(),
+            explicit_value_dates,
+            tail_start: book.tail_start(),
+        }
     }
 
     /// Returns the first record of the range, or the start of the part that contains it if that part is

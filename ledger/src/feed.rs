@@ -20,7 +20,7 @@
 //! repayments appear as their transfers, which carry the event's id, loan, operation, date and amount. Terms
 //! that a loan has in addition to its product's are stored with the loan. Tested in `ledger/tests/history`.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use fen_book::loan::control::product_bits;
 use fen_book::loan::product::ProductId;
@@ -150,7 +150,8 @@ impl FeedRequest {
         self.ledger.is_none_or(|ledger| ledger == record.ledger.get())
             && self.code.is_none_or(|code| code == record.code.get())
             && self.product.is_none_or(|product| {
-                is_control_account_of(product, record.debit_account_id) || is_control_account_of(product, record.credit_account_id)
+                is_control_account_of(product, record.debit_account_id)
+                    || is_control_account_of(product, record.credit_account_id)
             })
     }
 
@@ -390,7 +391,8 @@ impl PageBuilder {
 fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest) -> LedgerResult<FeedPage> {
     let [accounts, records] = tail_page.totals;
     let from = request.from;
-    let foreign_position = |detail: &str| Err(cursor_error(&format!("it is from another ledger or shard: {detail}")));
+    let foreign_position =
+        |detail: &str| Err(cursor_error(&format!("it is from another ledger or shard: {detail}")));
     if from.records > records || from.accounts > accounts {
         return foreign_position("it is beyond the end of this ledger's history");
     }
@@ -422,12 +424,14 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
         None => true,
     };
     let begin = page.output.next.records;
-    let is_complete = reached && (begin..).zip(tail_page.tail).all(|(number, record)| page.push_record(number, record));
+    let is_complete =
+        reached && (begin..).zip(tail_page.tail).all(|(number, record)| page.push_record(number, record));
     if page.non_money_records.is_within() {
         // The tail excerpt ended inside the record, so the next page starts with it.
         page.output.next = page.non_money_from;
     }
-    let is_complete = is_complete && page.output.next.records == records && page.push_accounts(Timestamp::MAX);
+    let is_complete =
+        is_complete && page.output.next.records == records && page.push_accounts(Timestamp::MAX);
     let mut page = page.output;
     page.is_end = is_complete && page.next.accounts == accounts;
     Ok(page)
@@ -446,4 +450,4 @@ pub fn page(past: &impl Past, request: &FeedRequest) -> LedgerResult<FeedPage> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{FeedRequest as FeedAsked};
+pub use self::FeedRequest as FeedAsked;

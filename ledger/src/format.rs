@@ -1,6 +1,6 @@
 //! The `FORMAT` file, which marks a directory as a ledger and records its format version and identity.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use fen_store::disk::Disk;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -55,8 +55,9 @@ fn parse(text: &str) -> LedgerResult<Format> {
             return Err(open_error(&text));
         }
         Ok(version) => {
-            let text =
-                format!("it has format {version}, but this release supports up to {VERSION}: use a newer release");
+            let text = format!(
+                "it has format {version}, but this release supports up to {VERSION}: use a newer release"
+            );
             return Err(open_error(&text));
         }
         Err(_) => return Err(open_error(&format!("its FORMAT file has an invalid version: {version:?}"))),

@@ -1,7 +1,7 @@
 //! History queries. Each combines tail records from the book with sealed records from the journal into one
 //! result.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::lookup::sealed_transfers;
 use crate::past::Past;
 use fen_book::{

@@ -44,6 +44,7 @@ pub mod actor;
 pub mod agreements;
 mod apply;
 pub mod as_of;
+mod async_ledger;
 mod audit;
 mod body;
 pub mod checkpoint;
@@ -53,8 +54,8 @@ mod cursor;
 mod deposit_postings;
 mod digest;
 mod durable;
-pub mod export;
 mod error;
+pub mod export;
 pub mod feed;
 mod format;
 pub mod history;
@@ -62,29 +63,28 @@ pub mod lending;
 pub mod loan_postings;
 mod log;
 pub mod lookup;
+mod maintenance;
 mod memory;
 mod notification;
 mod outcomes;
-pub mod skipped;
 pub mod past;
 pub mod proof;
-mod async_ledger;
 mod recovery;
 pub mod reports;
 mod seal;
 pub mod search;
 pub mod shard;
+pub mod skipped;
 pub mod statement;
 mod stop;
 mod ticket;
-mod maintenance;
 mod totals;
 pub mod turnover;
 
+use crate::async_ledger::QueryPool;
 use crate::durable::Durable;
 use crate::memory::Memory;
 use crate::past::Past as _;
-use crate::async_ledger::QueryPool;
 use crate::shard::Shard;
 use crate::stop::StopReason;
 use fen_lookup::{IndexKind, Lookup};
@@ -93,14 +93,15 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use actor::{Actor, LOCAL};
+pub use async_ledger::AsyncLedger;
 pub use audit::{Audit, AuditPosition, LIVES, SealedAudit};
 pub use body::Body;
 pub use clock::{Clock, SystemClock};
 pub use cursor::{Cursor, Direction};
 pub use deposit_postings::{deposit_posting, deposit_role, receivable_posting};
 pub use durable::Options;
-pub use error::{LedgerResult, LedgerError, Remedy};
-pub use feed::{Change, FeedRequest, FeedPage, FeedPosition};
+pub use error::{LedgerError, LedgerResult, Remedy};
+pub use feed::{Change, FeedPage, FeedPosition, FeedRequest};
 pub use fen_book::batches::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
 pub use fen_book::loan::command::{LoanCommand, LoanReply};
 pub use fen_book::loan::order::LoanId;
@@ -109,16 +110,15 @@ pub use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, BalanceLine, Balances,
     BusinessDate, ChainEnd, ChainOutcome, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
     LedgerCode, LimitChange, OpenPending, OpeningStatus, Outcome, Position, QueryFilter, Receipt, Reply,
-    TIMESTAMP_MAX, SetLimitStatus, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 pub use format::VERSION as DATA_FORMAT;
 pub use loan_postings::{bank_account, control_role, loan_posting};
 pub use outcomes::{AllCreated, Rejected};
-pub use skipped::SkippedCommand;
-pub use async_ledger::AsyncLedger;
-pub use recovery::{CHECKPOINT as CHECKPOINT_FOLDER, Recovery, MalformedEntry};
+pub use recovery::{CHECKPOINT as CHECKPOINT_FOLDER, MalformedEntry, Recovery};
 pub use search::{AccountSearch, FoundTransfers, TransferSearch};
-pub use statement::{Period, Statement, StatementQuery, StatementLine};
+pub use skipped::SkippedCommand;
+pub use statement::{Period, Statement, StatementLine, StatementQuery};
 pub use ticket::{Coming, Ticket};
 pub use totals::{LedgerTotals, Total};
 pub use turnover::{Split, Turnover, TurnoverQuery, Turnovers};
@@ -185,7 +185,8 @@ impl Ledger {
     /// # Errors
     /// Same as [`Ledger::open`].
     pub fn open_with(directory: impl AsRef<Path>, options: &Options) -> LedgerResult<Self> {
-        let disk = RealDisk::open(directory.as_ref()).map_err(|error| LedgerError::Open(error::error_message(&error)))?;
+        let disk = RealDisk::open(directory.as_ref())
+            .map_err(|error| LedgerError::Open(error::error_message(&error)))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
         let lookup = options.secondary_indexes.then(|| Lookup::new(&directory.as_ref().join(LOOKUP_DIR)));
         let durable = Durable::open(&disk, Arc::new(SystemClock), options, lookup)?;
@@ -375,7 +376,12 @@ impl Ledger {
     ///
     /// # Errors
     /// Same as the linked function.
-    pub fn loan_postings(&self, loan: LoanId, direction: Direction, limit: u32) -> LedgerResult<Vec<Transfer>> {
+    pub fn loan_postings(
+        &self,
+        loan: LoanId,
+        direction: Direction,
+        limit: u32,
+    ) -> LedgerResult<Vec<Transfer>> {
         loan_postings::loan_postings(self, loan, direction, limit)
     }
 
@@ -500,7 +506,8 @@ impl Ledger {
         match &self.backend {
             Backend::Memory(memory) => {
                 let guard = lock_and_expire(memory)?;
-                audit::audit_book(&guard.book).check_loans(|first| Ok(audit::audit_loan_batch(&guard.book, first)))
+                audit::audit_book(&guard.book)
+                    .check_loans(|first| Ok(audit::audit_loan_batch(&guard.book, first)))
             }
             Backend::Durable(durable) => {
                 let mut sealed = durable.read(SealedAudit::new)?;
@@ -609,4 +616,9 @@ impl Ledger {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{skipped as passed_over, AuditPosition as AuditPlace, LedgerResult as Answer, LedgerError as Fault, FeedRequest as FeedAsked, TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp, Rejected as Refused, SkippedCommand as PassedOver, MalformedEntry as UnreadableEntry, StatementQuery as StatementAsked, TurnoverQuery as TurnoverAsked};
+pub use self::{
+    AuditPosition as AuditPlace, FeedRequest as FeedAsked, LedgerError as Fault, LedgerResult as Answer,
+    MalformedEntry as UnreadableEntry, Rejected as Refused, SkippedCommand as PassedOver,
+    StatementQuery as StatementAsked, TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp,
+    TurnoverQuery as TurnoverAsked, skipped as passed_over,
+};

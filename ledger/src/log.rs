@@ -3,7 +3,7 @@
 
 use crate::body::Body;
 use crate::clock::Clock;
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::skipped::SkippedList;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 use fen_book::{Behaviour, Reply, Timestamp};
@@ -135,7 +135,10 @@ impl Log {
         if self.current_caller != submission.actor {
             let name = submission.actor.as_deref().unwrap_or_default().to_owned();
             if !self.stage_prefix(Body::Caller(name), staged)? {
-                send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("cannot write the caller's name to the log"))));
+                send_reply(
+                    submission.reply,
+                    Err(LedgerError::DiskFull(Arc::from("cannot write the caller's name to the log"))),
+                );
                 return Ok(());
             }
             self.current_caller.clone_from(&submission.actor);
@@ -167,7 +170,9 @@ impl Log {
             | Body::Loans(_)
             | Body::Agreements(_)
             | Body::Batch(_)
-            | Body::Pulse => Timestamp::new(self.clock.now().get().max(self.last_timestamp.get() + timestamps)),
+            | Body::Pulse => {
+                Timestamp::new(self.clock.now().get().max(self.last_timestamp.get() + timestamps))
+            }
         };
         let index = LogIndex::new(self.last_index.get() + 1);
         let entry = Entry { group: GROUP, index, term: 0, kind, timestamp, body };

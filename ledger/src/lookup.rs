@@ -13,13 +13,14 @@
 //! `ledger/tests/history/lookup.rs`.
 
 use crate::apply::ReadRequest;
-use crate::error::{LedgerResult, LedgerError};
+use crate::error::{LedgerError, LedgerResult};
 use crate::past::Past;
 use crate::stop::StopReason;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use fen_book::{Account, AccountId, AccountSlot, Book, QueryFilter, RecordNumber};
 use fen_lookup::{
-    BrokenIndex, FeedError, IndexEntry, IndexKind, IndexSource, KeyPositions, Lookup, UNIT_POSITIONS, UnitFingerprint,
+    BrokenIndex, FeedError, IndexEntry, IndexKind, IndexSource, KeyPositions, Lookup, UNIT_POSITIONS,
+    UnitFingerprint,
 };
 use fen_store::background::lower_priority;
 use fen_store::disk_space::DiskSpace;
@@ -324,6 +325,11 @@ pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>
         let belongs_to_customer = |account: &Account| {
             customer_of(account.id) == Some(customer) && book.accounts().serves(account.id)
         };
-        indexed.filter(|slot| *slot < all).chain(covered..all).map(account).filter(belongs_to_customer).collect()
+        indexed
+            .filter(|slot| *slot < all)
+            .chain(covered..all)
+            .map(account)
+            .filter(belongs_to_customer)
+            .collect()
     })
 }

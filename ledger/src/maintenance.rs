@@ -27,7 +27,9 @@ impl MaintenanceWorker {
             // A file that could not be preallocated is created on demand, and that path reports the error.
             let _retried_on_demand = self.spares.fill();
             if let Err(error) = self.merge() {
-                let _disconnected = self.notifications.send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                let _disconnected = self
+                    .notifications
+                    .send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
                 return;
             }
         }

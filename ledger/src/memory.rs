@@ -1,7 +1,7 @@
 //! An in-memory ledger: the same book without a disk, and with a manually advanced clock.
 
 use crate::body::Body;
-use crate::error::{LedgerResult, LedgerError};
+use crate::error::{LedgerError, LedgerResult};
 use fen_book::{Behaviour, Book, Prefetch, Reply, TIMESTAMP_MAX, Timestamp};
 
 /// The in-memory backend. The book retains its entire journal.

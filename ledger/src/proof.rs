@@ -13,7 +13,7 @@
 //! which takes about 30 ms per million accounts.
 
 use crate::digest::digest;
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use crate::totals::LedgerTotals;
 use fen_book::non_money::{AGREEMENT_CODE, Applied, CALLER_CODE, last_in};
@@ -22,7 +22,7 @@ use fen_book::{
     TransferId,
 };
 use fen_proof::TreeHash;
-use fen_proof::tree::{self, NEIGHBOURS_MAX, Subtrees, TreeHead, PerfectTree};
+use fen_proof::tree::{self, NEIGHBOURS_MAX, PerfectTree, Subtrees, TreeHead};
 use fen_store::journal::Journal;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -343,7 +343,8 @@ impl<'a> RecordTree<'a> {
             return Ok(None);
         }
         let count = usize::try_from(numbers.end - numbers.start).unwrap_or(usize::MAX);
-        let mut records = self.records_before(numbers.end).take(count).collect::<LedgerResult<Vec<Transfer>>>()?;
+        let mut records =
+            self.records_before(numbers.end).take(count).collect::<LedgerResult<Vec<Transfer>>>()?;
         records.reverse();
         let path = tree::neighbours(self, &numbers, size)?;
         self.persist_roots()?;
@@ -436,7 +437,8 @@ impl Subtrees for RecordTree<'_> {
         }
         let chunk_of = |index: u64| u32::try_from(index).expect("a journal has fewer than 2^32 chunks");
         let levels_below_chunk = CHUNK_LEVEL - level;
-        let (chunk, offset) = (chunk_of(index >> levels_below_chunk), index & ((1 << levels_below_chunk) - 1));
+        let (chunk, offset) =
+            (chunk_of(index >> levels_below_chunk), index & ((1 << levels_below_chunk) - 1));
         if chunk == self.tail.open_number {
             let first = usize::try_from(offset << level).unwrap_or(usize::MAX);
             return Ok(PerfectTree::new(self.open_leaves[first..first + (1 << level)].to_vec()).root());

@@ -9,16 +9,16 @@
 //! This has no cost in normal operation: panics are caught only around a thread's entire work, and no copy of
 //! the book is kept.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::format::{Format, check_or_create};
-use crate::skipped::{SkippedCommand, SkippedList, failure_error};
 use crate::shard::{CheckpointHeader, Shard, touched_ids};
+use crate::skipped::{SkippedCommand, SkippedList, failure_error};
 use crate::stop::panic_message;
 use fen_book::{Chunk, Command, Reply};
 use fen_store::checkpoint::{CheckpointError, PageStore};
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
-use fen_store::wal::{Entry, RecoveredFrame, LogIndex, SegmentNumber, Wal, WalOptions};
+use fen_store::wal::{Entry, LogIndex, RecoveredFrame, SegmentNumber, Wal, WalOptions};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -163,8 +163,9 @@ impl Recoverer {
                     read.map_err(|error| LedgerError::Stopped(error_message(&error)))?;
                     let LogReplay { shard, reply, replayed_bytes, .. } = replay;
                     let reply = reply.filter(|_| shard.applied() == entry);
-                    let reply =
-                        reply.ok_or_else(|| LedgerError::Stopped(Arc::from("the log ended before the entry to be replayed")))?;
+                    let reply = reply.ok_or_else(|| {
+                        LedgerError::Stopped(Arc::from("the log ended before the entry to be replayed"))
+                    })?;
                     return Ok(Rebuilt { shard, reply, replayed_bytes, unsealed });
                 }
                 Err(panic) => suspect = self.handle_failure(replay, &*panic)?,
@@ -207,7 +208,8 @@ struct LogReplay<'a> {
 impl<'a> LogReplay<'a> {
     fn of(shard: Shard, skipped: &'a SkippedList, suspect: Option<u64>) -> Self {
         let checkpoint_index = shard.applied().get();
-        let (suspect_entry, is_applying, replayed_entries, replayed_bytes, malformed, reply) = Default::default();
+        let (suspect_entry, is_applying, replayed_entries, replayed_bytes, malformed, reply) =
+            Default::default();
         Self {
             shard,
             skipped,
@@ -309,7 +311,8 @@ fn is_corruption(open_result: Result<PageStore, CheckpointError>) -> bool {
 
 /// Returns the current checkpoint's header. Without a checkpoint, the entire log is replayed.
 pub(crate) fn checkpoint_header(store: &PageStore) -> CheckpointHeader {
-    let default_header = CheckpointHeader { replay_from: SegmentNumber::FIRST.get(), ..CheckpointHeader::default() };
+    let default_header =
+        CheckpointHeader { replay_from: SegmentNumber::FIRST.get(), ..CheckpointHeader::default() };
     CheckpointHeader::read_from_bytes(store.header()).unwrap_or(default_header)
 }
 

@@ -36,7 +36,9 @@ impl Sealer {
             drop(chunk);
             let Some(sealed) = sealed else { return };
             if let Err(error) = sealed {
-                let _disconnected = self.notifications.send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                let _disconnected = self
+                    .notifications
+                    .send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
                 return;
             }
             let _disconnected = self.notifications.send(Notification::ChunkSealed(number));

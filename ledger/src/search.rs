@@ -15,11 +15,11 @@ use crate::cursor::Direction;
 use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::lookup::{accounts_of, customer_of, sealed_transfers};
 use crate::past::Past;
-use crate::statement::{LINES_MAX, Period, StatementQuery, timestamps, statement};
+use crate::statement::{LINES_MAX, Period, StatementQuery, statement, timestamps};
 use fen_book::clearing::as_submitted;
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountSlot, Amount, Book, Code, LedgerCode, QueryFilter, Timestamp,
-    TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, AccountId, AccountSlot, Amount, Book, Code, LedgerCode, QueryFilter,
+    TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
@@ -77,8 +77,12 @@ impl Bounds<Timestamp> {
     pub fn behind(&self, timestamp: Timestamp, direction: Direction) -> Self {
         let (min, max) = self.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
         match direction {
-            Direction::OldestFirst => (min.max(Timestamp::new(timestamp.get().saturating_add(1)))..=max).into(),
-            Direction::NewestFirst => (min..=max.min(Timestamp::new(timestamp.get().saturating_sub(1)))).into(),
+            Direction::OldestFirst => {
+                (min.max(Timestamp::new(timestamp.get().saturating_add(1)))..=max).into()
+            }
+            Direction::NewestFirst => {
+                (min..=max.min(Timestamp::new(timestamp.get().saturating_sub(1)))).into()
+            }
         }
     }
 }
@@ -376,7 +380,9 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
     let owned_search = search.clone();
     let (tail, below) = history.look(move |book| (scan_tail(book, &owned_search), book.tail_start()))?;
     let mut errors = Vec::new();
-    let Some(journal) = history.journal() else { return Ok(FoundTransfers { transfers: tail, faults: errors }) };
+    let Some(journal) = history.journal() else {
+        return Ok(FoundTransfers { transfers: tail, faults: errors });
+    };
     let mut found = Vec::new();
     if search.direction.is_reversed() {
         found.extend(tail.iter().copied());
@@ -398,7 +404,11 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
 }
 
 /// Returns the entries of one account that match a search.
-fn entries(history: &impl Past, account_id: AccountId, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
+fn entries(
+    history: &impl Past,
+    account_id: AccountId,
+    search: &TransferSearch,
+) -> LedgerResult<FoundTransfers> {
     let (min, max) = search.timestamps();
     let (direction, limit) = (search.direction, LINES_MAX);
     let period = Period::Stamps { min, max };

@@ -4,11 +4,11 @@
 //! [`Prefetch`] holds every sealed record that it can refer to. A chunk is evicted from the book only once it
 //! is durable and indexed in the journal.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use fen_book::home::Slots;
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
-use fen_book::purpose::{RemotePayee, PaymentStep};
+use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::snapshot::{Header, Restore, TablePage};
 use fen_book::{
     AccountId, Behaviour, Book, Chunk, Command, DayEndItem, Named, Prefetch, QueryFilter, RecordNumber,
@@ -90,7 +90,9 @@ impl Shard {
         let restored = Self::restore_beside(store, journal, &mut |page, _| {
             Err(format!("table {} is unknown to this release", page.table))
         });
-        restored.map_err(|error| if let LedgerError::Damaged(message) = error { LedgerError::Open(message) } else { error })
+        restored.map_err(|error| {
+            if let LedgerError::Damaged(message) = error { LedgerError::Open(message) } else { error }
+        })
     }
 
     /// Like [`Shard::restore`], for a checkpoint with additional tables numbered from [`OTHER_TABLES`]. Their
@@ -133,9 +135,13 @@ impl Shard {
         let mut visit = |id: PageId, bytes: &[u8]| {
             if id.table >= OTHER_TABLES { others(id, bytes) } else { restore.page(id.table, id.page, bytes) }
         };
-        store
-            .load(&mut visit)
-            .map_err(|error| if error.is_corruption() { LedgerError::Damaged(error_message(&error)) } else { open_error(&error) })?;
+        store.load(&mut visit).map_err(|error| {
+            if error.is_corruption() {
+                LedgerError::Damaged(error_message(&error))
+            } else {
+                open_error(&error)
+            }
+        })?;
         let book = restore.finish().map_err(|reason| open_error(&reason))?;
         let sealed = journal.chunks();
         if sealed < header.book.chunk {
@@ -204,7 +210,12 @@ impl Shard {
     /// # Errors
     /// Returns [`LedgerError::Stopped`] if history that the command refers to cannot be read, because the
     /// node must not guess.
-    pub fn apply(&mut self, index: LogIndex, command: &Command<'_>, timestamp: Timestamp) -> LedgerResult<Reply> {
+    pub fn apply(
+        &mut self,
+        index: LogIndex,
+        command: &Command<'_>,
+        timestamp: Timestamp,
+    ) -> LedgerResult<Reply> {
         assert!(index.get() == self.applied.get() + 1, "entries must be applied in order without gaps");
         let prefetch = self.prefetch(command)?;
         let first = self.book.tail().next_number();

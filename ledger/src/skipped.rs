@@ -18,7 +18,7 @@
 //! Failing commands are detected in `recovery.rs`.
 
 use crate::body::Body;
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanCommand;
@@ -147,8 +147,10 @@ impl SkippedList {
             return None;
         }
         let command_digest = digest(&body.command());
-        let known =
-            self.all().into_iter().find(|listed| listed.set_aside.is_none() && listed.digest == command_digest)?;
+        let known = self
+            .all()
+            .into_iter()
+            .find(|listed| listed.set_aside.is_none() && listed.digest == command_digest)?;
         Some(failure_error(&known))
     }
 
@@ -194,7 +196,8 @@ fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
     if lines.next() != Some(HEADER) {
         return Err(open_error(&"unsupported format: use a newer release"));
     }
-    let line = |line| SkippedCommand::from_line(line).ok_or_else(|| open_error(&format!("cannot parse {line:?}")));
+    let line =
+        |line| SkippedCommand::from_line(line).ok_or_else(|| open_error(&format!("cannot parse {line:?}")));
     lines.map(line).collect()
 }
 
@@ -288,7 +291,7 @@ const fn agreement_op(operation: &AgreementAction) -> &'static str {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{SkippedCommand as PassedOver};
+pub use self::SkippedCommand as PassedOver;
 
 #[cfg(test)]
 mod tests {

@@ -270,7 +270,11 @@ pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<
 ///
 /// # Errors
 /// Returns [`crate::Fault::Cursor`] if the cursor does not belong to this statement.
-fn finish(journal: Option<&Journal>, tail_part: TailStatement, request: &StatementQuery) -> LedgerResult<Statement> {
+fn finish(
+    journal: Option<&Journal>,
+    tail_part: TailStatement,
+    request: &StatementQuery,
+) -> LedgerResult<Statement> {
     let (days, value_dates) = (tail_part.days, tail_part.value_dates);
     let mut page = Page { limit: request.limit.min(LINES_MAX), days, value_dates, lines: Vec::new() };
     let (account, mut errors) = (tail_part.account, Vec::new());
@@ -293,7 +297,11 @@ fn finish(journal: Option<&Journal>, tail_part: TailStatement, request: &Stateme
             for (bound_balances, numbers) in bound_balances.iter_mut().zip(&numbers) {
                 if bound_balances.is_none() {
                     let before = |number: RecordNumber| {
-                        journal.balances_before(tail_part.slot, tail_part.newest_sealed, number.min(tail_part.tail_start))
+                        journal.balances_before(
+                            tail_part.slot,
+                            tail_part.newest_sealed,
+                            number.min(tail_part.tail_start),
+                        )
                     };
                     // If corruption hides the bound, the balances are still known provided that the corrupt
                     // range has no entry of the account.
@@ -393,4 +401,4 @@ impl Page {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{StatementQuery as StatementAsked};
+pub use self::StatementQuery as StatementAsked;

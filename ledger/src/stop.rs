@@ -4,7 +4,7 @@
 //! A panicking thread drops the reply channels that callers are waiting on before the reason is recorded.
 //! Callers therefore wait briefly for the reason, which [`spawn`] records as soon as the thread has unwound.
 
-use crate::error::{LedgerResult, LedgerError, error_message};
+use crate::error::{LedgerError, LedgerResult, error_message};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -39,7 +39,11 @@ impl StopReason {
 }
 
 /// Starts a ledger thread. If it panics, the panic message becomes the stop reason.
-pub(crate) fn spawn(name: &str, stop: &StopReason, run: impl FnOnce() + Send + 'static) -> LedgerResult<JoinHandle<()>> {
+pub(crate) fn spawn(
+    name: &str,
+    stop: &StopReason,
+    run: impl FnOnce() + Send + 'static,
+) -> LedgerResult<JoinHandle<()>> {
     let stop = stop.clone();
     let guarded_run = move || {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(run)) {

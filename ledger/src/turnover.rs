@@ -14,7 +14,7 @@
 use crate::cursor::Direction;
 use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::past::Past;
-use crate::statement::{LINES_MAX, Period, StatementQuery, timestamps, statement};
+use crate::statement::{LINES_MAX, Period, StatementQuery, statement, timestamps};
 use crate::totals::Total;
 use fen_book::{AccountId, AccountSlot, Amount, Book, BusinessDate, Timestamp, Transfer};
 use fen_store::segment::CodeFlow;
@@ -196,7 +196,8 @@ pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turn
     let mut errors = Vec::new();
     for (index, interval) in tally.intervals.clone().into_iter().enumerate() {
         // Include a corrupt block at either end, so that it is reported.
-        let [first, end] = [interval.first, interval.end].map(|timestamp| journal.numbers_at_timestamp(timestamp));
+        let [first, end] =
+            [interval.first, interval.end].map(|timestamp| journal.numbers_at_timestamp(timestamp));
         let numbers = first.start.min(tail_start)..end.end.min(tail_start);
         let errors_found = journal.flows(&numbers, |flow| tally.add(index, flow));
         errors.extend(errors_found.iter().map(|error| error_message(error)));
@@ -204,7 +205,11 @@ pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turn
     Ok(tally.into_report(errors))
 }
 
-fn account_turnover(history: &impl Past, account_id: AccountId, query: &TurnoverQuery) -> LedgerResult<Turnovers> {
+fn account_turnover(
+    history: &impl Past,
+    account_id: AccountId,
+    query: &TurnoverQuery,
+) -> LedgerResult<Turnovers> {
     let owned_query = *query;
     let mut tally = history.look(move |book| Tally::new(book, &owned_query))?;
     let mut page = StatementQuery {
@@ -230,4 +235,4 @@ fn account_turnover(history: &impl Past, account_id: AccountId, query: &Turnover
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{TurnoverQuery as TurnoverAsked};
+pub use self::TurnoverQuery as TurnoverAsked;

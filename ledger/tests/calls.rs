@@ -8,8 +8,8 @@ use fen_ledger::agreements::{
 use fen_ledger::lending::{Day, LoanCommand};
 use fen_ledger::past::Past as _;
 use fen_ledger::{
-    Account, AccountId, AllCreated as _, Amount, AsyncLedger, BusinessDate, Code, LedgerError, Ledger, LedgerCode,
-    Remedy, Timestamp, Transfer, TransferId,
+    Account, AccountId, AllCreated as _, Amount, AsyncLedger, BusinessDate, Code, Ledger, LedgerCode,
+    LedgerError, Remedy, Timestamp, Transfer, TransferId,
 };
 use std::collections::HashSet;
 use std::pin::pin;
@@ -86,7 +86,9 @@ fn query_panic_affects_only_its_caller() {
     };
     assert_reported(ledger.look(|_| -> u8 { panic!("no such row") }).unwrap_err());
     for _ in 0..20 {
-        assert_reported(block_on(ledger.ask(|_| -> Result<u8, LedgerError> { panic!("no such {}", "row") })).unwrap_err());
+        assert_reported(
+            block_on(ledger.ask(|_| -> Result<u8, LedgerError> { panic!("no such {}", "row") })).unwrap_err(),
+        );
     }
     ledger.create_accounts(&[account(1), account(2)]).unwrap().all_created().unwrap();
     assert_eq!(ledger.create_transfers(&[payment(7)]).unwrap()[0].status.name(), "created");
@@ -123,7 +125,8 @@ fn holds_are_returned_with_the_account() {
     let ledger = Ledger::in_memory(Timestamp::new(1));
     ledger.create_accounts(&[account(2)]).unwrap().all_created().unwrap();
     let action = AgreementAction::Hold { reference: 7, amount: Amount::new(500), released_by: Vec::new() };
-    let order = AgreementOrder { account_id: AccountId::new(2), effective_on: BusinessDate::new(0), act: action };
+    let order =
+        AgreementOrder { account_id: AccountId::new(2), effective_on: BusinessDate::new(0), act: action };
     ledger.agreements(&AgreementCommand::Orders(vec![order])).unwrap().all_created().unwrap();
     let rules = ledger.lookup_rules(&[AccountId::new(2)]).unwrap().remove(0).unwrap();
     assert_eq!(rules.standing.holds[&7].amount, Amount::new(500));

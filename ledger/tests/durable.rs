@@ -6,9 +6,8 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_ledger::{
-    Account, AccountFilter, AccountFlags, AccountId, Amount, LedgerResult, BusinessDate, Code,
-    CreateTransferStatus, LedgerError, Ledger, LedgerCode, Options, QueryFilter, Transfer, TransferFlags,
-    TransferId,
+    Account, AccountFilter, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateTransferStatus,
+    Ledger, LedgerCode, LedgerError, LedgerResult, Options, QueryFilter, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::{Percent, Period, PeriodUnit, Rate};
 use std::path::Path;
@@ -52,7 +51,8 @@ fn fill(ledger: &Ledger, ids: std::ops::Range<u128>) -> LedgerResult<()> {
     for batch in all.chunks(8_000) {
         for outcome in ledger.create_transfers(batch)? {
             let accepted = [CreateTransferStatus::Created, CreateTransferStatus::AccountsMustBeDifferent];
-            let is_accepted = accepted.contains(&outcome.status) || outcome.status == CreateTransferStatus::Exists;
+            let is_accepted =
+                accepted.contains(&outcome.status) || outcome.status == CreateTransferStatus::Exists;
             assert!(is_accepted, "{}", outcome.status);
         }
     }
@@ -230,7 +230,11 @@ fn open_rejects_locked_or_incompatible_directory() {
     let directory = tempfile::tempdir().unwrap();
     let first = Ledger::open(directory.path()).unwrap();
     let second = Ledger::open(directory.path());
-    assert!(matches!(&second, Err(LedgerError::Open(message)) if message.contains("in use")), "{:?}", second.err());
+    assert!(
+        matches!(&second, Err(LedgerError::Open(message)) if message.contains("in use")),
+        "{:?}",
+        second.err()
+    );
     drop(first);
     drop(Ledger::open(directory.path()).unwrap());
     std::fs::write(directory.path().join("FORMAT"), "fen ledger, format 99\nidentity 1\n").unwrap();
@@ -261,7 +265,10 @@ fn examples_run_and_are_idempotent() {
             let output = std::process::Command::new(programs.join(example)).arg(ledger_dir).output().unwrap();
             let stdout = String::from_utf8_lossy(&output.stdout);
             let errors = String::from_utf8_lossy(&output.stderr);
-            assert!(output.status.success() && stdout.contains(expected), "{example}, {run} run: {stdout}{errors}");
+            assert!(
+                output.status.success() && stdout.contains(expected),
+                "{example}, {run} run: {stdout}{errors}"
+            );
         }
     }
 }

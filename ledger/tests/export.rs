@@ -3,9 +3,9 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use fen_ledger::export::{ExportRequest, ExportLine, RecordKind};
+use fen_ledger::export::{ExportLine, ExportRequest, RecordKind};
 use fen_ledger::{
-    Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, Period, Timestamp, SystemClock, Transfer,
+    Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, Period, SystemClock, Timestamp, Transfer,
     TransferFlags, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};

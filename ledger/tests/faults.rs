@@ -2,8 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_ledger::{
-    Account, AccountId, Amount, Code, CreateTransferStatus, LedgerError, Ledger, LedgerCode, Options, SystemClock,
-    Transfer, TransferId,
+    Account, AccountId, Amount, Code, CreateTransferStatus, Ledger, LedgerCode, LedgerError, Options,
+    SystemClock, Transfer, TransferId,
 };
 use fen_store::checkpoint::PageStore;
 use fen_store::disk::{Disk, MemoryDisk};
@@ -130,11 +130,7 @@ fn full_disk_rejects_writes_serves_reads_and_recovers() {
     };
     assert!(matches!(rejected, LedgerError::DiskFull(_)), "{rejected}");
     let payer = ledger.lookup_accounts(&[AccountId::new(1)]).unwrap()[0].unwrap();
-    assert_eq!(
-        payer.debits_posted,
-        Amount::new(next - 1),
-        "only acknowledged transfers were applied"
-    );
+    assert_eq!(payer.debits_posted, Amount::new(next - 1), "only acknowledged transfers were applied");
     disk.set_capacity(None);
     let deadline = Instant::now() + CHECKPOINT_TIMEOUT;
     let status = loop {

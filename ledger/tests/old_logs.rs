@@ -9,8 +9,8 @@ use fen_book::loan::product::{Band, Limits, Product};
 use fen_book::{Behaviour, Command};
 use fen_ledger::past::Past as _;
 use fen_ledger::{
-    Account, AccountId, Amount, Body, Code, CreateTransferStatus, LedgerError, Ledger, LedgerCode, LoanCommand,
-    Options, Timestamp, SystemClock, Transfer, TransferId,
+    Account, AccountId, Amount, Body, Code, CreateTransferStatus, Ledger, LedgerCode, LedgerError,
+    LoanCommand, Options, SystemClock, Timestamp, Transfer, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalOptions};

@@ -9,8 +9,8 @@ use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::planted::plant;
 use fen_ledger::{
-    Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, LedgerError, Ledger, LedgerCode,
-    Options, SkippedCommand, SystemClock, Transfer, TransferId,
+    Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, Ledger, LedgerCode,
+    LedgerError, Options, SkippedCommand, SystemClock, Transfer, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_terms::{Day, Percent, Period, PeriodUnit, Rate};
@@ -157,7 +157,12 @@ fn day_end_quarantines_only_the_failing_loan() {
     let lend = |(id, loan_id)| {
         let opening =
             Opening { product_id: 7, account_id: BANK, amount: Amount::new(10_000), ..Opening::default() };
-        LoanOrder { id, loan_id, effective_on: date("2026-01-01"), act: LoanAction::Disburse(Box::new(opening)) }
+        LoanOrder {
+            id,
+            loan_id,
+            effective_on: date("2026-01-01"),
+            act: LoanAction::Disburse(Box::new(opening)),
+        }
     };
     ledger.loans(&LoanCommand::Orders([(21, 11), (22, FAILING_ID), (23, 13)].map(lend).to_vec())).unwrap();
     plant(FAILING_ID);

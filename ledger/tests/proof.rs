@@ -5,7 +5,8 @@
 
 use fen_ledger::proof::Content;
 use fen_ledger::{
-    Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, Timestamp, SystemClock, Transfer, TransferId,
+    Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, SystemClock, Timestamp, Transfer,
+    TransferId,
 };
 use fen_proof::TreeHash;
 use fen_proof::tree::{TreeHead, check_consistency, check_inclusion};

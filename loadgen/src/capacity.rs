@@ -13,7 +13,7 @@
 //! The tests below use synthetic runs with known costs.
 
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{to_f64, ratio};
+use crate::measure::{ratio, to_f64};
 use crate::report::RunReport;
 use serde::Serialize;
 
@@ -170,7 +170,8 @@ impl Capacity {
         }
         let samples: Vec<Sample> = reports.iter().map(Sample::of).collect::<LoadResult<_>>()?;
         let line = |metric: fn(&Sample) -> f64| {
-            let points: Vec<(f64, f64)> = samples.iter().map(|sample| (sample.shards, metric(sample))).collect();
+            let points: Vec<(f64, f64)> =
+                samples.iter().map(|sample| (sample.shards, metric(sample))).collect();
             CostLine::fit(&points)
         };
         let shards = reports.iter().map(|report| report.shards);

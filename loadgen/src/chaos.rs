@@ -17,8 +17,8 @@
 //! Limits: three nodes, and at most one replica of a shard with a lost or corrupt disk. Packet loss and
 //! reordering are deliberately left to the simulator (`cluster/testing/sim`).
 
-pub mod sandbox;
 mod faults;
+pub mod sandbox;
 
 pub use faults::ChaosFault;
 
@@ -29,13 +29,13 @@ use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
 use crate::target::Cluster;
 use crate::workload::{AccountDistribution, IdScheme, TransferMix, Workload};
+use faults::{FaultInjector, Rng};
 use fen_cluster::local::{Hosts, Layout, LocalCluster};
 use sandbox::Sandbox;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use faults::{Rng, FaultInjector};
 
 /// The number of nodes, which is also the number of replicas per shard.
 const NODES: u16 = 3;
@@ -145,7 +145,8 @@ fn runner(
     // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
     let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODES, &small_disk_path)).transpose()?;
-    let port = Layout::free_port(NODES).map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
+    let port =
+        Layout::free_port(NODES).map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
     let hosts = sandbox.as_ref().map_or(Hosts::Loopback, |_| Hosts::From(sandbox::FIRST_NODE_ADDRESS));
     let layout = Layout { nodes: NODES, port, is_plaintext: sandbox.is_none(), hosts };
     let launchers = sandbox.as_ref().map(Sandbox::launchers).unwrap_or_default();
@@ -171,7 +172,10 @@ fn runner(
     let started = Instant::now();
     // Inject every kind of fault once, in an order determined by the seed, then repeat.
     let mut remaining_faults: Vec<ChaosFault> = Vec::new();
-    while started.elapsed() < config.duration && outcome.rounds < config.rounds_max && outcome.faults.is_empty() {
+    while started.elapsed() < config.duration
+        && outcome.rounds < config.rounds_max
+        && outcome.faults.is_empty()
+    {
         if remaining_faults.is_empty() {
             remaining_faults.extend(ChaosFault::all(config.is_sandboxed));
         }

@@ -6,8 +6,8 @@
 //! ledger. Then the ledger's own audit sums its entire journal, and the transfer count must match the
 //! responses. Together this shows that no acknowledged transfer is lost or duplicated.
 
-use crate::rejections::RejectionCounts;
 use crate::error::LoadResult;
+use crate::rejections::RejectionCounts;
 use crate::target::Target;
 use crate::workload::{GeneratedTransfer, TransferKind, Workload};
 use fen_ledger::{Account, AccountId, Amount};
@@ -118,10 +118,14 @@ impl Expected {
     pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut errors = self.check_accounts(target)?;
         let transfer_count = target.audit(&mut errors)?;
-        let is_wrong =
-            |transfer_count: &u64| if self.is_shared { *transfer_count < self.created } else { *transfer_count != self.created };
+        let is_wrong = |transfer_count: &u64| {
+            if self.is_shared { *transfer_count < self.created } else { *transfer_count != self.created }
+        };
         if let Some(transfer_count) = transfer_count.filter(is_wrong) {
-            errors.push(format!("{} transfers were acknowledged, but the ledger holds {transfer_count}", self.created));
+            errors.push(format!(
+                "{} transfers were acknowledged, but the ledger holds {transfer_count}",
+                self.created
+            ));
         }
         Ok(truncate_errors(errors))
     }
@@ -202,7 +206,10 @@ mod tests {
         lost.add(5, &rejections);
         assert!(!lost.compare(&ledger).unwrap().is_empty(), "a lost acknowledged batch is detected");
         ledger.create_transfers(&workload.transfers(6)).unwrap();
-        assert!(!expected.compare(&ledger).unwrap().is_empty(), "an unacknowledged batch in the ledger is detected");
+        assert!(
+            !expected.compare(&ledger).unwrap().is_empty(),
+            "an unacknowledged batch in the ledger is detected"
+        );
     }
 
     #[test]
@@ -224,7 +231,8 @@ mod tests {
         ledger.create_accounts(&accounts).unwrap();
         let mut expected = Expected::new(ours);
         for workload in [&ours, &others] {
-            let (reply, mut rejected) = (ledger.submit(workload.body(0)).unwrap().wait().unwrap(), Vec::new());
+            let (reply, mut rejected) =
+                (ledger.submit(workload.body(0)).unwrap().wait().unwrap(), Vec::new());
             workload.check_reply(&reply, &mut rejected).unwrap();
             assert!(rejected.is_empty(), "{rejected:?}");
         }

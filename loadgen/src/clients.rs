@@ -6,14 +6,14 @@
 //!
 //! **Invariants.** No batch number is sent by two processes. A process ends when its supervisor drops it.
 
-use crate::rejections::RejectionCounts;
+use crate::deployment::Deployment;
 use crate::drive::{self, DriveResult, LoadConfig, SentBatches};
 use crate::error::{LoadError, LoadResult};
-use crate::deployment::Deployment;
+use crate::rejections::RejectionCounts;
 use crate::target::Cluster;
-use crate::timing::{TimingSnapshot, Timing};
+use crate::timing::{Timing, TimingSnapshot};
 use crate::workload::Workload;
-use crate::{ProgressWatch, NoProgress};
+use crate::{NoProgress, ProgressWatch};
 use fen_api::Client;
 use fen_ledger::CreateTransferStatus;
 use serde::{Deserialize, Serialize};

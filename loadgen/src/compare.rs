@@ -4,7 +4,7 @@
 //! comparison should use three runs of each.
 
 use crate::error::{LoadError, LoadResult};
-use crate::report::{RunReport, with_separators, rate_unit};
+use crate::report::{RunReport, rate_unit, with_separators};
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -137,7 +137,8 @@ pub fn text(first: &RunReport, second: &RunReport) -> String {
     for row in rows(first, second) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
         let ComparedMetric { name, first, second } = row;
-        let _infallible = writeln!(out, "  {name:<24}{:>14}{:>14}{ratio:>9}", format_value(first), format_value(second));
+        let _infallible =
+            writeln!(out, "  {name:<24}{:>14}{:>14}{ratio:>9}", format_value(first), format_value(second));
     }
     out
 }

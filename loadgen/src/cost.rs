@@ -148,7 +148,8 @@ pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
     let peak_per_second = mean_per_second * usage.peak_over_mean;
     let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
-    let reserved_memory = usage.reserved_gibibytes * GIBIBYTE + capacity.memory_of_node.at(usage.shards_per_node);
+    let reserved_memory =
+        usage.reserved_gibibytes * GIBIBYTE + capacity.memory_of_node.at(usage.shards_per_node);
     let usable_memory = (node.memory_gibibytes * GIBIBYTE - reserved_memory).max(0.0) * usage.fill;
     let nodes_for_memory = ratio(memory, usable_memory);
     let overhead = if capacity.is_replicated { 1.0 } else { usage.processor_overhead };
@@ -159,8 +160,7 @@ pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
     let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
     let retained_transfers = transfers_per_year * usage.retention_years;
     let disk_gigabytes = retained_transfers * capacity.disk_per_transfer.mean * usage.replicas / 1e9;
-    let usable_disk =
-        (node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9).max(0.0);
+    let usable_disk = (node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9).max(0.0);
     let nodes_for_disk = ratio(disk_gigabytes, usable_disk);
     let extra_disk_gigabytes = (disk_gigabytes - nodes * usable_disk).max(0.0);
     let bytes_per_transfer = match capacity.network_per_transfer.mean {
@@ -217,8 +217,10 @@ pub fn scales(capacity: &Capacity, prices: &Prices) -> Vec<BankScale> {
             ("processor", cost.nodes_for_processor),
             ("disk", cost.nodes_for_disk),
         ];
-        let (bottleneck, nodes_for_bottleneck) =
-            requirements.into_iter().max_by(|one, other| one.1.total_cmp(&other.1)).unwrap_or(("nothing", 0.0));
+        let (bottleneck, nodes_for_bottleneck) = requirements
+            .into_iter()
+            .max_by(|one, other| one.1.total_cmp(&other.1))
+            .unwrap_or(("nothing", 0.0));
         BankScale {
             accounts,
             nodes: cost.nodes,
@@ -320,7 +322,9 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     ];
     for (name, value) in positive {
         if value.is_nan() || value <= 0.0 {
-            return Err(invalid(format!("{name} must be greater than zero (memory must exceed the reserved amount)")));
+            return Err(invalid(format!(
+                "{name} must be greater than zero (memory must exceed the reserved amount)"
+            )));
         }
     }
     Ok(prices)
@@ -395,7 +399,11 @@ mod tests {
         let all = assumptions(&capacity(), &prices());
         let baseline = cost(&capacity(), &prices()).yuan_per_account_year;
         let doubled_cost = |name: &str| all.iter().find(|one| one.name.contains(name)).unwrap().doubled;
-        assert!(doubled_cost("disk bytes") > baseline && doubled_cost("node, yuan") > baseline && doubled_cost("node: memory") <= baseline);
+        assert!(
+            doubled_cost("disk bytes") > baseline
+                && doubled_cost("node, yuan") > baseline
+                && doubled_cost("node: memory") <= baseline
+        );
     }
 
     #[test]

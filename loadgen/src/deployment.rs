@@ -6,9 +6,9 @@
 
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{Usage, process_cpu};
-use crate::run_dir::RunDir;
 use crate::plan::Plan;
 use crate::report::RunReport;
+use crate::run_dir::RunDir;
 use crate::target::{Cluster, Target};
 use crate::workload::account_id;
 use fen_api::Client;

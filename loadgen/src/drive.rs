@@ -11,14 +11,14 @@
 //! was submitted later. This avoids coordinated omission: a stall counts against every request that would
 //! have arrived during it.
 
-use crate::rejections::RejectionCounts;
 use crate::error::{LoadError, LoadResult};
 use crate::measure::thread_cpu;
+use crate::rejections::RejectionCounts;
 use crate::stream::CommandStream;
 use crate::target::{Pending, Target};
 use crate::timing::Timing;
 use crate::workload::Workload;
-use crate::{ProgressWatch, NoProgress};
+use crate::{NoProgress, ProgressWatch};
 use fen_ledger::{Account, AccountFilter, Body, CreateAccountStatus, Reply};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -107,10 +107,18 @@ impl DriveResult {
 ///
 /// # Errors
 /// Returns an error if the ledger fails or rejects an account.
-pub fn open_accounts(target: &dyn Target, workload: &Workload, progress: &dyn ProgressWatch) -> LoadResult<()> {
+pub fn open_accounts(
+    target: &dyn Target,
+    workload: &Workload,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
     let batches = workload.account_batches();
-    open_all(target, batches.map(|numbers| numbers.map(|number| workload.account(number)).collect()), progress)
+    open_all(
+        target,
+        batches.map(|numbers| numbers.map(|number| workload.account(number)).collect()),
+        progress,
+    )
 }
 
 /// Opens accounts, batch by batch.
@@ -139,7 +147,10 @@ fn await_opened(pending: Option<Pending>, progress: &dyn ProgressWatch) -> LoadR
     };
     let rejected = outcomes.iter().find(|outcome| outcome.status != CreateAccountStatus::Created);
     if let Some(outcome) = rejected {
-        return Err(LoadError::Accounts(format!("an account was rejected with status {}", outcome.status.name())));
+        return Err(LoadError::Accounts(format!(
+            "an account was rejected with status {}",
+            outcome.status.name()
+        )));
     }
     progress.done(u64::try_from(outcomes.len()).unwrap_or(u64::MAX));
     Ok(())
@@ -149,8 +160,15 @@ fn await_opened(pending: Option<Pending>, progress: &dyn ProgressWatch) -> LoadR
 ///
 /// # Errors
 /// Returns an error if the ledger fails.
-pub fn drive(target: &dyn Target, load: &LoadConfig<'_>, progress: &dyn ProgressWatch) -> LoadResult<DriveResult> {
-    assert!(load.clients > 0 && load.in_flight > 0 && load.stride > 0, "clients, in-flight limit and stride must be positive");
+pub fn drive(
+    target: &dyn Target,
+    load: &LoadConfig<'_>,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<DriveResult> {
+    assert!(
+        load.clients > 0 && load.in_flight > 0 && load.stride > 0,
+        "clients, in-flight limit and stride must be positive"
+    );
     let drive = &Driver { target, load, progress, next: AtomicU64::new(load.first), start: Instant::now() };
     let mut total = DriveResult::default();
     std::thread::scope(|scope| {
@@ -160,7 +178,9 @@ pub fn drive(target: &dyn Target, load: &LoadConfig<'_>, progress: &dyn Progress
             .map(|clients| scope.spawn(move || drive.run_clients(clients)))
             .collect();
         for thread in threads {
-            total.merge(thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))??);
+            total.merge(
+                thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))??,
+            );
         }
         Ok::<(), LoadError>(())
     })?;
@@ -253,7 +273,13 @@ impl Driver<'_> {
         Ok(())
     }
 
-    fn record_reply(&self, result: &mut DriveResult, batch: u64, started: Instant, reply: &Reply) -> LoadResult<()> {
+    fn record_reply(
+        &self,
+        result: &mut DriveResult,
+        batch: u64,
+        started: Instant,
+        reply: &Reply,
+    ) -> LoadResult<()> {
         let (at, latency) = (self.start.elapsed(), started.elapsed());
         let mut rejected = Vec::new();
         let events = self.load.stream.check_reply(reply, &mut rejected)?;

@@ -3,7 +3,7 @@
 use crate::charts::{ChartLine, bars, line};
 use crate::compare;
 use crate::measure::to_f64;
-use crate::report::{RunReport, with_separators, lines, rate_unit, verified};
+use crate::report::{RunReport, lines, rate_unit, verified, with_separators};
 use crate::timing::{Latency, SLICE, milliseconds};
 use std::fmt::Write as _;
 
@@ -73,7 +73,8 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     page += "<h2>Figures</h2>\n<table><tr><th></th><th>first</th><th>second</th><th>ratio</th></tr>\n";
     for row in compare::rows(first, second) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
-        let (name, first, second) = (&row.name, compare::format_value(row.first), compare::format_value(row.second));
+        let (name, first, second) =
+            (&row.name, compare::format_value(row.first), compare::format_value(row.second));
         let _infallible = writeln!(
             page,
             "<tr><td>{name}</td><td class=\"figure\">{first}</td><td class=\"figure\">{second}</td>\
@@ -119,9 +120,11 @@ fn over_time(report: &RunReport) -> String {
     // Drop the last slice: it is usually partial, so its rate would be misleading.
     let complete_slices = &report.slices[..report.slices.len().saturating_sub(1).max(1)];
     let rates: Vec<f64> = complete_slices.iter().map(|slice| to_f64(slice.done) / step).collect();
-    let max_latencies: Vec<f64> = complete_slices.iter().map(|slice| milliseconds(slice.latency_max)).collect();
+    let max_latencies: Vec<f64> =
+        complete_slices.iter().map(|slice| milliseconds(slice.latency_max)).collect();
     let rate = line(&ChartLine { title: "Transfers per second over time", unit: "/s", values: &rates, step });
-    let tail = line(&ChartLine { title: "Maximum latency over time", unit: "ms", values: &max_latencies, step });
+    let tail =
+        line(&ChartLine { title: "Maximum latency over time", unit: "ms", values: &max_latencies, step });
     format!(
         "<h2>Transfers per second, in tenths of a second</h2>\n{rate}\
          <h2>The longest latency in each tenth of a second</h2>\n{tail}"

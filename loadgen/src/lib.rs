@@ -13,7 +13,6 @@
 //! Not implemented, by design: client processes ([`clients`]) for the embedded ledger, which has no remote
 //! clients.
 
-pub mod rejections;
 pub mod capacity;
 #[cfg(feature = "chaos")]
 pub mod chaos;
@@ -23,19 +22,20 @@ pub mod clients;
 pub mod compare;
 pub mod cost;
 pub mod decisions;
+pub mod deployment;
 pub mod drive;
 mod error;
 pub mod html;
 pub mod loans;
 pub mod machine;
 pub mod measure;
-pub mod run_dir;
 pub mod plan;
 pub mod receivables;
+pub mod rejections;
 pub mod report;
-pub mod sizing;
+pub mod run_dir;
 pub mod scenario;
-pub mod deployment;
+pub mod sizing;
 pub mod stream;
 pub mod target;
 pub mod timing;

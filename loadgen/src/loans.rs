@@ -207,7 +207,10 @@ mod tests {
         assert_eq!(borrowers.terms(3), borrowers.terms(3));
         for number in 0..1_000 {
             let terms = borrowers.terms(number);
-            assert!(terms.first_instalment().total() < terms.principal, "the disbursed amount covers the first instalment");
+            assert!(
+                terms.first_instalment().total() < terms.principal,
+                "the disbursed amount covers the first instalment"
+            );
         }
         assert_eq!(day(31), Day::from_ymd(2026, 4, 1).unwrap());
     }

@@ -3,7 +3,7 @@
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::report::RunReport;
-use crate::workload::{CrossShardMix, AccountDistribution, IdScheme, TransferMix, Workload};
+use crate::workload::{AccountDistribution, CrossShardMix, IdScheme, TransferMix, Workload};
 use fen_book::agreement::command::AGREEMENT_ORDERS_MAX;
 use fen_book::loan::command::ORDERS_MAX;
 use fen_ledger::EVENTS_MAX;
@@ -191,7 +191,17 @@ impl Plan {
         let Self { seed, accounts, batch, ids, hot, rejected_percent, shards, .. } = *self;
         let cross_shard =
             self.cross_shard_percent.filter(|_| shards > 1).map(|percent| CrossShardMix { shards, percent });
-        Workload { seed, accounts, batch, ids, hot, kinds, base: self.base(), crossing: cross_shard, refused_percent: rejected_percent }
+        Workload {
+            seed,
+            accounts,
+            batch,
+            ids,
+            hot,
+            kinds,
+            base: self.base(),
+            crossing: cross_shard,
+            refused_percent: rejected_percent,
+        }
     }
 
     /// Returns the offset of the account numbers, so that runs with different seeds on one cluster do not
@@ -254,7 +264,9 @@ impl Plan {
             );
         }
         if self.scenario == Scenario::Decisions && self.in_flight != 1 {
-            return invalid("in the decisions scenario each client waits for every response: omit --under-way".to_owned());
+            return invalid(
+                "in the decisions scenario each client waits for every response: omit --under-way".to_owned(),
+            );
         }
         self.check_cluster()?;
         if self.rate.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
@@ -283,10 +295,13 @@ impl Plan {
         if !(1..=64).contains(&self.processes) {
             return invalid("--processes is 1 to 64");
         }
-        let is_transfer_scenario = matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
+        let is_transfer_scenario =
+            matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
         if self.processes > 1 && !is_transfer_scenario {
-            return invalid("multiple client processes are supported only for transfers, singles and mixed: omit \
-                 --processes");
+            return invalid(
+                "multiple client processes are supported only for transfers, singles and mixed: omit \
+                 --processes",
+            );
         }
         Ok(())
     }

@@ -6,8 +6,8 @@
 //! **Invariants.** An operation is a pure function of its number, so the expected holdings can be calculated
 //! from the responses alone.
 
-use crate::rejections::RejectionCounts;
 use crate::error::{LoadError, LoadResult};
+use crate::rejections::RejectionCounts;
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
 use crate::workload::{Random, account_id};
@@ -109,8 +109,9 @@ impl Assignments {
         let receivable = pair % self.receivable_count();
         let mut random = Random::for_batch(self.seed, pair);
         let other_suppliers = self.suppliers() - 1;
-        let next =
-            |from: u64, step: u64| self.receivable_count() + (from - self.receivable_count() + 1 + step) % self.suppliers();
+        let next = |from: u64, step: u64| {
+            self.receivable_count() + (from - self.receivable_count() + 1 + step) % self.suppliers()
+        };
         let first = self.supplier(receivable);
         let second = next(first, random.below(other_suppliers));
         let third = next(second, random.below(other_suppliers));
@@ -166,7 +167,9 @@ pub struct Expected {
 impl Expected {
     /// Returns the holdings just after the receivables were confirmed.
     pub fn new(assignments: Assignments) -> Self {
-        let first = |receivable| BTreeMap::from([(assignments.account(assignments.supplier(receivable)).get(), RECEIVABLE_AMOUNT)]);
+        let first = |receivable| {
+            BTreeMap::from([(assignments.account(assignments.supplier(receivable)).get(), RECEIVABLE_AMOUNT)])
+        };
         Self { assignments, held: (0..assignments.receivable_count()).map(first).collect() }
     }
 
@@ -179,7 +182,9 @@ impl Expected {
             }
             let Assignment { receivable, from, to, amount } = self.assignments.assignment(number);
             let (from, to) = (self.assignments.account(from).get(), self.assignments.account(to).get());
-            let Some(held) = usize::try_from(receivable).ok().and_then(|receivable| self.held.get_mut(receivable)) else {
+            let Some(held) =
+                usize::try_from(receivable).ok().and_then(|receivable| self.held.get_mut(receivable))
+            else {
                 continue;
             };
             if let Some(remaining) = held.get_mut(&from) {
@@ -202,8 +207,9 @@ impl Expected {
             let id = self.assignments.receivable_id(receivable);
             let line = format!("{{\"op\":\"lookup_receivables\",\"ids\":[\"{id}\"]}}");
             let response = target.connection().execute_line(&line)?;
-            let parsed: ReceivableResults = serde_json::from_str(&response)
-                .map_err(|error| LoadError::Process(format!("cannot parse the receivables response: {error}")))?;
+            let parsed: ReceivableResults = serde_json::from_str(&response).map_err(|error| {
+                LoadError::Process(format!("cannot parse the receivables response: {error}"))
+            })?;
             let mut held: BTreeMap<u128, u64> = BTreeMap::new();
             for holding in parsed.results.into_iter().flatten().flat_map(|receivable| receivable.holdings) {
                 let (account, amount) = (holding.account_id.parse(), holding.amount.parse::<u64>());
@@ -213,7 +219,8 @@ impl Expected {
                 *held.entry(account).or_default() += amount;
             }
             if held != *expected {
-                mismatches.push(format!("receivable {id}: its holdings differ from the acknowledged assignments"));
+                mismatches
+                    .push(format!("receivable {id}: its holdings differ from the acknowledged assignments"));
             }
         }
         Ok(mismatches)

@@ -260,7 +260,8 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
     if let Some(rate) = report.per_second {
         let done = with_separators(report.done);
         let unit = rate_unit(report);
-        lines.push(("rate", format!("{} {unit}/s: {done} in {:.2} s", with_separators(rate), report.seconds)));
+        lines
+            .push(("rate", format!("{} {unit}/s: {done} in {:.2} s", with_separators(rate), report.seconds)));
     }
     if let Some(DayEnd { days, median_ms, max_ms, chunks, .. }) = report.day_end {
         let durations = format!("{days} days, median {median_ms:.0} ms, max {max_ms:.0} ms");
@@ -279,7 +280,8 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
     if let Some(ready) = report.ready_ms {
         let replayed =
             report.replayed_entries.map(|entries| format!("{} entries replayed", with_separators(entries)));
-        let replayed = replayed.unwrap_or_else(|| "measured from the last response before the kill".to_owned());
+        let replayed =
+            replayed.unwrap_or_else(|| "measured from the last response before the kill".to_owned());
         lines.push(("ready", format!("{ready:.0} ms from start to first response; {replayed}")));
     }
     if let Some(gap) = report.gap_ms {
@@ -306,11 +308,16 @@ fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)>
     let check_seconds = file.check_seconds;
     let scope =
         if report.replicas > 1 { "for the file alone" } else { "for the file and its loans in the ledger" };
-    let rate = file.beside_per_second.map_or(String::new(), |rate| format!(" at {} items/s", with_separators(rate)));
+    let rate =
+        file.beside_per_second.map_or(String::new(), |rate| format!(" at {} items/s", with_separators(rate)));
     vec![
         (
             "file",
-            format!("{}, {}; {check_seconds:.2} s of the total spent on copying and validation", file.kind, format_size(file.bytes)),
+            format!(
+                "{}, {}; {check_seconds:.2} s of the total spent on copying and validation",
+                file.kind,
+                format_size(file.bytes)
+            ),
         ),
         ("file memory", format!("{} peak increase, {scope}", format_size(file.memory_bytes))),
         ("alone", format_latency(&baseline)),
@@ -355,7 +362,8 @@ fn format_disk(report: &RunReport) -> String {
         report.disk_parts.iter().map(|(name, bytes)| format!("{name} {}", format_size(*bytes))).collect();
     let bytes_per_item = report.disk_bytes_per_record;
     let record = if report.loans > 0 { "a borrower" } else { "a transfer" };
-    let text = format!("{} ({}); {bytes_per_item} bytes {record}", format_size(report.disk_bytes), parts.join(", "));
+    let text =
+        format!("{} ({}); {bytes_per_item} bytes {record}", format_size(report.disk_bytes), parts.join(", "));
     let written = report.written_bytes_per_record.map_or(String::new(), |bytes| format!(", {bytes} written"));
     let sent = report.network_bytes_per_record.map_or(String::new(), |bytes| format!("; {bytes} sent"));
     text + &written + &sent
@@ -411,6 +419,9 @@ mod tests {
 
     #[test]
     fn counts_have_thousands_separators() {
-        assert_eq!((with_separators(0), with_separators(1_234_567)), ("0".to_owned(), "1,234,567".to_owned()));
+        assert_eq!(
+            (with_separators(0), with_separators(1_234_567)),
+            ("0".to_owned(), "1,234,567".to_owned())
+        );
     }
 }

@@ -47,10 +47,14 @@ impl RunDir {
         let mut entries =
             std::fs::read_dir(path).map_err(|error| dir_error(format!("cannot be read: {error}")))?;
         if entries.next().is_some() {
-            return Err(dir_error("is not empty; a run needs its own ledger, so specify a new directory".to_owned()));
+            return Err(dir_error(
+                "is not empty; a run needs its own ledger, so specify a new directory".to_owned(),
+            ));
         }
         if is_in_memory(path) {
-            return Err(dir_error("is on an in-memory file system; specify a directory on a disk".to_owned()));
+            return Err(dir_error(
+                "is on an in-memory file system; specify a directory on a disk".to_owned(),
+            ));
         }
         Ok(Self { path: path.to_owned(), temporary: None })
     }

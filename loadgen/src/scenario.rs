@@ -10,12 +10,12 @@ mod receivables;
 pub mod restart;
 mod saving;
 
+use crate::deployment::{Deployment, RunHost};
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{disk_bytes, to_f64, ratio};
+use crate::measure::{disk_bytes, ratio, to_f64};
 use crate::plan::events_max;
 pub use crate::plan::{Plan, Scenario};
 use crate::report::{RunReport, rounded};
-use crate::deployment::{RunHost, Deployment};
 use std::collections::BTreeMap;
 use std::path::Path;
 

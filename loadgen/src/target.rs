@@ -56,16 +56,22 @@ impl Pending {
 
 /// Maps `Exists` to `Created`, because an earlier attempt created the record.
 fn exists_as_created(reply: Reply) -> Reply {
-    fn map_statuses<S: PartialEq + Copy>(mut outcomes: Vec<Outcome<S>>, exists: S, created: S) -> Vec<Outcome<S>> {
+    fn map_statuses<S: PartialEq + Copy>(
+        mut outcomes: Vec<Outcome<S>>,
+        exists: S,
+        created: S,
+    ) -> Vec<Outcome<S>> {
         for outcome in outcomes.iter_mut().filter(|outcome| outcome.status == exists) {
             outcome.status = created;
         }
         outcomes
     }
     match reply {
-        Reply::Transfers(outcomes) => {
-            Reply::Transfers(map_statuses(outcomes, CreateTransferStatus::Exists, CreateTransferStatus::Created))
-        }
+        Reply::Transfers(outcomes) => Reply::Transfers(map_statuses(
+            outcomes,
+            CreateTransferStatus::Exists,
+            CreateTransferStatus::Created,
+        )),
         Reply::Accounts(outcomes) => {
             Reply::Accounts(map_statuses(outcomes, CreateAccountStatus::Exists, CreateAccountStatus::Created))
         }
@@ -243,7 +249,8 @@ impl Cluster {
             let mut reply = self.block_on(self.client().verify(&|_loans| ()))?;
             for replica in &reply.members {
                 let (shard, node) = (replica.group, replica.node);
-                let messages = replica.faults.iter().map(|error| format!("shard {shard}, node {node}: {error}"));
+                let messages =
+                    replica.faults.iter().map(|error| format!("shard {shard}, node {node}: {error}"));
                 reply.faults.extend(messages);
             }
             if reply.faults.is_empty() || Instant::now() > deadline {

@@ -213,11 +213,21 @@ impl CrossShardMix {
     }
 
     /// Returns the first account from `credit` on that is on a suitable shard for this transfer.
-    fn pick_credit_account(self, random: &mut Random, debit: u64, credit: u64, accounts: u64, base: u64) -> u64 {
+    fn pick_credit_account(
+        self,
+        random: &mut Random,
+        debit: u64,
+        credit: u64,
+        accounts: u64,
+        base: u64,
+    ) -> u64 {
         let is_cross_shard = random.below(100) < u64::from(self.percent);
         let from = self.shard_of(base + debit);
         let mut candidates = (0..accounts).map(|step| (credit + step) % accounts);
-        let is_suitable = |pick_credit_account: &u64| *pick_credit_account != debit && (self.shard_of(base + *pick_credit_account) != from) == is_cross_shard;
+        let is_suitable = |pick_credit_account: &u64| {
+            *pick_credit_account != debit
+                && (self.shard_of(base + *pick_credit_account) != from) == is_cross_shard
+        };
         // With few accounts, all of them may be on one shard.
         candidates.find(is_suitable).unwrap_or(credit)
     }
@@ -331,7 +341,9 @@ impl BatchTransfers {
                 let sequence = self.number * u64::from(self.workload.batch) + u64::from(self.position) + 1;
                 uuid_v7(sequence, self.workload.seed)
             }
-            IdScheme::Random => (u128::from(self.random.next_u64()) << 64) | u128::from(self.random.next_u64()),
+            IdScheme::Random => {
+                (u128::from(self.random.next_u64()) << 64) | u128::from(self.random.next_u64())
+            }
         };
         TransferId::new(id)
     }
@@ -353,7 +365,8 @@ impl BatchTransfers {
                 GeneratedTransfer { amount, kind, ..previous }
             }
             (13 | 14 | 16 | 18, _) => {
-                let generated = GeneratedTransfer::generate(&mut self.random, workload.hot, workload.accounts);
+                let generated =
+                    GeneratedTransfer::generate(&mut self.random, workload.hot, workload.accounts);
                 GeneratedTransfer { kind: TransferKind::Pending, ..generated }
             }
             _ => self.plain(),
@@ -364,7 +377,13 @@ impl BatchTransfers {
         let Workload { hot, accounts, crossing, refused_percent: rejected_percent, base, .. } = self.workload;
         let mut generated = GeneratedTransfer::generate(&mut self.random, hot, accounts);
         if let Some(crossing) = crossing {
-            generated.credit = crossing.pick_credit_account(&mut self.random, generated.debit, generated.credit, accounts, base);
+            generated.credit = crossing.pick_credit_account(
+                &mut self.random,
+                generated.debit,
+                generated.credit,
+                accounts,
+                base,
+            );
         }
         if rejected_percent > 0 && self.random.below(100) < u64::from(rejected_percent) {
             generated.debit = accounts;
@@ -460,7 +479,10 @@ mod tests {
             let shard = |account: u64| crossing.shard_of(workload.base + account);
             cross_shard_count += u32::from(shard(generated.debit) != shard(generated.credit));
         }
-        assert!((1_500..2_100).contains(&cross_shard_count), "a fifth of the accepted transfers are cross-shard: {cross_shard_count}");
+        assert!(
+            (1_500..2_100).contains(&cross_shard_count),
+            "a fifth of the accepted transfers are cross-shard: {cross_shard_count}"
+        );
         assert!((850..1_150).contains(&rejected), "a tenth are rejected: {rejected}");
         let shards = (0..1_000).map(|number| crossing.shard_of(number)).collect::<HashSet<_>>();
         assert_eq!(shards.len(), 4);

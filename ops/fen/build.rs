@@ -33,7 +33,9 @@ fn main() {
     let head = is_tracked.then(|| git(&["rev-parse", "--short=12", "HEAD"])).flatten();
     println!("cargo:rustc-env=FEN_PROFILE={}", profile());
     let suffix = if is_release { "" } else { "+" };
-    let commit = commit_override.or_else(|| head.map(|commit| commit + suffix)).unwrap_or_else(|| "unknown".to_owned());
+    let commit = commit_override
+        .or_else(|| head.map(|commit| commit + suffix))
+        .unwrap_or_else(|| "unknown".to_owned());
     println!("cargo:rustc-env=FEN_COMMIT={commit}");
     if is_release && is_tracked {
         // Every commit and checkout appends a line to this file.

@@ -64,8 +64,9 @@ fn affected<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
     if files.iter().any(|file| file.starts_with("compat/")) {
         rebuilt.insert("fen");
     }
-    let uses =
-        |dependencies: &BTreeSet<String>, rebuilt: &BTreeSet<&str>| dependencies.iter().any(|name| rebuilt.contains(&**name));
+    let uses = |dependencies: &BTreeSet<String>, rebuilt: &BTreeSet<&str>| {
+        dependencies.iter().any(|name| rebuilt.contains(&**name))
+    };
     loop {
         let dependents: Vec<&str> = packages
             .iter()

@@ -183,7 +183,8 @@ fn cargo(arguments: &[&str]) -> Result<(), ExitCode> {
 
 /// Returns the path of a program in cargo's debug output directory.
 fn debug_binary(program: &str) -> PathBuf {
-    let target_directory = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
+    let target_directory =
+        std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
     target_directory.join("debug").join(program)
 }
 
@@ -192,7 +193,8 @@ fn debug_binary(program: &str) -> PathBuf {
 fn program<'a>(arguments: &'a [String], build: &[&str]) -> Result<(PathBuf, Vec<&'a OsStr>), ExitCode> {
     let flag_index = arguments.iter().position(|argument| argument == "--program");
     let specified = flag_index.and_then(|flag_index| arguments.get(flag_index + 1));
-    let is_passthrough = |index: &usize| flag_index.is_none_or(|flag_index| *index != flag_index && *index != flag_index + 1);
+    let is_passthrough =
+        |index: &usize| flag_index.is_none_or(|flag_index| *index != flag_index && *index != flag_index + 1);
     let passthrough = arguments.iter().enumerate().filter(|(index, _)| is_passthrough(index));
     let passthrough = passthrough.map(|(_, argument)| OsStr::new(argument)).collect();
     if let Some(specified) = specified {
@@ -232,8 +234,17 @@ fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
     cargo(&["run", "--locked", "--package", "fen-fuzz", "--", "--seeds", CORPUS])?;
     let seconds = arguments.iter().skip_while(|argument| *argument != "--seconds").nth(1);
     let time = format!("-max_total_time={}", seconds.map_or("600", String::as_str));
-    let run =
-        ["fuzz", "run", "--fuzz-dir", FUZZ_DIRECTORY, "--features", "libfuzzer", "--dev", "--sanitizer", "none"];
+    let run = [
+        "fuzz",
+        "run",
+        "--fuzz-dir",
+        FUZZ_DIRECTORY,
+        "--features",
+        "libfuzzer",
+        "--dev",
+        "--sanitizer",
+        "none",
+    ];
     // Coverage instrumentation is built into every compiler release. At the tests' optimisation level the
     // build takes a third of the time, and there is no unsafe code here that would need a sanitizer.
     call(env!("CARGO"), run.into_iter().chain(["decoders", CORPUS, "--", &time]), [("RUSTC_BOOTSTRAP", "1")])
@@ -295,7 +306,11 @@ fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
     for check in ["browser.py", "day.py"] {
         let check = PathBuf::from("cluster/console/check").join(check);
         let check_arguments = [check.as_os_str(), program.as_os_str()];
-        call("target/python/bin/python", check_arguments.into_iter().chain(passthrough.iter().copied()), None)?;
+        call(
+            "target/python/bin/python",
+            check_arguments.into_iter().chain(passthrough.iter().copied()),
+            None,
+        )?;
     }
     Ok(())
 }
@@ -312,7 +327,8 @@ fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
     if !arguments.iter().any(|argument| argument == "--program") {
         install_kafka_client()?;
     }
-    let (program, passthrough) = program(arguments, &["--package", "fen-relay", "--features", "fen-relay/kafka"])?;
+    let (program, passthrough) =
+        program(arguments, &["--package", "fen-relay", "--features", "fen-relay/kafka"])?;
     let check = [OsStr::new("ops/relay/check/check.py"), OsStr::new("--fen"), program.as_os_str()];
     let check = check.into_iter().chain(passthrough);
     call("target/python/bin/python", check, None)
@@ -381,7 +397,11 @@ fn mutate(arguments: &[String]) -> Result<(), ExitCode> {
 /// Injects bugs that would cost a bank money, and reports which checks detect them.
 fn inject_bugs(arguments: &[String]) -> Result<(), ExitCode> {
     let passthrough = arguments.iter().map(OsStr::new);
-    call("python3", [OsStr::new("ledger/testing/model/planted/planted.py")].into_iter().chain(passthrough), None)
+    call(
+        "python3",
+        [OsStr::new("ledger/testing/model/planted/planted.py")].into_iter().chain(passthrough),
+        None,
+    )
 }
 
 fn run_steps(steps: &[CargoStep]) -> Result<(), ExitCode> {

@@ -93,7 +93,9 @@ impl Queue {
     fn next(&self, kind: Kind) -> Option<Artifact> {
         let mut state = self.state();
         loop {
-            if let Some(index) = state.ready.iter().position(|program| Kind::for_package(&program.directory) == kind) {
+            if let Some(index) =
+                state.ready.iter().position(|program| Kind::for_package(&program.directory) == kind)
+            {
                 return Some(state.ready.remove(index));
             }
             if state.is_closed {
@@ -131,8 +133,12 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &Queue) ->
     let cargo = cargo.arg(env!("CARGO")).args(arguments).args(messages).stdout(Stdio::piped());
     let mut cargo = cargo.spawn().map_err(spawn_error)?;
     let mut waiting = Vec::new();
-    for line in
-        cargo.stdout.take().into_iter().flat_map(|stdout| BufReader::new(stdout).lines()).map_while(Result::ok)
+    for line in cargo
+        .stdout
+        .take()
+        .into_iter()
+        .flat_map(|stdout| BufReader::new(stdout).lines())
+        .map_while(Result::ok)
     {
         match Artifact::parse(&line) {
             Some(test) if test.is_test => {
@@ -141,7 +147,8 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &Queue) ->
             Some(Artifact { directory, name, .. }) => _ = missing.remove(&(directory, name)),
             None => {}
         }
-        let is_ready = |test: &mut Artifact| !missing.iter().any(|(directory, _)| *directory == test.directory);
+        let is_ready =
+            |test: &mut Artifact| !missing.iter().any(|(directory, _)| *directory == test.directory);
         queue.add(waiting.extract_if(.., is_ready));
     }
     queue.add(waiting);
@@ -155,14 +162,16 @@ fn passes(test: &Artifact, is_low_priority: bool) -> bool {
     if is_low_priority {
         command.arg(program);
     }
-    let output = command.current_dir(directory).env("CARGO_MANIFEST_DIR", directory).stdin(Stdio::null()).output();
+    let output =
+        command.current_dir(directory).env("CARGO_MANIFEST_DIR", directory).stdin(Stdio::null()).output();
     let Ok(output) = output else {
         eprintln!("cannot start {}", program.display());
         return false;
     };
     let mut out = std::io::stdout().lock();
     let name = program.file_name().unwrap_or_default().to_string_lossy();
-    let header = format!("\n     Ran {name} of {} in {} s\n", directory.display(), started_at.elapsed().as_secs());
+    let header =
+        format!("\n     Ran {name} of {} in {} s\n", directory.display(), started_at.elapsed().as_secs());
     let report = [header.as_bytes(), &output.stdout, &output.stderr].concat();
     // Ignore a closed stdout; the test result still counts.
     drop(out.write_all(&report).and_then(|()| out.flush()));

@@ -4,7 +4,7 @@
 //! **Invariants.** The amount collected over the measured days must equal, to the fen, an independent
 //! calculation of what the borrowers owe. Otherwise no result is reported.
 
-use crate::error::{Error, CompareResult};
+use crate::error::{CompareResult, Error};
 use crate::server::Server;
 use crate::transfers::{BANK, vacuum_and_checkpoint};
 use fen_loadgen::loans::{Borrowers, DUE_DAYS, day};
@@ -34,7 +34,10 @@ pub(crate) fn run(server: &Server, borrowers: &Borrowers) -> CompareResult<Durat
     }
     check(&mut client, borrowers)?;
     durations.sort_unstable();
-    durations.get(durations.len() / 2).copied().ok_or_else(|| Error::Verification("no day was closed".to_owned()))
+    durations
+        .get(durations.len() / 2)
+        .copied()
+        .ok_or_else(|| Error::Verification("no day was closed".to_owned()))
 }
 
 fn load(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {

@@ -16,12 +16,12 @@ mod transfers;
 
 use clap::{Parser, ValueEnum};
 use comfy_table::{CellAlignment, Table, presets};
-use error::{Error, CompareResult};
+use error::{CompareResult, Error};
 use fen_loadgen::NoProgress;
+use fen_loadgen::deployment::RunHost;
 use fen_loadgen::loans::Borrowers;
 use fen_loadgen::run_dir::RunDir;
 use fen_loadgen::scenario::{self, Plan, Scenario};
-use fen_loadgen::deployment::RunHost;
 use serde::Serialize;
 use server::{SETTINGS, Server};
 use std::path::{Path, PathBuf};
@@ -106,7 +106,11 @@ impl Spread {
     fn of(mut samples: Vec<f64>) -> Self {
         samples.sort_by(f64::total_cmp);
         let sample_at = |index: usize| samples.get(index).copied().unwrap_or(f64::NAN);
-        Self { min: sample_at(0), median: sample_at(samples.len() / 2), max: sample_at(samples.len().saturating_sub(1)) }
+        Self {
+            min: sample_at(0),
+            median: sample_at(samples.len() / 2),
+            max: sample_at(samples.len().saturating_sub(1)),
+        }
     }
 
     fn format(&self, decimals: usize) -> String {
@@ -210,7 +214,10 @@ impl Benchmark {
         let host = RunHost { program: Path::new("fen"), external: None };
         let report = scenario::run(&self.plan(arguments), host, &NoProgress)?;
         if !report.verified {
-            return Err(Error::Verification(format!("Fen's ledger failed verification: {}", report.faults.join("; "))));
+            return Err(Error::Verification(format!(
+                "Fen's ledger failed verification: {}",
+                report.faults.join("; ")
+            )));
         }
         #[allow(clippy::cast_precision_loss, reason = "the counts of a run are far below 2^52")]
         let per_second = report.done as f64 / report.seconds;

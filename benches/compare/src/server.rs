@@ -5,7 +5,7 @@
 //! `synchronous_commit` and `full_page_writes` are on). It is stopped by its own process id. It never runs as
 //! root: when started by root, it runs as the user that Debian's package creates for it.
 
-use crate::error::{Error, CompareResult};
+use crate::error::{CompareResult, Error};
 use postgres::{Client, Config, NoTls};
 use rustix::process::{Pid, Signal, kill_process};
 use std::os::unix::fs::chown;
@@ -41,7 +41,8 @@ pub(crate) fn bin_dir() -> Option<PathBuf> {
     let on_path = std::env::var_os("PATH")
         .map(|path| std::env::split_paths(&path).collect::<Vec<_>>())
         .unwrap_or_default();
-    let packaged = std::fs::read_dir(DEBIAN_POSTGRESQL_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
+    let packaged =
+        std::fs::read_dir(DEBIAN_POSTGRESQL_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut packaged: Vec<PathBuf> = packaged.collect();
     packaged.sort_by_key(|path| {
         path.file_name().and_then(|name| name.to_str()).and_then(|name| name.parse::<u32>().ok())
@@ -154,7 +155,10 @@ impl Server {
         let deadline = Instant::now() + START_TIMEOUT;
         loop {
             if let Some(status) = self.process.try_wait().map_err(|error| Error::Server(error.to_string()))? {
-                return Err(Error::Server(format!("postgres (running as user {}) exited with {status}", self.user)));
+                return Err(Error::Server(format!(
+                    "postgres (running as user {}) exited with {status}",
+                    self.user
+                )));
             }
             match self.connect() {
                 Ok(mut client) => return Ok(client.query_one("show server_version", &[])?.get(0)),

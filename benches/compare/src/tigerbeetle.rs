@@ -6,12 +6,12 @@
 
 use crate::Spread;
 use crate::disk;
-use crate::error::{Error, CompareResult};
+use crate::error::{CompareResult, Error};
 use comfy_table::{CellAlignment, Table, presets};
 use fen_loadgen::NoProgress;
+use fen_loadgen::deployment::RunHost;
 use fen_loadgen::run_dir::RunDir;
 use fen_loadgen::scenario::{self, Plan, Scenario};
-use fen_loadgen::deployment::RunHost;
 use fen_loadgen::workload::IdScheme;
 use serde::Serialize;
 use std::net::{Ipv4Addr, TcpListener};
@@ -39,7 +39,13 @@ struct BenchWorkload {
 const BATCH: u32 = 8_189;
 
 const WORKLOADS: [BenchWorkload; 5] = [
-    BenchWorkload { name: "3 replicas, 2 clients", replicas: REPLICAS, clients: 2, target_ratio: 10.0, ..BASELINE },
+    BenchWorkload {
+        name: "3 replicas, 2 clients",
+        replicas: REPLICAS,
+        clients: 2,
+        target_ratio: 10.0,
+        ..BASELINE
+    },
     BASELINE,
     BenchWorkload { name: "1 replica, 1 M accounts", accounts: 1_000_000, ..BASELINE },
     BenchWorkload { name: "1 replica, random ids", ids: IdScheme::Random, ..BASELINE },
@@ -107,9 +113,15 @@ pub(crate) fn compare(options: &CompareOptions<'_>) -> CompareResult<()> {
             disk::wait_until_idle();
             tigerbeetle_runs.push(work.measure_tigerbeetle(options)?);
         }
-        let ratios = fen.iter().zip(&tigerbeetle_runs).map(|(fen, tigerbeetle_runs)| fen.per_second / tigerbeetle_runs.per_second);
-        let rates = |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.per_second).collect());
-        let p99_latencies = |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.p99_ms).collect());
+        let ratios = fen
+            .iter()
+            .zip(&tigerbeetle_runs)
+            .map(|(fen, tigerbeetle_runs)| fen.per_second / tigerbeetle_runs.per_second);
+        let rates = |measurements: &[Measurement]| {
+            Spread::of(measurements.iter().map(|run| run.per_second).collect())
+        };
+        let p99_latencies =
+            |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.p99_ms).collect());
         results.push(TigerBeetleComparison {
             work: work.name,
             ratio: Spread::of(ratios.collect()),
@@ -178,7 +190,10 @@ impl BenchWorkload {
         };
         let report = scenario::run(&plan, RunHost { program: options.fen, external: None }, &NoProgress)?;
         if !report.verified {
-            return Err(Error::Verification(format!("Fen's ledger failed verification: {}", report.faults.join("; "))));
+            return Err(Error::Verification(format!(
+                "Fen's ledger failed verification: {}",
+                report.faults.join("; ")
+            )));
         }
         #[allow(clippy::cast_precision_loss, reason = "the counts of a run are far below 2^52")]
         let per_second = report.done as f64 / report.seconds;
@@ -277,7 +292,10 @@ fn parse_benchmark_output(output: &str) -> CompareResult<Measurement> {
     };
     match (number("load accepted"), number("batch latency p99")) {
         (Some(per_second), Some(p99_ms)) => Ok(Measurement { per_second, p99_ms }),
-        _ => Err(Error::Server(format!("no throughput found in the output of TigerBeetle's benchmark: {}", output.trim()))),
+        _ => Err(Error::Server(format!(
+            "no throughput found in the output of TigerBeetle's benchmark: {}",
+            output.trim()
+        ))),
     }
 }
 

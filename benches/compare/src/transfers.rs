@@ -3,7 +3,7 @@
 //! **Invariants.** Batch `n` is the same one that Fen gets, from the same workload. A run counts only if the
 //! database holds as many transfers as were acknowledged, and debits equal credits.
 
-use crate::error::{Error, CompareResult};
+use crate::error::{CompareResult, Error};
 use crate::server::Server;
 use fen_loadgen::workload::Workload;
 use postgres::Client;
@@ -31,7 +31,9 @@ pub(crate) fn run(server: &Server, workload: &Workload, batches: u64, clients: u
             .collect();
         handles
             .into_iter()
-            .map(|thread| thread.join().map_err(|_| Error::Verification("a client thread panicked".to_owned()))?)
+            .map(|thread| {
+                thread.join().map_err(|_| Error::Verification("a client thread panicked".to_owned()))?
+            })
             .sum::<CompareResult<u64>>()
     })?;
     let elapsed = started.elapsed();
@@ -78,8 +80,10 @@ fn send(mut client: Client, workload: &Workload, next: &AtomicU64, batches: u64)
             ids.push(Uuid::from_u128(transfer.id.get()));
             debits.push(Uuid::from_u128(transfer.debit_account_id.get()));
             credits.push(Uuid::from_u128(transfer.credit_account_id.get()));
-            amounts
-                .push(i64::try_from(transfer.amount.get()).map_err(|error| Error::Verification(error.to_string()))?);
+            amounts.push(
+                i64::try_from(transfer.amount.get())
+                    .map_err(|error| Error::Verification(error.to_string()))?,
+            );
         }
         if one_by_one {
             let row = client.query_one(&statement, &[&ids[0], &debits[0], &credits[0], &amounts[0]])?;

@@ -70,7 +70,8 @@ fn measured() -> Result<Baselines, String> {
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
     let dir = target.join("criterion");
     let mut median_ns = BTreeMap::new();
-    collect(&dir, &mut median_ns).map_err(|error| format!("no benchmark has been run yet: {error}\n{USAGE}"))?;
+    collect(&dir, &mut median_ns)
+        .map_err(|error| format!("no benchmark has been run yet: {error}\n{USAGE}"))?;
     let machine = Machine::detect(Path::new("."));
     Ok(Baselines { commit: fen_loadgen::commit().to_owned(), machine, median_ns })
 }

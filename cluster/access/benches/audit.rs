@@ -21,7 +21,8 @@ const FLUSH_INTERVAL_LINES: u64 = 10_000;
 fn write_audit_log(dir: &Path, lines: u64) -> AuditLog {
     let limits = AuditFileLimits { files: usize::MAX, ..AuditFileLimits::default() };
     let log = AuditLog::open(dir, limits).expect("a folder");
-    let empty_query = AuditQuery { who: "person/nobody".into(), from: "2999".into(), ..AuditQuery::default() };
+    let empty_query =
+        AuditQuery { who: "person/nobody".into(), from: "2999".into(), ..AuditQuery::default() };
     for line in 0..lines {
         let entry = AuditEntry {
             node: 1,
@@ -43,7 +44,8 @@ fn write_audit_log(dir: &Path, lines: u64) -> AuditLog {
 }
 
 fn audit(criterion: &mut Criterion) {
-    let lines = std::env::var("FEN_AUDIT_LINES").ok().and_then(|lines| lines.parse().ok()).unwrap_or(DEFAULT_LINES);
+    let lines =
+        std::env::var("FEN_AUDIT_LINES").ok().and_then(|lines| lines.parse().ok()).unwrap_or(DEFAULT_LINES);
     let dir = tempfile::tempdir().expect("a folder");
     let log = write_audit_log(dir.path(), lines);
     let query =

@@ -40,7 +40,9 @@ fn touched(record: &Record) -> EventAttributes {
 }
 
 fn authorize(access: &Access, principal: &Principal, records: &[Record]) -> bool {
-    access.admit(Some(principal), ApprovalRole::Maker, Operation::CreateTransfers, records.iter().map(touched)).is_ok()
+    access
+        .admit(Some(principal), ApprovalRole::Maker, Operation::CreateTransfers, records.iter().map(touched))
+        .is_ok()
 }
 
 fn check(criterion: &mut Criterion) {
@@ -55,7 +57,9 @@ fn check(criterion: &mut Criterion) {
         for records in [&records[..1], &records[..]] {
             group.throughput(Throughput::Elements(records.len() as u64));
             group.bench_function(format!("{} transfers, {name}", records.len()), |bencher| {
-                bencher.iter(|| assert!(authorize(black_box(&access), black_box(&principal), black_box(records))));
+                bencher.iter(|| {
+                    assert!(authorize(black_box(&access), black_box(&principal), black_box(records)))
+                });
             });
         }
     }

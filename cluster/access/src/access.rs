@@ -13,7 +13,7 @@
 //! Limits: [`GRANTS_MAX`] grants, including revoked ones; 65,000 principals; [`SCOPE_MAX`] ledgers and
 //! products per grant.
 
-use crate::check::{ApprovalRole, PermissionTable, EffectivePermissions, Rejection, EventAttributes};
+use crate::check::{ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable, Rejection};
 pub use crate::grant::{AccessCommand, Grant, Scope};
 use crate::operation::Operation;
 use crate::principal::{Principal, PrincipalKind};
@@ -99,8 +99,9 @@ pub struct Access {
 impl From<AccessState> for Access {
     fn from(state: AccessState) -> Self {
         let principal_by_number = (1..).zip(&state.principals);
-        let mut powers: PermissionTable =
-            principal_by_number.map(|(number, principal)| (principal.clone(), EffectivePermissions::new(number))).collect();
+        let mut powers: PermissionTable = principal_by_number
+            .map(|(number, principal)| (principal.clone(), EffectivePermissions::new(number)))
+            .collect();
         for grant in state.grants.iter().filter(|grant| grant.revoked_at.is_none()) {
             powers.entry_mut(&grant.principal).add(grant.role, &grant.scope);
         }
@@ -198,7 +199,9 @@ impl Access {
             AccessChange::Close { by, at } => self.enforce(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
                 if lists.len() > REVOCATION_LISTS_BYTES_MAX {
-                    return Err(format!("certificate revocation lists must not exceed {REVOCATION_LISTS_BYTES_MAX} bytes"));
+                    return Err(format!(
+                        "certificate revocation lists must not exceed {REVOCATION_LISTS_BYTES_MAX} bytes"
+                    ));
                 }
                 self.kept.revoked = lists;
             }
@@ -271,14 +274,12 @@ impl Access {
                     ProposalState::Waiting | ProposalState::Refused { .. } | ProposalState::Withdrawn { .. },
                 ))
                 | None => {
-                    return Err(
-                        "grants are enforced: a second security officer must approve this".to_owned()
-                    );
+                    return Err("grants are enforced: a second security officer must approve this".to_owned());
                 }
             }
         }
-        let (AccessCommand::Grant { principal: changed, .. } | AccessCommand::Revoke { principal: changed, .. }) =
-            &order;
+        let (AccessCommand::Grant { principal: changed, .. }
+        | AccessCommand::Revoke { principal: changed, .. }) = &order;
         self.mark_changed(changed.clone());
         match order {
             AccessCommand::Grant { principal, role, scope, person } => {
@@ -362,7 +363,9 @@ impl Access {
             return Err(format!("{principal}: a principal cannot be an alias of itself"));
         }
         if self.kept.people.values().any(|target| target == principal) {
-            return Err(format!("{principal}: cannot become an alias, because other principals are already aliases of it"));
+            return Err(format!(
+                "{principal}: cannot become an alias, because other principals are already aliases of it"
+            ));
         }
         self.kept.people.insert(principal.clone(), person);
         Ok(())
@@ -384,7 +387,9 @@ impl Access {
         }
         let is_officer = |powers: &EffectivePermissions| powers.has_permission(Permission::GrantAccess);
         if !self.powers.get(&by).is_some_and(is_officer) {
-            return Err(format!("{by} is not a security officer: only a security officer can enforce grants"));
+            return Err(format!(
+                "{by} is not a security officer: only a security officer can enforce grants"
+            ));
         }
         let officers = self.officers();
         if officers < OFFICERS_MIN {
@@ -447,7 +452,8 @@ impl Access {
             return None;
         }
         let missing = state.changed.iter().filter(|(_, version)| **version > since);
-        let mut missing: Vec<(u32, &Principal)> = missing.map(|(principal, version)| (*version, principal)).collect();
+        let mut missing: Vec<(u32, &Principal)> =
+            missing.map(|(principal, version)| (*version, principal)).collect();
         missing.sort_unstable();
         let mut roles: BTreeMap<&Principal, Vec<HeldRole>> = BTreeMap::new();
         for grant in state.grants.iter().filter(|grant| grant.revoked_at.is_none()) {
@@ -462,7 +468,8 @@ impl Access {
         let total = missing.len();
         for (changed_at, principal) in missing {
             let roles = roles.remove(principal).unwrap_or_default();
-            let entitlement = Entitlement { who: principal.clone(), person: state.people.get(principal).cloned(), roles };
+            let entitlement =
+                Entitlement { who: principal.clone(), person: state.people.get(principal).cloned(), roles };
             let length = serde_json::to_vec(&entitlement).map_or(0, |json| json.len());
             if !changed.is_empty() && bytes + length > UPDATE_BYTES {
                 break;
@@ -510,7 +517,11 @@ impl Access {
     ///
     /// # Errors
     /// Returns the rejection if the principal is not permitted.
-    pub fn authorize(&self, principal: Option<&Principal>, operation: Operation) -> Result<&EffectivePermissions, Rejection> {
+    pub fn authorize(
+        &self,
+        principal: Option<&Principal>,
+        operation: Operation,
+    ) -> Result<&EffectivePermissions, Rejection> {
         self.powers.check_role(principal, operation)
     }
 

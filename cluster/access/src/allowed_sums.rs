@@ -25,7 +25,11 @@ const RECENT_COMMANDS_MAX: usize = 64;
 /// not posted yet.
 pub fn moved(sums: &[DaySum], ledger: u32, kind: SumKind) -> u128 {
     let total_of = |kind| sums.iter().find(|sum| sum.of() == (ledger, kind)).map_or(0, DaySum::amount);
-    if kind == SumKind::Reserved { total_of(kind).saturating_sub(total_of(SumKind::Posted)) } else { total_of(kind) }
+    if kind == SumKind::Reserved {
+        total_of(kind).saturating_sub(total_of(SumKind::Posted))
+    } else {
+        total_of(kind)
+    }
 }
 
 /// Returns what each event of a command adds to these totals. An event can move amounts in several ledgers.
@@ -202,7 +206,8 @@ mod tests {
 
     fn give_back(sums: &mut AllowedSums, command: &str, amount: u128) -> (SumOutcome, Vec<DaySum>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
-        let reply = sums.apply(1, SumCommand::Return { person, command, amounts: sum(amount) }, |_| Vec::new());
+        let reply =
+            sums.apply(1, SumCommand::Return { person, command, amounts: sum(amount) }, |_| Vec::new());
         (reply.outcome, reply.sums)
     }
 
@@ -210,7 +215,11 @@ mod tests {
     fn concurrent_calls_cannot_use_the_same_headroom() {
         let mut sums = AllowedSums::default();
         assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Done, sum(60)));
-        assert_eq!(allow(&mut sums, "b", 0, 60), (SumOutcome::Changed, sum(60)), "authorised against stale totals");
+        assert_eq!(
+            allow(&mut sums, "b", 0, 60),
+            (SumOutcome::Changed, sum(60)),
+            "authorised against stale totals"
+        );
         assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Before, sum(60)), "a retry counts only once");
         assert_eq!(allow(&mut sums, "b", 60, 40), (SumOutcome::Done, sum(100)));
         let serialized = serde_json::to_string(&sums).unwrap();
@@ -223,8 +232,16 @@ mod tests {
         allow(&mut sums, "a", 0, 60);
         assert_eq!(give_back(&mut sums, "a", 60), (SumOutcome::Done, Vec::new()));
         assert_eq!(give_back(&mut sums, "a", 60), (SumOutcome::Before, Vec::new()));
-        assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Done, sum(60)), "a retry after a return counts again");
-        assert_eq!(give_back(&mut sums, "b", 60), (SumOutcome::Before, sum(60)), "that command was never reserved");
+        assert_eq!(
+            allow(&mut sums, "a", 0, 60),
+            (SumOutcome::Done, sum(60)),
+            "a retry after a return counts again"
+        );
+        assert_eq!(
+            give_back(&mut sums, "b", 60),
+            (SumOutcome::Before, sum(60)),
+            "that command was never reserved"
+        );
     }
 
     #[test]

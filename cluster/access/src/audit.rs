@@ -191,8 +191,13 @@ impl AuditLog {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let (queue, lines) = sync_channel(QUEUE_CAPACITY);
         let lost = Arc::new(AtomicU64::new(0));
-        let mut files =
-            LogFiles { directory: directory.to_owned(), limits, open: None, path: PathBuf::new(), offsets: Vec::new() };
+        let mut files = LogFiles {
+            directory: directory.to_owned(),
+            limits,
+            open: None,
+            path: PathBuf::new(),
+            offsets: Vec::new(),
+        };
         files.resume()?;
         let lost_count = lost.clone();
         let writer = std::thread::Builder::new().name("fen-audit".to_owned());
@@ -202,7 +207,12 @@ impl AuditLog {
         std::thread::Builder::new()
             .name("fen-audit-index".to_owned())
             .spawn(move || index_closed(&closed))?;
-        Ok(Self { queue: Some(queue), lost, writer: Mutex::new(Some(writer)), directory: directory.to_owned() })
+        Ok(Self {
+            queue: Some(queue),
+            lost,
+            writer: Mutex::new(Some(writer)),
+            directory: directory.to_owned(),
+        })
     }
 
     /// Records a call at the given time, in milliseconds since 1970. Never blocks.
@@ -264,7 +274,11 @@ pub fn read(directory: &Path, query: &AuditQuery) -> io::Result<Vec<AuditEntry>>
     read_with_open_file(directory, query, &OpenFileOffsets::default())
 }
 
-fn read_with_open_file(directory: &Path, query: &AuditQuery, open: &OpenFileOffsets) -> io::Result<Vec<AuditEntry>> {
+fn read_with_open_file(
+    directory: &Path,
+    query: &AuditQuery,
+    open: &OpenFileOffsets,
+) -> io::Result<Vec<AuditEntry>> {
     let limit = if query.limit == 0 { usize::MAX } else { query.limit };
     let (files, mut found) = (files(directory)?, Vec::new());
     for (position, path) in files.iter().enumerate().rev() {
@@ -308,8 +322,9 @@ fn start_time(path: &Path) -> String {
 fn scan(path: &Path, query: &AuditQuery, search_key: Option<&str>) -> io::Result<Vec<AuditEntry>> {
     // A subject cannot be matched as text, because a customer's number does not appear literally in their
     // account ids.
-    let text =
-        search_key.filter(|_| query.about.is_empty()).map(|search_key| memmem::Finder::new(search_key).into_owned());
+    let text = search_key
+        .filter(|_| query.about.is_empty())
+        .map(|search_key| memmem::Finder::new(search_key).into_owned());
     let mut found = Vec::new();
     for line in BufReader::new(File::open(path)?).split(b'\n') {
         let line = line?;
@@ -411,8 +426,9 @@ impl LogFiles {
             self.path = PathBuf::new();
         }
         let existing = files(&self.directory)?;
-        let name =
-            |sequence: usize| self.directory.join(format!("{PREFIX}{}-{sequence:03}{SUFFIX}", at.replace(':', "")));
+        let name = |sequence: usize| {
+            self.directory.join(format!("{PREFIX}{}-{sequence:03}{SUFFIX}", at.replace(':', "")))
+        };
         // Several files may start in the same millisecond.
         let path = (0..usize::MAX).map(name).find(|path| !path.exists()).unwrap_or_default();
         let file = OpenOptions::new().append(true).create_new(true).mode(0o600).open(&path)?;

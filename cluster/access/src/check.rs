@@ -5,7 +5,7 @@
 //! event.
 
 use crate::grant::{Scope, format_amount};
-use crate::operation::{Operation, ApprovalPolicy};
+use crate::operation::{ApprovalPolicy, Operation};
 use crate::principal::{Principal, PrincipalKind};
 use crate::role::{Permission, Permissions, Role};
 use std::collections::{BTreeSet, HashMap};
@@ -95,8 +95,12 @@ pub struct EffectivePermissions {
 }
 
 /// No permissions.
-pub(crate) static NO_PERMISSIONS: EffectivePermissions =
-    EffectivePermissions { number: 0, all: Permissions::NONE, unrestricted: Permissions::NONE, scopes: Vec::new() };
+pub(crate) static NO_PERMISSIONS: EffectivePermissions = EffectivePermissions {
+    number: 0,
+    all: Permissions::NONE,
+    unrestricted: Permissions::NONE,
+    scopes: Vec::new(),
+};
 
 impl EffectivePermissions {
     /// Creates an empty set for the principal with this number in the ledger's log.
@@ -182,7 +186,9 @@ impl EffectivePermissions {
         operation: Operation,
         event: &EventAttributes,
     ) -> Option<Rejection> {
-        let out_of_scope = |subject: String| Some(Rejection::OutOfScope { principal: principal.clone(), operation, subject });
+        let out_of_scope = |subject: String| {
+            Some(Rejection::OutOfScope { principal: principal.clone(), operation, subject })
+        };
         let coverage = self.covers(operation.permission(), event);
         // If only the ledger knows the event's currency, use that of the grants, provided that there is
         // exactly one.
@@ -203,10 +209,13 @@ impl EffectivePermissions {
             (ApprovalPolicy::AboveAmount, ApprovalRole::Maker) if operation != Operation::ReleaseFile => {
                 Some(Rejection::NeedsApproval {
                     operation,
-                    reason: format!("the amount exceeds the limit of {limit} that {principal} may move without approval"),
+                    reason: format!(
+                        "the amount exceeds the limit of {limit} that {principal} may move without approval"
+                    ),
                 })
             }
-            (ApprovalPolicy::AboveAmount, ApprovalRole::Maker) | (ApprovalPolicy::AboveAmount | ApprovalPolicy::Always, ApprovalRole::Checker) => {
+            (ApprovalPolicy::AboveAmount, ApprovalRole::Maker)
+            | (ApprovalPolicy::AboveAmount | ApprovalPolicy::Always, ApprovalRole::Checker) => {
                 out_of_scope(format!("this amount; the limit is {limit}"))
             }
         }
@@ -243,7 +252,11 @@ impl PermissionTable {
     ///
     /// # Errors
     /// Returns an error that names the roles with the missing permission.
-    pub fn check_role(&self, principal: Option<&Principal>, operation: Operation) -> Result<&EffectivePermissions, Rejection> {
+    pub fn check_role(
+        &self,
+        principal: Option<&Principal>,
+        operation: Operation,
+    ) -> Result<&EffectivePermissions, Rejection> {
         if operation.permission() == Permission::Anyone {
             return Ok(principal.and_then(|principal| self.0.get(principal)).unwrap_or(&NO_PERMISSIONS));
         }
@@ -287,11 +300,15 @@ impl PermissionTable {
                 }
                 scoped.is_none()
             });
-            let results = uncovered.map(|event| effective.rejection(principal, approval_role, operation, &event));
+            let results =
+                uncovered.map(|event| effective.rejection(principal, approval_role, operation, &event));
             combine_results(results.map(|rejection| rejection.map_or(Ok(()), Err)))?;
         }
         if approval_role == ApprovalRole::Maker && operation.second() == ApprovalPolicy::Always {
-            return Err(Rejection::NeedsApproval { operation, reason: "it always needs maker-checker approval".to_owned() });
+            return Err(Rejection::NeedsApproval {
+                operation,
+                reason: "it always needs maker-checker approval".to_owned(),
+            });
         }
         Ok(())
     }

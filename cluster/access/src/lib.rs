@@ -29,7 +29,7 @@ mod verifier;
 
 pub use access::{Access, AccessChange, Grant, Mode, Scope};
 pub use check::{EffectivePermissions, Rejection};
-pub use operation::{Operation, ApprovalPolicy};
+pub use operation::{ApprovalPolicy, Operation};
 pub use principal::Principal;
 pub use proposal::Proposal;
 pub use role::{Permission, Role};

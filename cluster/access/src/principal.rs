@@ -59,7 +59,8 @@ impl Principal {
         let is_valid_name = (1..=NAME_MAX).contains(&name.len())
             && name.starts_with(|first: char| first.is_ascii_alphanumeric())
             && name.chars().all(is_allowed);
-        let is_valid_for_kind = kind != PrincipalKind::Node || name.parse::<u64>().is_ok_and(|number| number > 0);
+        let is_valid_for_kind =
+            kind != PrincipalKind::Node || name.parse::<u64>().is_ok_and(|number| number > 0);
         if !is_valid_name || !is_valid_for_kind {
             return Err(format!(
                 "invalid name '{name}': use 1 to {NAME_MAX} letters, digits and . - _ @, such as clerk-1, or service/payroll"
@@ -129,8 +130,10 @@ impl FromStr for Principal {
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
         let Some((kind, name)) = text.split_once('/') else { return Self::new(PrincipalKind::Person, text) };
-        let parsed_kind = PrincipalKind::ALL.into_iter().find(|parsed_kind| parsed_kind.name().eq_ignore_ascii_case(kind));
-        let parsed_kind = parsed_kind.ok_or_else(|| format!("'{text}': the part before the / must be person, service or node"))?;
+        let parsed_kind =
+            PrincipalKind::ALL.into_iter().find(|parsed_kind| parsed_kind.name().eq_ignore_ascii_case(kind));
+        let parsed_kind = parsed_kind
+            .ok_or_else(|| format!("'{text}': the part before the / must be person, service or node"))?;
         Self::new(parsed_kind, name)
     }
 }
@@ -176,15 +179,21 @@ mod tests {
         }
         let clerk: Principal = "clerk-1".parse().unwrap();
         assert!(
-            clerk.matches_name("CLERK-1") && clerk.matches_name("person/clerk-1") && !clerk.matches_name("clerk-2")
+            clerk.matches_name("CLERK-1")
+                && clerk.matches_name("person/clerk-1")
+                && !clerk.matches_name("clerk-2")
         );
         assert_eq!(clerk.short(), "clerk-1");
     }
 
     #[test]
     fn certificate_names_at_most_one_principal() {
-        let principal_of = |hosts: &[&str], uris: &[&str]| Principal::from_certificate(&certificate(hosts, uris));
-        assert_eq!(principal_of(&[], &["fen://person/clerk-1"]).unwrap().unwrap().to_string(), "person/clerk-1");
+        let principal_of =
+            |hosts: &[&str], uris: &[&str]| Principal::from_certificate(&certificate(hosts, uris));
+        assert_eq!(
+            principal_of(&[], &["fen://person/clerk-1"]).unwrap().unwrap().to_string(),
+            "person/clerk-1"
+        );
         assert_eq!(principal_of(&["node-3.fen", "nodes.fen"], &[]).unwrap().unwrap().to_string(), "node/3");
         assert_eq!(principal_of(&["client.fen"], &["https://bank.example"]).unwrap(), None);
         assert!(principal_of(&[], &["fen://person/a", "fen://person/b"]).unwrap_err().contains("several"));

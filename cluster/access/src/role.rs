@@ -146,7 +146,9 @@ impl Role {
     pub const fn permissions(self) -> Permissions {
         use Permission as May;
         match self {
-            Self::Reader => Permissions::of(&[May::View, May::ReadCustomers, May::FollowFeed, May::ReadAggregates]),
+            Self::Reader => {
+                Permissions::of(&[May::View, May::ReadCustomers, May::FollowFeed, May::ReadAggregates])
+            }
             Self::Teller => Permissions::of(&[
                 May::View,
                 May::ReadCustomers,

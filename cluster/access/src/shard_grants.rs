@@ -9,7 +9,7 @@
 //! shard's grants; see [`ShardGrants::is_current_for`].
 
 use crate::allowed_sums::{AllowedSums, SumCommand, SumReply};
-use crate::check::{ApprovalRole, PermissionTable, EffectivePermissions, Rejection};
+use crate::check::{ApprovalRole, EffectivePermissions, PermissionTable, Rejection};
 use crate::day_sums::{DaySum, DaySums};
 use crate::grant::Scope;
 use crate::principal::Principal;
@@ -272,7 +272,9 @@ pub fn authorize<'a>(
 ) -> Result<(), Rejection> {
     let decision = check(holders, requesters.requester.as_ref(), ApprovalRole::Maker);
     match (decision, &requesters.requester, &requesters.released_by) {
-        (Err(Rejection::NeedsApproval { .. }), Some(principal), Some(approver)) if person(principal) != person(approver) => {
+        (Err(Rejection::NeedsApproval { .. }), Some(principal), Some(approver))
+            if person(principal) != person(approver) =>
+        {
             check(holders, Some(approver), ApprovalRole::Checker)
         }
         (decision, ..) => decision,

@@ -135,9 +135,7 @@ impl Issuer {
             .map_err(|error| format!("the issuer's keys are not a JSON Web Key Set: {error}"))?;
         let keys: Vec<VerificationKey> = set.keys.iter().filter_map(key).collect();
         if keys.is_empty() {
-            return Err(
-                "the issuer has no supported signing key (ES, PS, RS or EdDSA)".to_owned()
-            );
+            return Err("the issuer has no supported signing key (ES, PS, RS or EdDSA)".to_owned());
         }
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
         self.cache.lock().unwrap_or_else(PoisonError::into_inner).clear();
@@ -203,12 +201,10 @@ impl Issuer {
         let claim = &self.config.name_claim;
         let claim_error = |reason: String| TokenError::Claim { claim: claim.clone(), reason };
         let name = claims.get(claim).and_then(serde_json::Value::as_str);
-        let name = name.ok_or_else(|| claim_error("it is missing, but is required to identify the caller".to_owned()))?;
-        let kind = if self.config.services.contains(name) {
-            PrincipalKind::Service
-        } else {
-            PrincipalKind::Person
-        };
+        let name = name
+            .ok_or_else(|| claim_error("it is missing, but is required to identify the caller".to_owned()))?;
+        let kind =
+            if self.config.services.contains(name) { PrincipalKind::Service } else { PrincipalKind::Person };
         let expires_at = claims.get("exp").and_then(serde_json::Value::as_f64).unwrap_or(0.0);
         // The library has already checked the expiry, so a fraction of a second does not matter here.
         #[allow(

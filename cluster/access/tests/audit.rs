@@ -42,7 +42,11 @@ fn entries_are_found_by_principal_operation_and_time() {
         count(AuditQuery { who: "person/li".into(), op: "write_off".into(), ..AuditQuery::default() }),
         3
     );
-    assert_eq!(count(AuditQuery { to: "2024-10-04".into(), ..AuditQuery::default() }), 6, "includes the whole day");
+    assert_eq!(
+        count(AuditQuery { to: "2024-10-04".into(), ..AuditQuery::default() }),
+        6,
+        "includes the whole day"
+    );
     assert_eq!(count(AuditQuery { from: "2024-10-05".into(), ..AuditQuery::default() }), 1);
     let latest = log.read(&AuditQuery { limit: 2, ..AuditQuery::default() }).unwrap();
     assert_eq!(latest, [entry(5, "person/he", "write_off"), entry(86_400, "person/li", "repay")]);
@@ -67,7 +71,10 @@ fn a_customer_is_found_in_closed_files_and_the_open_one() {
     }
     let seconds = |query: AuditQuery| -> Vec<u64> {
         let found = log.read(&query).unwrap();
-        found.iter().map(|line| (0..200).find(|second| line.at == format_timestamp(at(*second))).unwrap()).collect()
+        found
+            .iter()
+            .map(|line| (0..200).find(|second| line.at == format_timestamp(at(*second))).unwrap())
+            .collect()
     };
     let about = |text: &str| AuditQuery { about: text.into(), ..AuditQuery::default() };
     // A customer is found by their number and by their account's. An amount is not mistaken for a customer.
@@ -75,7 +82,10 @@ fn a_customer_is_found_in_closed_files_and_the_open_one() {
     assert_eq!(seconds(about("1003")), customer_seconds);
     assert_eq!(seconds(about(&account)), [7, 57, 107, 157]);
     assert_eq!(seconds(AuditQuery { limit: 3, ..about("1003") }), customer_seconds[5..]);
-    assert_eq!(seconds(AuditQuery { from: format_timestamp(at(100)), ..about("1003") }), customer_seconds[4..]);
+    assert_eq!(
+        seconds(AuditQuery { from: format_timestamp(at(100)), ..about("1003") }),
+        customer_seconds[4..]
+    );
     assert_eq!(seconds(about("loan 17")), [8, 58, 108, 158]);
     assert!(seconds(about("account 17")).is_empty());
     // Staff are found by name, with or without the kind prefix.

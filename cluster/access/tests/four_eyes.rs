@@ -96,17 +96,24 @@ fn enforced_grants_need_approval_and_keep_two_officers() {
     assert!(approve(&mut access, &proposal, "clerk-1", 4).unwrap_err().contains("lacks the role"));
     approve(&mut access, &proposal, "wu", 4).unwrap();
     let other = grant("clerk-2", Role::Releaser, Scope::default());
-    assert!(change(&mut access, order(other, "sun", 5, Some(proposal.id))).is_err(), "an approval is bound to its content");
+    assert!(
+        change(&mut access, order(other, "sun", 5, Some(proposal.id))).is_err(),
+        "an approval is bound to its content"
+    );
     for _twice in 0..2 {
         change(&mut access, order(request.clone(), "sun", 5, Some(proposal.id))).unwrap();
     }
     let granted = access.grants().last().unwrap();
-    assert_eq!((&granted.granted_by, &granted.released_by), (&Some(principal("sun")), &Some(principal("wu"))));
+    assert_eq!(
+        (&granted.granted_by, &granted.released_by),
+        (&Some(principal("sun")), &Some(principal("wu")))
+    );
     assert_eq!(access.grants().len(), 6, "a repeated request is applied once");
 
     // Replaying an approved grant does not restore a revoked role.
     let revoke = AccessCommand::Revoke { principal: principal("clerk-2"), role: None };
-    let revocation = propose(&mut access, Operation::Grant, &serde_json::to_string(&revoke).unwrap(), "wu", 5);
+    let revocation =
+        propose(&mut access, Operation::Grant, &serde_json::to_string(&revoke).unwrap(), "wu", 5);
     approve(&mut access, &revocation, "sun", 5).unwrap();
     change(&mut access, order(revoke, "wu", 5, Some(revocation.id))).unwrap();
     approve(&mut access, &proposal, "wu", 6).unwrap();
@@ -174,7 +181,8 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
             .contains("no proposal 99")
     );
 
-    let long = Proposal::new(Operation::WriteOff, String::new(), "x".repeat(CONTENT_MAX + 1), principal("li"), 15);
+    let long =
+        Proposal::new(Operation::WriteOff, String::new(), "x".repeat(CONTENT_MAX + 1), principal("li"), 15);
     assert!(change(&mut access, AccessChange::Propose(long)).unwrap_err().contains("send less"));
     for loan in 0..PENDING_MAX {
         propose(&mut access, Operation::WriteOff, &format!("loan {loan}"), "li", 16);
@@ -205,11 +213,16 @@ fn grant_is_limited_to_its_scope() {
     assert_eq!(covers(&access, 156, 5_000_000), Coverage::Covered);
     assert_eq!(covers(&access, 156, 5_000_001), Coverage::AboveLimit(5_000_000));
     assert_eq!(covers(&access, 840, 1), Coverage::LedgerOutOfScope);
-    let events =
-        [(156, 9_000_000), (840, 1)].map(|(ledger, amount)| EventAttributes { ledger, amount, ..EventAttributes::default() });
+    let events = [(156, 9_000_000), (840, 1)].map(|(ledger, amount)| EventAttributes {
+        ledger,
+        amount,
+        ..EventAttributes::default()
+    });
     let admit = |events: &[EventAttributes]| {
         let events = events.iter().copied();
-        access.admit(Some(&principal("clerk-1")), ApprovalRole::Maker, Operation::CreateTransfers, events).unwrap_err()
+        access
+            .admit(Some(&principal("clerk-1")), ApprovalRole::Maker, Operation::CreateTransfers, events)
+            .unwrap_err()
     };
     assert!(matches!(admit(&events[..1]), Rejection::NeedsApproval { .. }));
     assert!(
@@ -225,7 +238,8 @@ fn grant_is_limited_to_its_scope() {
     assert_eq!(covers(&access, 156, 9_000_000), Coverage::Covered);
     // Each event in a batch is authorised independently of earlier events.
     let batch = [(156, 9_000_000), (840, u128::MAX), (156, 1), (840, 1), (156, 9_000_001), (0, 1)];
-    let batch = batch.map(|(ledger, amount)| EventAttributes { ledger, amount, ..EventAttributes::default() });
+    let batch =
+        batch.map(|(ledger, amount)| EventAttributes { ledger, amount, ..EventAttributes::default() });
     let authorize = |events: &[EventAttributes]| {
         let events = events.iter().copied();
         access.admit(Some(&principal("clerk-1")), ApprovalRole::Maker, Operation::CreateTransfers, events)
@@ -235,8 +249,11 @@ fn grant_is_limited_to_its_scope() {
     assert_eq!(access.grants().iter().filter(|grant| grant.was_active_at(2)).count(), 2);
     assert_eq!(access.grants()[0].revoked_at, Some(3));
 
-    change(&mut access, order(AccessCommand::Revoke { principal: principal("clerk-1"), role: None }, "sun", 4, None))
-        .unwrap();
+    change(
+        &mut access,
+        order(AccessCommand::Revoke { principal: principal("clerk-1"), role: None }, "sun", 4, None),
+    )
+    .unwrap();
     assert!(access.authorize(Some(&principal("clerk-1")), Operation::CreateTransfers).is_err());
     assert_eq!(access.number(&principal("clerk-1")), 1, "the log can still identify the principal");
     assert_eq!(access.principal_by_number(1), Some(&principal("clerk-1")));

@@ -4,7 +4,7 @@
 
 use fen_access::access::AccessCommand;
 use fen_access::role::Permission;
-use fen_access::{Access, AccessChange, Operation, Principal, Rejection, Role, Scope, ApprovalPolicy};
+use fen_access::{Access, AccessChange, ApprovalPolicy, Operation, Principal, Rejection, Role, Scope};
 
 /// The permission table. The test of all of a cluster's entry points also uses it
 /// (`ops/fen/tests/rights.rs`).
@@ -46,7 +46,10 @@ fn anonymous_callers_and_nodes_get_only_cluster_status_and_helpful_errors() {
     let node: Principal = "node/3".parse().unwrap();
     for operation in Operation::ALL {
         if operation.permission() == Permission::Anyone {
-            assert!(access.authorize(None, *operation).is_ok() && access.authorize(Some(&node), *operation).is_ok());
+            assert!(
+                access.authorize(None, *operation).is_ok()
+                    && access.authorize(Some(&node), *operation).is_ok()
+            );
             continue;
         }
         let anonymous_rejection = access.authorize(None, *operation).unwrap_err();

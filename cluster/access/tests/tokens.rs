@@ -4,7 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use fen_access::token::{TokenConfig, Issuer, TokenError};
+use fen_access::token::{Issuer, TokenConfig, TokenError};
 use jsonwebtoken::get_current_timestamp;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair as _};
@@ -56,7 +56,10 @@ impl Signer {
 }
 
 fn config() -> TokenConfig {
-    TokenConfig { services: ["payroll".to_owned()].into(), ..TokenConfig::new("https://login.bank.example", "fen") }
+    TokenConfig {
+        services: ["payroll".to_owned()].into(),
+        ..TokenConfig::new("https://login.bank.example", "fen")
+    }
 }
 
 fn header() -> Value {
@@ -84,7 +87,8 @@ fn a_token_names_a_person_or_a_service() {
     for _twice in 0..2 {
         assert_eq!(principal_of(&token).unwrap(), "person/clerk-1");
     }
-    let ed_dsa_token = two.sign(&json!({"alg": "EdDSA", "kid": "two"}), &claims_with("sub", json!("payroll")));
+    let ed_dsa_token =
+        two.sign(&json!({"alg": "EdDSA", "kid": "two"}), &claims_with("sub", json!("payroll")));
     assert_eq!(principal_of(&ed_dsa_token).unwrap(), "service/payroll");
     let unnamed_key = two.sign(&json!({"alg": "EdDSA"}), &claims_with("aud", json!(["other", "fen"])));
     assert_eq!(principal_of(&unnamed_key).unwrap(), "person/clerk-1");

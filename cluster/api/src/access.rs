@@ -32,6 +32,8 @@ impl Client {
         let reply = self.access(&serde_json::json!({ query: ids }).to_string()).await?;
         let mut reply: serde_json::Value = serde_json::from_str(&reply).unwrap_or_default();
         let names: Option<Vec<Option<String>>> = serde_json::from_value(reply["asked_by"].take()).ok();
-        names.filter(|names| names.len() == ids.len()).ok_or(ClientError::Garbled("expected one name for each id"))
+        names
+            .filter(|names| names.len() == ids.len())
+            .ok_or(ClientError::Garbled("expected one name for each id"))
     }
 }

@@ -21,8 +21,7 @@ use fen_terms::{Period, PeriodUnit};
 /// Maximum number of entries in one response. At a few hundred bytes each, they fit into one message.
 pub const ENTRIES_MAX: u32 = 1_000;
 
-const UNSUPPORTED_ENTRY: ClientError =
-    ClientError::Garbled("registry entry not supported by this release");
+const UNSUPPORTED_ENTRY: ClientError = ClientError::Garbled("registry entry not supported by this release");
 
 message_mappings! {
     BatchFile as BatchFile {
@@ -260,7 +259,7 @@ impl Client {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{LoanEventAmounts as Moved};
+pub use self::LoanEventAmounts as Moved;
 
 #[cfg(test)]
 mod tests {

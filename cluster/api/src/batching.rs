@@ -193,15 +193,21 @@ mod tests {
 
     #[test]
     fn each_request_has_its_own_results() {
-        let result =
-            |at| PackedResult { timestamp: Timestamp::new(at), status: CreateTransferStatus::Created.number() };
+        let result = |at| PackedResult {
+            timestamp: Timestamp::new(at),
+            status: CreateTransferStatus::Created.number(),
+        };
         let (one, mut first_rx) = request(1);
         let (two, mut second_rx) = request(2);
         let (three, mut third_rx) = request(3);
         distribute(vec![one, two, three], &[result(1), result(2), result(3), result(4)]);
         assert_eq!(first_rx.try_recv().unwrap().unwrap(), [result(1)]);
         assert_eq!(second_rx.try_recv().unwrap().unwrap(), [result(2), result(3)]);
-        assert_eq!(third_rx.try_recv().unwrap().unwrap(), [result(4)], "the caller detects that this is too short");
+        assert_eq!(
+            third_rx.try_recv().unwrap().unwrap(),
+            [result(4)],
+            "the caller detects that this is too short"
+        );
     }
 
     #[test]

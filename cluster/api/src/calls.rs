@@ -5,7 +5,7 @@ use crate::client::{Client, call, id_message, transfers};
 use crate::error::ClientError;
 use crate::mapping::MessageField as _;
 use crate::services::{cluster, ledger};
-use crate::{replies, records, wire};
+use crate::{records, replies, wire};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::LoanCommand;
@@ -18,7 +18,11 @@ use fen_connection::Report;
 
 fn validate_results<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
     let decoded = decoded.ok_or(ClientError::Garbled("status not supported by this release"))?;
-    if decoded.len() == count { Ok(decoded) } else { Err(ClientError::Garbled("expected one result per event")) }
+    if decoded.len() == count {
+        Ok(decoded)
+    } else {
+        Err(ClientError::Garbled("expected one result per event"))
+    }
 }
 
 impl Client {

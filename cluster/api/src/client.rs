@@ -4,15 +4,15 @@
 //! returns `exists` on the second, with the original timestamp. A caller of [`Client::create_transfers`]
 //! should therefore treat `exists` as success.
 
+use crate::batching::{self, BatchSender, Batcher};
 use crate::error::ClientError;
+use crate::liveness::{FirstContact, PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, detect_hang, message, responds};
 use crate::nodes::Nodes;
 use crate::records::{self, PackedResult};
-use crate::tls_diagnosis::{diagnose_tls, detect_tls_required};
 use crate::security::ClientSecurity;
 use crate::services::{cluster, ledger};
-use crate::liveness::{PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, FirstContact, responds, detect_hang, message};
-use crate::batching::{self, BatchSender, Batcher};
-use crate::token::{Token, AuthChannel};
+use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
+use crate::token::{AuthChannel, Token};
 use crate::{AGE_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, RETRY_KEY, wire};
 use bytes::Bytes;
 use fen_book::{
@@ -125,8 +125,16 @@ impl Client {
         let (nodes, batcher, first_response) =
             (Mutex::new(nodes), Batcher::default(), FirstContact::default());
         let (reason, on_stale_response) = (None, None);
-        let shared =
-            Shared { options, token, reason, follows_leader, nodes, batcher, first_response, on_stale_response };
+        let shared = Shared {
+            options,
+            token,
+            reason,
+            follows_leader,
+            nodes,
+            batcher,
+            first_response,
+            on_stale_response,
+        };
         Self { shared: Arc::new(shared) }
     }
 
@@ -342,7 +350,8 @@ impl Client {
         let call = |channel| async move {
             cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).verify(wire::VerifyRequest {}).await
         };
-        let mut reply: wire::VerifyReply = self.call_with_timeouts(VERIFY_TIMEOUT, LONG_ATTEMPT_TIMEOUT, call).await?;
+        let mut reply: wire::VerifyReply =
+            self.call_with_timeouts(VERIFY_TIMEOUT, LONG_ATTEMPT_TIMEOUT, call).await?;
         let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
         let found = join_all(loan_checks).await;
         for (replica, found) in reply.members.iter_mut().zip(found) {
@@ -365,7 +374,9 @@ impl Client {
             let message = wire::VerifyLoansRequest { group: replica.group, node: replica.node, first };
             let reply = call!(self.call, cluster.verify_loans(message)).await?;
             if reply.next <= first {
-                return Err(ClientError::Refused("the replica has fewer loans than it first reported".to_owned()));
+                return Err(ClientError::Refused(
+                    "the replica has fewer loans than it first reported".to_owned(),
+                ));
             }
             on_progress(u64::from(reply.next - first));
             errors.extend(reply.faults);
@@ -398,7 +409,12 @@ impl Client {
         A: Future<Output = Result<Response<T>, Status>>,
     {
         let options = &self.shared.options;
-        self.call_with_timeouts(options.patience.max(LONG_TIMEOUT), options.attempt.max(LONG_ATTEMPT_TIMEOUT), call).await
+        self.call_with_timeouts(
+            options.patience.max(LONG_TIMEOUT),
+            options.attempt.max(LONG_ATTEMPT_TIMEOUT),
+            call,
+        )
+        .await
     }
 
     /// Sends a request until a node responds, starting with the last node that succeeded and then trying the
@@ -427,16 +443,22 @@ impl Client {
         let (mut backoff, mut probe_timeout) = (BACKOFF_INITIAL, PROBE_TIMEOUT);
         loop {
             let (index, channel) = self.nodes(Nodes::choose);
-            let connection = AuthChannel { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() };
+            let connection =
+                AuthChannel { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() };
             let remaining = deadline.saturating_duration_since(Instant::now());
             let attempt_future = async {
                 // A repeated request may get a different response, so first probe a node that has not
                 // responded yet.
-                if !self.nodes(|nodes| nodes.is_responsive(index)) && !responds(connection.clone(), probe_timeout).await {
+                if !self.nodes(|nodes| nodes.is_responsive(index))
+                    && !responds(connection.clone(), probe_timeout).await
+                {
                     return None;
                 }
                 self.nodes(|nodes| nodes.mark_responsive(index));
-                let other = AuthChannel { channel: self.nodes(|nodes| nodes.channel_after(index)), ..connection.clone() };
+                let other = AuthChannel {
+                    channel: self.nodes(|nodes| nodes.channel_after(index)),
+                    ..connection.clone()
+                };
                 let has_other = self.nodes(|nodes| nodes.addresses().len() > 1);
                 tokio::select! {
                     result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
@@ -472,7 +494,8 @@ impl Client {
                 }
                 None => {
                     self.nodes(|nodes| nodes.mark_failed(index));
-                    (attempt_timeout, probe_timeout) = (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
+                    (attempt_timeout, probe_timeout) =
+                        (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
                     "timed out".to_owned()
                 }
             };

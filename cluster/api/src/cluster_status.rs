@@ -51,10 +51,14 @@ pub fn stop_of(health: &wire::HealthReply, group: u32) -> Option<&String> {
 impl ClusterStatus {
     /// Combines one node's view of the cluster with each node's own status. `plan` and `releases` are left
     /// empty.
-    pub fn of(mut reply: wire::StatusReply, response: Vec<(u64, Result<NodeStatusResponse, String>)>) -> Self {
+    pub fn of(
+        mut reply: wire::StatusReply,
+        response: Vec<(u64, Result<NodeStatusResponse, String>)>,
+    ) -> Self {
         if let Some(standby) = &mut reply.standby {
             // Only the node that follows the other site knows why following fails.
-            let statuses = response.iter().filter_map(|(_, response)| response.as_ref().ok()?.0.standby.as_ref());
+            let statuses =
+                response.iter().filter_map(|(_, response)| response.as_ref().ok()?.0.standby.as_ref());
             let error = statuses.map(|standby| &standby.fault).find(|error| !error.is_empty());
             standby.fault = error.cloned().unwrap_or_default();
         }
@@ -65,7 +69,9 @@ impl ClusterStatus {
             // Prefer the leader's report, since only it knows the lag; otherwise use the one with the latest
             // term.
             let rank = |status: &wire::GroupStatus, node: u64| (status.term, status.leader == node);
-            if existing.is_none_or(|existing| rank(&status, node) > (existing.term, !existing.lags.is_empty())) {
+            if existing
+                .is_none_or(|existing| rank(&status, node) > (existing.term, !existing.lags.is_empty()))
+            {
                 groups.insert(status.group, status);
             }
         };
@@ -87,7 +93,14 @@ impl ClusterStatus {
             }
         }
         let groups = groups.into_values().collect();
-        Self { reply, groups, silent: unresponsive, healths, has_left: unknown_count > known_count, ..Self::default() }
+        Self {
+            reply,
+            groups,
+            silent: unresponsive,
+            healths,
+            has_left: unknown_count > known_count,
+            ..Self::default()
+        }
     }
 
     /// Returns whether a group can commit, which is true if any node's latest probe succeeded. Nodes of
@@ -133,8 +146,9 @@ impl ClusterStatus {
     /// Returns a note about behaviour versions, or `None` if all nodes run the same version and it is active.
     pub fn versions(&self) -> Option<String> {
         let known = self.releases.iter().filter(|node| node.fault.is_empty());
-        let (oldest, newest) = known
-            .fold((u32::MAX, 0), |(oldest, newest), node| (oldest.min(node.behaviour), newest.max(node.behaviour)));
+        let (oldest, newest) = known.fold((u32::MAX, 0), |(oldest, newest), node| {
+            (oldest.min(node.behaviour), newest.max(node.behaviour))
+        });
         let active = self.reply.behaviour;
         if newest <= active {
             return None;
@@ -149,7 +163,7 @@ impl ClusterStatus {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{NodeStatusResponse as StatusAnswer, ClusterStatus as Standing};
+pub use self::{ClusterStatus as Standing, NodeStatusResponse as StatusAnswer};
 
 #[cfg(test)]
 mod tests {

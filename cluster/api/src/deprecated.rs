@@ -3,7 +3,7 @@
 #![allow(deprecated, reason = "this module declares the deprecated aliases")]
 
 use crate::client::ClientFuture;
-use crate::{BATCHING_DELAY_TIMEOUT, BatchingDelay, report, cluster_status, problems};
+use crate::{BATCHING_DELAY_TIMEOUT, BatchingDelay, cluster_status, problems, report};
 use std::time::Duration;
 
 /// The name of [`BATCHING_DELAY_TIMEOUT`] in release 0.1.0.

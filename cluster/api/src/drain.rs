@@ -1,8 +1,8 @@
 //! Transfers leadership away from a node before it is stopped. Used by `fen cluster drain` and the console.
 
 use crate::client::{ClientFuture, call};
-use crate::services::cluster;
 use crate::problems::name;
+use crate::services::cluster;
 use crate::{Client, ClientError, wire};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -41,7 +41,9 @@ impl Client {
         let candidates = group.lags.iter().filter(|lag| group.voters.contains(&lag.node) && !lag.is_unheard);
         let to = candidates.min_by_key(|lag| lag.entries).map(|lag| lag.node).ok_or_else(|| {
             let name = name(group_id);
-            ClientError::Refused(format!("{name}: no other replica can become leader, so it will be unavailable once node {node} stops"))
+            ClientError::Refused(format!(
+                "{name}: no other replica can become leader, so it will be unavailable once node {node} stops"
+            ))
         })?;
         self.transfer_leader(group_id, to).await?;
         let deadline = Instant::now() + LEADER_CHANGE_TIMEOUT;

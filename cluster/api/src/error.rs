@@ -31,4 +31,4 @@ pub enum ClientError {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{ClientError as ClientFault};
+pub use self::ClientError as ClientFault;

@@ -7,7 +7,7 @@ use crate::services::history;
 use crate::statements::{period, period_message};
 use crate::{records, wire};
 use fen_book::{AccountId, LedgerCode, RecordNumber};
-use fen_ledger::export::{ExportRequest, ExportLine, ExportPage, LINES_MAX, PageRequest};
+use fen_ledger::export::{ExportLine, ExportPage, ExportRequest, LINES_MAX, PageRequest};
 
 message_mappings! {
     ExportLine as ExportLine { booked_on, value_on } and { number: record, record: transfer }, ..wire::ExportLine::default();
@@ -61,7 +61,11 @@ pub fn export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), Stri
 
 impl Client {
     /// Returns a page of an export. `after` is the cursor from the previous page, or empty for the first.
-    pub async fn export(&self, request: &ExportRequest, after: &str) -> Result<wire::ExportPage, ClientError> {
+    pub async fn export(
+        &self,
+        request: &ExportRequest,
+        after: &str,
+    ) -> Result<wire::ExportPage, ClientError> {
         let message = wire::ExportRequest { after: after.to_owned(), ..export_message(request) };
         call!(self.call, history.export(message)).await
     }
@@ -69,7 +73,7 @@ impl Client {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{export_request as export_asked};
+pub use self::export_request as export_asked;
 
 #[cfg(test)]
 mod tests {

@@ -8,7 +8,7 @@ use crate::services::ledger;
 use crate::{records, wire};
 use fen_book::non_money::NonMoneyRecord;
 use fen_ledger::feed::Gap;
-use fen_ledger::{Change, FeedRequest, FeedPage, FeedPosition};
+use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest};
 use tonic::Streaming;
 
 /// Default number of changes per page.
@@ -117,12 +117,14 @@ impl Feed {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{feed_request as feed_asked};
+pub use self::feed_request as feed_asked;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::{AccountId, BusinessDate, Code, LedgerCode, RecordNumber, Timestamp, Transfer, TransferId};
+    use fen_book::{
+        AccountId, BusinessDate, Code, LedgerCode, RecordNumber, Timestamp, Transfer, TransferId,
+    };
 
     #[test]
     fn feed_pages_round_trip() {

@@ -5,37 +5,37 @@
 //! book's records. All programs in this workspace use [`Client`].
 
 mod access;
-pub mod replies;
 mod backup;
 pub mod batches;
+mod batching;
 mod batching_delay;
 mod calls;
 mod client;
+pub mod cluster_status;
 mod customers;
+mod deprecated;
 mod drain;
-pub mod export;
 pub mod error;
+pub mod export;
 pub mod feed;
+mod liveness;
 mod mapping;
 mod network;
 mod nodes;
+pub mod problems;
 pub mod proofs;
 pub mod records;
-mod tls_diagnosis;
-mod deprecated;
+pub mod replies;
 pub mod report;
 pub mod reports;
 pub mod search;
 mod security;
 mod services;
-mod liveness;
 mod sites;
-pub mod cluster_status;
 pub mod statements;
 pub mod texts;
-mod batching;
+mod tls_diagnosis;
 mod token;
-pub mod problems;
 
 /// The metadata key for the reason and reference of a call that may need maker-checker approval. The value is
 /// UTF-8.
@@ -74,13 +74,13 @@ pub const DESCRIPTORS: &[u8] = include_bytes!("descriptors.bin");
 
 pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 pub use client::{Client, ClientFuture, ClientOptions};
+pub use cluster_status::ClusterStatus;
+#[allow(deprecated, reason = "programs written for earlier releases use these names")]
+pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use error::ClientError;
 pub use feed::Feed;
 pub use network::Network;
-#[allow(deprecated, reason = "programs written for earlier releases use these names")]
-pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use security::ClientSecurity;
-pub use cluster_status::ClusterStatus;
 pub use token::{TOKEN_VARIABLE, Token};
 
 /// Maximum message size in either direction: a full batch of records plus framing.
@@ -102,4 +102,7 @@ pub const AGE_KEY: &str = "fen-age-ms";
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{replies as answers, error as fault, cluster_status as standing, problems as troubles, BATCHING_DELAY_TIMEOUT as BATCHING_DELAY_PATIENCE, ClientError as ClientFault, ClusterStatus as Standing};
+pub use self::{
+    BATCHING_DELAY_TIMEOUT as BATCHING_DELAY_PATIENCE, ClientError as ClientFault, ClusterStatus as Standing,
+    cluster_status as standing, error as fault, problems as troubles, replies as answers,
+};

@@ -81,8 +81,10 @@ pub(crate) async fn responds(channel: AuthChannel, timeout: Duration) -> bool {
 pub(crate) async fn detect_hang(channel: AuthChannel, other: AuthChannel) {
     loop {
         tokio::time::sleep(HANG_PROBE_INTERVAL).await;
-        let (is_alive, is_other_alive) =
-            tokio::join!(responds(channel.clone(), HANG_PROBE_INTERVAL), responds(other.clone(), HANG_PROBE_INTERVAL));
+        let (is_alive, is_other_alive) = tokio::join!(
+            responds(channel.clone(), HANG_PROBE_INTERVAL),
+            responds(other.clone(), HANG_PROBE_INTERVAL)
+        );
         if !is_alive && is_other_alive {
             return;
         }

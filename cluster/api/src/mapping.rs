@@ -7,7 +7,7 @@
 use crate::wire;
 use fen_book::loan::money::Money;
 use fen_book::{
-    AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, RecordNumber, Timestamp, TimeoutSeconds,
+    AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TimeoutSeconds, Timestamp,
     TransferFlags, TransferId,
 };
 use fen_ledger::Total;

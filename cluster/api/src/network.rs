@@ -4,12 +4,14 @@
 //! the first attempt succeeded. Queries for many ids are split into chunks that each fit into one response.
 
 use crate::texts::BlockingTextNodes;
-use crate::{Client, ClientError, replies, export};
+use crate::{Client, ClientError, export, replies};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::batches::BatchOrder;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{EVENTS_MAX, Reply};
-use fen_connection::{Answer, ConnectionError, RemoteReply, Connection, ExportResponse, PendingReply, Query, TextNodes};
+use fen_connection::{
+    Answer, Connection, ConnectionError, ExportResponse, PendingReply, Query, RemoteReply, TextNodes,
+};
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -151,7 +153,8 @@ impl Network {
 impl Connection for Network {
     fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
         let (sender, receiver) = ReplySender::pair();
-        let is_small = matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL_COMMAND_TRANSFERS_MAX);
+        let is_small =
+            matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL_COMMAND_TRANSFERS_MAX);
         let client = if is_small { self.clients[0].clone() } else { self.client().clone() };
         let ordering = self.previous_done.as_ref().map(|previous_done| {
             let (done, done_rx) = oneshot::channel();
@@ -174,24 +177,29 @@ impl Connection for Network {
     fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
         let client = self.client();
         Ok(match query {
-            Query::Accounts { ids } => Answer::Accounts(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
-                let client = client.clone();
-                async move { client.lookup_accounts(&ids).await }
-            })?),
+            Query::Accounts { ids } => {
+                Answer::Accounts(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
+                    let client = client.clone();
+                    async move { client.lookup_accounts(&ids).await }
+                })?)
+            }
             Query::Positions { ids } => {
                 Answer::Positions(self.query_in_chunks(&ids, POSITIONS_MAX, |client, ids| {
                     let client = client.clone();
                     async move { client.lookup_positions(&ids).await }
                 })?)
             }
-            Query::Transfers { ids } => Answer::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
-                let client = client.clone();
-                async move { client.lookup_transfers(&ids).await }
-            })?),
+            Query::Transfers { ids } => {
+                Answer::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
+                    let client = client.clone();
+                    async move { client.lookup_transfers(&ids).await }
+                })?)
+            }
             Query::Report { asked: request } => {
-                let replies: Result<Vec<String>, ClientError> = (request.clone().in_parts(REPORT_ITEMS_MAX).iter())
-                    .map(|part| self.block_on(self.client().execute(&part.line())))
-                    .collect();
+                let replies: Result<Vec<String>, ClientError> =
+                    (request.clone().in_parts(REPORT_ITEMS_MAX).iter())
+                        .map(|part| self.block_on(self.client().execute(&part.line())))
+                        .collect();
                 Answer::Report(
                     request
                         .answers(&replies?)
@@ -208,14 +216,18 @@ impl Connection for Network {
             Query::LoanPostings { loan, direction, limit } => {
                 Answer::LoanPostings(self.block_on(client.loan_postings(loan, direction, limit))?)
             }
-            Query::AskedBy { ids } => Answer::AskedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
-                let client = client.clone();
-                async move { client.asked_by(&ids).await }
-            })?),
-            Query::OpenedBy { ids } => Answer::OpenedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
-                let client = client.clone();
-                async move { client.opened_by(&ids).await }
-            })?),
+            Query::AskedBy { ids } => {
+                Answer::AskedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
+                    let client = client.clone();
+                    async move { client.asked_by(&ids).await }
+                })?)
+            }
+            Query::OpenedBy { ids } => {
+                Answer::OpenedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
+                    let client = client.clone();
+                    async move { client.opened_by(&ids).await }
+                })?)
+            }
             Query::FindTransfers { search, period, after } => {
                 let after = after.unwrap_or_default();
                 Answer::FindTransfers(self.block_on(client.search_transfers(&search, &period, &after))?)
@@ -256,13 +268,18 @@ impl Connection for Network {
 
     fn text_nodes(&self) -> Option<Arc<dyn TextNodes>> {
         let client = self.client().clone();
-        Some(Arc::new(BlockingTextNodes { runtime: self.runtime.clone(), _owned_runtime: self.owned_runtime.clone(), client }))
+        Some(Arc::new(BlockingTextNodes {
+            runtime: self.runtime.clone(),
+            _owned_runtime: self.owned_runtime.clone(),
+            client,
+        }))
     }
 }
 
 async fn send_loan_command(client: &Client, command: &LoanCommand) -> Result<LoanReply, ClientError> {
-    replies::loan_reply(command, &client.loans(command).await?)
-        .ok_or(ClientError::Garbled("the reply is for a different command or is not supported by this release"))
+    replies::loan_reply(command, &client.loans(command).await?).ok_or(ClientError::Garbled(
+        "the reply is for a different command or is not supported by this release",
+    ))
 }
 
 async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
@@ -288,7 +305,9 @@ async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
             Reply::Batch(client.batch(&order).await?)
         }
         Body::Behave(_) | Body::Caller(_) | Body::Pulse => {
-            return Err(ClientError::Setup("this command is internal to the cluster and cannot be submitted by a client".to_owned()));
+            return Err(ClientError::Setup(
+                "this command is internal to the cluster and cannot be submitted by a client".to_owned(),
+            ));
         }
     })
 }
@@ -318,7 +337,9 @@ impl ReplySender {
 
 impl Drop for ReplySender {
     fn drop(&mut self) {
-        self.complete(Err(ConnectionError::Unreachable("internal error: the task ended without a response".to_owned())));
+        self.complete(Err(ConnectionError::Unreachable(
+            "internal error: the task ended without a response".to_owned(),
+        )));
     }
 }
 

@@ -26,7 +26,10 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     /// Creates the set for these addresses. Each connection is opened on first use.
-    pub(crate) fn from_addresses(addresses: &[String], security: Option<&ClientSecurity>) -> Result<Self, ClientError> {
+    pub(crate) fn from_addresses(
+        addresses: &[String],
+        security: Option<&ClientSecurity>,
+    ) -> Result<Self, ClientError> {
         let channels =
             addresses.iter().map(|address| channel(address, security)).collect::<Result<_, _>>()?;
         Ok(Self { addresses: addresses.to_vec(), channels, preferred: 0, responsive: BTreeSet::new() })

@@ -58,7 +58,8 @@ impl ClusterStatus {
 }
 
 fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
-    let mut problems: Vec<Problem> = status.groups.iter().filter_map(|group| commit_problem(status, group)).collect();
+    let mut problems: Vec<Problem> =
+        status.groups.iter().filter_map(|group| commit_problem(status, group)).collect();
     problems.extend(blocking_split(status));
     if status.has_left {
         problems.push(Problem::new(
@@ -136,7 +137,10 @@ fn site_problem(status: &ClusterStatus) -> Option<Problem> {
     let description = if !standby.fault.is_empty() {
         format!("standby {} cannot replicate and is {seconds} s behind: {}", standby.site, standby.fault)
     } else if standby.behind_ms > STANDBY_BEHIND_MS {
-        format!("standby {} is {seconds} s behind: this much data would be lost if the other site failed", standby.site)
+        format!(
+            "standby {} is {seconds} s behind: this much data would be lost if the other site failed",
+            standby.site
+        )
     } else {
         return None;
     };
@@ -171,8 +175,10 @@ fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
     let unresponsive: BTreeSet<(u64, u64)> = unresponsive.filter(|(node, _)| !lost.contains(node)).collect();
     let problem = |(node, leader): (u64, u64)| {
         Problem::new(
-            format!("node {node} is running but not responding to node {leader}, so it receives no entries \
-                 from it"),
+            format!(
+                "node {node} is running but not responding to node {leader}, so it receives no entries \
+                 from it"
+            ),
             "check the network and firewall between the two nodes, at the peer address",
         )
     };
@@ -183,7 +189,8 @@ fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
 /// reports.
 fn time_ahead(status: &ClusterStatus) -> Vec<Problem> {
     let mut smallest: BTreeMap<u32, u64> = BTreeMap::new();
-    for group in status.healths.iter().flat_map(|health| &health.groups).filter(|group| group.time_ahead_ms > 0)
+    for group in
+        status.healths.iter().flat_map(|health| &health.groups).filter(|group| group.time_ahead_ms > 0)
     {
         let existing = smallest.entry(group.group).or_insert(u64::MAX);
         *existing = group.time_ahead_ms.min(*existing);
@@ -260,7 +267,11 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Problem>) {
         }
         let cause = if archive.fault.is_empty() { String::new() } else { format!(": {}", archive.fault) };
         problems.push(Problem::new(
-            format!("{}: its log archive is {} s behind{cause}", name(archive.group), archive.behind_ms / 1_000),
+            format!(
+                "{}: its log archive is {} s behind{cause}",
+                name(archive.group),
+                archive.behind_ms / 1_000
+            ),
             "payments are not affected; check that the [archive] directory exists and has free \
              space: ops/runbooks/FenArchiveBehind.md",
         ));
@@ -312,7 +323,11 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
             if health.clock_ahead_ms > 0 { "ahead of" } else { "behind" },
         );
         problems.push(Problem::new(
-            format!("node {node}: its clock is {}.{:03} s {direction} most other nodes", ms / 1_000, ms % 1_000),
+            format!(
+                "node {node}: its clock is {}.{:03} s {direction} most other nodes",
+                ms / 1_000,
+                ms % 1_000
+            ),
             "correct the clock (chronyc tracking, timedatectl); a node with a large clock skew does \
              not lead any group",
         ));
@@ -373,14 +388,18 @@ mod tests {
         assert_eq!(found, ["shard 1 commits, but not what is asked of node 1: late"]);
         let found = descriptions(&groups, &[], &[health(1, "no room"), health(2, "no room")]);
         assert_eq!(found, ["shard 1 cannot commit, its customers cannot pay: no room"]);
-        assert!(descriptions(&[group(1, 0)], &[], &[])[0].contains("nobody leads it"), "as reported by an earlier release");
+        assert!(
+            descriptions(&[group(1, 0)], &[], &[])[0].contains("nobody leads it"),
+            "as reported by an earlier release"
+        );
     }
 
     #[test]
     fn quorum_at_risk_is_reported_for_every_voter_count() {
         let at_risk = |voters: u64, unresponsive: u64| {
             let group = wire::GroupStatus { voters: (1..=voters).collect(), ..group(1, voters) };
-            let unresponsive: Vec<(u64, String)> = (1..=unresponsive).map(|node| (node, "gone".to_owned())).collect();
+            let unresponsive: Vec<(u64, String)> =
+                (1..=unresponsive).map(|node| (node, "gone".to_owned())).collect();
             descriptions(&[group], &unresponsive, &[health(voters, "")])
                 .iter()
                 .any(|description| description.contains("one more node lost"))
@@ -403,7 +422,11 @@ mod tests {
         assert_eq!(found, [reason, "shard 1: with one more node lost it stops"]);
         let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..health(1, "") };
         let found = descriptions(&[group(1, 1)], &[], &[detailed]);
-        assert_eq!(found, [reason, "shard 1: with one more node lost it stops"], "the node is running but does not count as a voter");
+        assert_eq!(
+            found,
+            [reason, "shard 1: with one more node lost it stops"],
+            "the node is running but does not count as a voter"
+        );
     }
 
     #[test]
@@ -412,7 +435,10 @@ mod tests {
         let groups = [wire::GroupStatus { lags, ..group(1, 1) }];
         let at_risk = "shard 1: with one more node lost it stops";
         let found = descriptions(&groups, &[], &[health(1, ""), health(3, "")]);
-        assert_eq!(found, ["node 3 runs, but does not answer node 1: it gets no entries from there", at_risk]);
+        assert_eq!(
+            found,
+            ["node 3 runs, but does not answer node 1: it gets no entries from there", at_risk]
+        );
         let found = descriptions(&groups, &[(3, "nothing".to_owned())], &[health(1, "")]);
         assert_eq!(found, ["node 3 does not answer: nothing", at_risk]);
     }

@@ -258,15 +258,18 @@ mod tests {
         assert_eq!(decoded.openings.iter().map(opening).collect::<Option<Vec<_>>>(), Some(openings));
 
         let loan_outcomes = [LoanStatus::Created, LoanStatus::ExceedsCredits];
-        let loan_outcomes = loan_outcomes.map(|status| Outcome { timestamp: Timestamp::new(8), status }).to_vec();
-        let decoded = wire::LoanReply::decode(pack(&Reply::Loans(LoanReply::Orders(loan_outcomes.clone())))).unwrap();
+        let loan_outcomes =
+            loan_outcomes.map(|status| Outcome { timestamp: Timestamp::new(8), status }).to_vec();
+        let decoded =
+            wire::LoanReply::decode(pack(&Reply::Loans(LoanReply::Orders(loan_outcomes.clone())))).unwrap();
         assert_eq!(decoded.results.iter().map(loan).collect::<Option<Vec<_>>>(), Some(loan_outcomes));
         assert!(
             decoded.results.iter().map(|result| &result.name).eq(["created", "exceeds_credits"]),
             "{decoded:?}"
         );
 
-        let chain_outcomes = vec![ChainOutcome { outcome: outcome(CreateTransferStatus::Created), members: 3 }];
+        let chain_outcomes =
+            vec![ChainOutcome { outcome: outcome(CreateTransferStatus::Created), members: 3 }];
         let decoded = wire::ChainResults::decode(pack(&Reply::ChainEnds(chain_outcomes.clone()))).unwrap();
         assert_eq!(decoded.results.iter().map(chain).collect::<Option<Vec<_>>>(), Some(chain_outcomes));
         assert_eq!(receipt(&wire::Receipt { status: 60_000, ..wire::Receipt::default() }), None);

@@ -45,7 +45,8 @@ impl MessageField<Option<String>> for Option<&'static str> {
 
     /// An unknown role from a newer release is ignored rather than failing the report.
     fn from_wire(message: &Option<String>) -> Result<Self, String> {
-        let find_role = |name: &str| Role::ALL.iter().map(|role| role.name()).find(|find_role| *find_role == name);
+        let find_role =
+            |name: &str| Role::ALL.iter().map(|role| role.name()).find(|find_role| *find_role == name);
         Ok(message.as_deref().and_then(find_role))
     }
 }
@@ -82,7 +83,10 @@ impl MessageField<Vec<wire::Vintage>> for BTreeMap<(i32, u32), Vintage> {
     }
 
     fn from_wire(message: &Vec<wire::Vintage>) -> Result<Self, String> {
-        message.iter().map(|message| Ok(((message.year, message.month), Vintage::from_wire(message)?))).collect()
+        message
+            .iter()
+            .map(|message| Ok(((message.year, message.month), Vintage::from_wire(message)?)))
+            .collect()
     }
 }
 

@@ -218,7 +218,7 @@ impl Client {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{read_turnover_request as turnover_asked};
+pub use self::read_turnover_request as turnover_asked;
 
 #[cfg(test)]
 mod tests {

@@ -4,10 +4,10 @@ use crate::client::{Client, call, id_message};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, field, message_mappings};
 use crate::services::ledger;
-use crate::{replies, records, wire};
+use crate::{records, replies, wire};
 use fen_book::{AccountId, BusinessDate, Timestamp, Transfer};
 use fen_ledger::statement::LINES_MAX;
-use fen_ledger::{Direction, LoanId, Period, Statement, StatementQuery, StatementLine};
+use fen_ledger::{Direction, LoanId, Period, Statement, StatementLine, StatementQuery};
 
 message_mappings! {
     StatementLine as StatementLine { transfer, booked_on, value_on, balances } and { number: record }, ..wire::StatementLine::default();
@@ -155,7 +155,9 @@ impl Client {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{read_statement_request as statement_asked, read_loan_statement_request as loan_statement_asked};
+pub use self::{
+    read_loan_statement_request as loan_statement_asked, read_statement_request as statement_asked,
+};
 
 #[cfg(test)]
 mod tests {

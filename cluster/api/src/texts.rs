@@ -73,7 +73,10 @@ impl fmt::Debug for BlockingTextNodes {
 
 impl TextNodes for BlockingTextNodes {
     fn store(&self, chunk: TextsChunk) -> Result<Vec<String>, ConnectionError> {
-        debug_assert!(chunk.content.len() <= TEXTS_CHUNK_BYTES_MAX, "chunks must not exceed the nodes' size limit");
+        debug_assert!(
+            chunk.content.len() <= TEXTS_CHUNK_BYTES_MAX,
+            "chunks must not exceed the nodes' size limit"
+        );
         let TextsChunk { key, has_loans, offset, content, size } = chunk;
         let chunk = wire::TextsPiece { key: halves(key), has_loans, offset, content, size };
         Ok(self.runtime.block_on(self.client.keep_texts(&chunk))?.missing)
@@ -94,4 +97,4 @@ impl TextNodes for BlockingTextNodes {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{TEXTS_CHUNK_BYTES_MAX as TEXTS_PIECE_BYTES_MAX};
+pub use self::TEXTS_CHUNK_BYTES_MAX as TEXTS_PIECE_BYTES_MAX;

@@ -7,9 +7,10 @@
 //! **CSRF protection.** Cookies are `SameSite=Strict`, requests that the browser marks as cross-site are
 //! rejected, and a form is accepted only with a token derived from a cookie's secret and the logged-in user.
 
-use crate::cookies::{FLASH_COOKIE, cookie, append_name_suffix, name_suffix, hex, set_cookie, unhex};
+use crate::cookies::{FLASH_COOKIE, append_name_suffix, cookie, hex, name_suffix, set_cookie, unhex};
 use crate::error::Error;
-use crate::host::{User, Credential};
+use crate::host::{Credential, User};
+use crate::i18n::{MessageCatalog, fill, with_language};
 use crate::layout;
 use crate::logins::{Holder, Login, LoginState, Logins};
 use crate::names;
@@ -17,7 +18,6 @@ use crate::posted::PostedForm;
 use crate::route::{get, post};
 use crate::session::{Session, Site};
 use crate::staff::reason_form;
-use crate::i18n::{MessageCatalog, fill, with_language};
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
 use axum::http::header::{self, HeaderMap, HeaderValue};
@@ -179,7 +179,9 @@ async fn authenticate_and_run(State(site): State<Site>, mut request: Request, ne
         set_cookie(&mut response, SEED_COOKIE, &seed, is_secure);
     }
     let sets_new_flash = response.headers().get_all(header::SET_COOKIE).iter();
-    let sets_new_flash = sets_new_flash.filter_map(|cookie| cookie.to_str().ok()).any(|cookie| cookie.starts_with(FLASH_COOKIE));
+    let sets_new_flash = sets_new_flash
+        .filter_map(|cookie| cookie.to_str().ok())
+        .any(|cookie| cookie.starts_with(FLASH_COOKIE));
     if flash.is_some() && !sets_new_flash {
         set_cookie(&mut response, FLASH_COOKIE, "", is_secure);
     }
@@ -324,7 +326,12 @@ async fn choose_language(
     // Use only the path, to prevent a redirect to another site.
     let page = from.split_once("/console/").map_or("", |(_, page)| page);
     let mut response = Redirect::to(&format!("/console/{page}")).into_response();
-    set_cookie(&mut response, LANGUAGE_COOKIE, MessageCatalog::negotiate(&language).language, site.host.is_secure());
+    set_cookie(
+        &mut response,
+        LANGUAGE_COOKIE,
+        MessageCatalog::negotiate(&language).language,
+        site.host.is_secure(),
+    );
     response
 }
 
@@ -342,7 +349,9 @@ async fn login(State(site): State<Site>, request: Request) -> Response {
 async fn login_with_token(State(site): State<Site>, request: Request) -> Response {
     let seed = request.extensions().get::<Seed>().map(Seed::token).unwrap_or_default();
     let connection = request.extensions().clone();
-    let Ok(fields) = PostedForm::fields(request).await else { return Error::invalid_form_token().into_response() };
+    let Ok(fields) = PostedForm::fields(request).await else {
+        return Error::invalid_form_token().into_response();
+    };
     let text = |name: &str| {
         fields.iter().find(|(key, _)| key == name).map(|(_, value)| value.trim()).unwrap_or_default()
     };
@@ -366,7 +375,11 @@ async fn login_with_token(State(site): State<Site>, request: Request) -> Respons
     }
 }
 
-async fn follow_login_link(State(site): State<Site>, Path(secret): Path<String>, request: Request) -> Response {
+async fn follow_login_link(
+    State(site): State<Site>,
+    Path(secret): Path<String>,
+    request: Request,
+) -> Response {
     let holder = site.logins.holder_of_link(&secret);
     let auth_result = holder.map(|holder| site.host.authenticate(request.extensions(), holder.proof()));
     if let Some(Err(reason)) = auth_result {

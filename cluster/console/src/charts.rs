@@ -2,8 +2,8 @@
 //!
 //! Colours come from the style sheet, by series index: `s0`, `s1`, and so on.
 
-use crate::layout::{TableColumn, table};
 use crate::i18n::MessageCatalog;
+use crate::layout::{TableColumn, table};
 use maud::{Markup, html};
 use std::fmt::Write as _;
 
@@ -314,7 +314,10 @@ mod tests {
         let around_new_year = ["2026-12-30", "2026-12-31", "2027-01-01", "2027-01-02"];
         assert_eq!(formatted(&around_new_year, 1), ["2026-12-30", "12-31", "2027-01-01", "01-02"]);
         assert_eq!(formatted(&around_new_year, 3), ["2026-12-30", "2027-01-02"]);
-        assert_eq!(formatted(&["2026-03-22", "2026-10-22", "2027-03-22"], 1), ["2026-03", "2026-10", "2027-03"]);
+        assert_eq!(
+            formatted(&["2026-03-22", "2026-10-22", "2027-03-22"], 1),
+            ["2026-03", "2026-10", "2027-03"]
+        );
         assert_eq!(formatted(&["14:05", "special mention"], 1), ["14:05", "special mention"]);
     }
 
@@ -323,7 +326,13 @@ mod tests {
         let series = [Series { name: "<b>".to_owned(), values: vec![1, 3] }];
         let labels = ["March".to_owned(), "April".to_owned()];
         let format_value = |value: i128| value.to_string();
-        let chart = Chart { title: "Loans", labels: &labels, series: &series, format_value: &format_value, has_table: false };
+        let chart = Chart {
+            title: "Loans",
+            labels: &labels,
+            series: &series,
+            format_value: &format_value,
+            has_table: false,
+        };
         for markup in [line(&chart), bars(&chart), stacked(&chart)] {
             let text = markup.into_string();
             assert!(

@@ -17,7 +17,8 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 /// Decodes the output of [`hex`]. Returns `None` unless the result is valid text.
 pub(crate) fn unhex(digits: &str) -> Option<String> {
-    let bytes = (0..digits.len() / 2).map(|index| u8::from_str_radix(digits.get(index * 2..index * 2 + 2)?, 16).ok());
+    let bytes =
+        (0..digits.len() / 2).map(|index| u8::from_str_radix(digits.get(index * 2..index * 2 + 2)?, 16).ok());
     String::from_utf8(bytes.collect::<Option<_>>()?).ok()
 }
 

@@ -1,6 +1,6 @@
 //! The console for an embedded ledger: a single user with all permissions, and no nodes.
 
-use crate::host::{Host, User, Credential, all_permissions};
+use crate::host::{Credential, Host, User, all_permissions};
 use axum::http::Extensions;
 use fen_api::report::ClusterReport;
 use fen_connection::Connection;
@@ -51,7 +51,13 @@ impl Host for Embedded {
             Credential::Token(_) => return Err("an embedded ledger does not accept tokens".to_owned()),
         };
         let (books, customers) = (self.books.clone(), self.customers.clone());
-        Ok(User { principal: principal.to_owned(), permissions: all_permissions(), books, customers, cluster: None })
+        Ok(User {
+            principal: principal.to_owned(),
+            permissions: all_permissions(),
+            books,
+            customers,
+            cluster: None,
+        })
     }
 
     fn is_secure(&self) -> bool {

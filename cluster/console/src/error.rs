@@ -77,7 +77,10 @@ impl Error {
     /// Creates an unavailability error with a message for staff and the client's reason as detail.
     fn unavailable(cause: &str) -> Self {
         let reason = cause.rsplit_once("the last said: ").map_or(cause, |(_, last)| last);
-        Self { detail: reason.to_owned(), ..Self::unreachable(MessageCatalog::current().errors.ledger_unavailable) }
+        Self {
+            detail: reason.to_owned(),
+            ..Self::unreachable(MessageCatalog::current().errors.ledger_unavailable)
+        }
     }
 
     fn rejected(message: String) -> Self {
@@ -133,7 +136,9 @@ impl From<ConnectionError> for Error {
         match error {
             ConnectionError::Rejected(message) => Self::rejected(message),
             ConnectionError::Cursor(_) => Self::bad_request(MessageCatalog::current().errors.cursor),
-            ConnectionError::Config(message) | ConnectionError::Unreachable(message) => Self::unavailable(&message),
+            ConnectionError::Config(message) | ConnectionError::Unreachable(message) => {
+                Self::unavailable(&message)
+            }
             ConnectionError::Ledger(error) => Self::unavailable(&error.to_string()),
         }
     }

@@ -67,7 +67,10 @@ tokio::task_local! {
 }
 
 /// Runs a future with this language as the current one.
-pub(crate) async fn with_language<T>(translations: &'static MessageCatalog, work: impl Future<Output = T>) -> T {
+pub(crate) async fn with_language<T>(
+    translations: &'static MessageCatalog,
+    work: impl Future<Output = T>,
+) -> T {
     SPOKEN.scope(translations, work).await
 }
 
@@ -91,7 +94,9 @@ impl MessageCatalog {
         let primary_tag =
             |language: &str| language.split(['-', ';']).next().unwrap_or_default().trim().to_lowercase();
         let mut requested = accepted.split(',').map(primary_tag);
-        let find_supported = |requested: String| Self::ALL.iter().copied().find(|translations| primary_tag(translations.language) == requested);
+        let find_supported = |requested: String| {
+            Self::ALL.iter().copied().find(|translations| primary_tag(translations.language) == requested)
+        };
         requested.find_map(find_supported).unwrap_or(&Self::ENGLISH)
     }
 
@@ -148,7 +153,12 @@ mod tests {
                     translations.language
                 );
             }
-            assert_eq!(translations.rejections.len(), MessageCatalog::ENGLISH.rejections.len(), "{}", translations.language);
+            assert_eq!(
+                translations.rejections.len(),
+                MessageCatalog::ENGLISH.rejections.len(),
+                "{}",
+                translations.language
+            );
         }
     }
 

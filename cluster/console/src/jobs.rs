@@ -1,7 +1,7 @@
 //! A user's job at the bank, inferred from their permissions. It determines what the start page shows.
 
-use crate::session::Session;
 use crate::i18n::MessageCatalog;
+use crate::session::Session;
 use fen_access::role::Permission;
 use maud::{Markup, html};
 
@@ -81,7 +81,9 @@ impl BankJob {
         let is_unrestricted = all.contains(&Self::Files) && all.contains(&Self::CreditOfficer);
         named
             .or_else(|| {
-                all.iter().copied().find(|job| *job == Self::Teller && is_unrestricted && session.cluster.is_none())
+                all.iter()
+                    .copied()
+                    .find(|job| *job == Self::Teller && is_unrestricted && session.cluster.is_none())
             })
             .or_else(|| all.first().copied())
     }

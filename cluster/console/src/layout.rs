@@ -4,9 +4,9 @@
 //! classes are in `assets/style.css`. If the browser runs `live.js`, elements with `data-live` and an `id`
 //! are reloaded every few seconds.
 
+use crate::i18n::MessageCatalog;
 use crate::menu::menu;
 use crate::session::Session;
-use crate::i18n::MessageCatalog;
 use fen_access::role::Permission;
 use maud::{DOCTYPE, Markup, html};
 use uuid::Uuid;
@@ -205,10 +205,10 @@ pub(crate) fn items(items: &[(&str, Markup)]) -> Markup {
 /// Returns whether a value contains a number too long for large type, such as an amount of many millions.
 fn is_long(value: &Markup) -> bool {
     const LARGE_CHARS_MAX: usize = 15;
-    value
-        .0
-        .split(['<', '>', ' '])
-        .any(|token| token.len() > LARGE_CHARS_MAX && token.starts_with(|character: char| character.is_ascii_digit() || character == '-'))
+    value.0.split(['<', '>', ' ']).any(|token| {
+        token.len() > LARGE_CHARS_MAX
+            && token.starts_with(|character: char| character.is_ascii_digit() || character == '-')
+    })
 }
 
 /// Renders the available actions. Each action's name expands to its form.

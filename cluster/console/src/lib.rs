@@ -22,14 +22,13 @@
 //! runs any script except `live.js`; everything works without it. A form is accepted only with its token, and
 //! its id makes resubmission a no-op.
 
-mod query;
+mod auth;
 mod charts;
 mod cookies;
-mod submitted_forms;
 mod embedded;
-mod auth;
 mod error;
 mod host;
+pub mod i18n;
 mod jobs;
 mod layout;
 mod logins;
@@ -37,15 +36,16 @@ mod menu;
 mod names;
 mod operators;
 mod posted;
-mod route;
+mod query;
 mod recent_customers;
+mod route;
 mod session;
 mod staff;
+mod submitted_forms;
 mod sum_cache;
-pub mod i18n;
 
 pub use embedded::Embedded;
-pub use host::{Host, User, Credential, all_permissions};
+pub use host::{Credential, Host, User, all_permissions};
 pub use logins::{Login, Logins};
 
 use axum::Router;

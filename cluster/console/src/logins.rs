@@ -70,7 +70,8 @@ impl StoredLogins {
         let now = Instant::now();
         self.0.retain(|_, (_, expires_at)| *expires_at > now);
         if self.0.len() >= ENTRIES_MAX {
-            let first = self.0.iter().min_by_key(|(_, (_, expires_at))| *expires_at).map(|(key, _)| key.clone());
+            let first =
+                self.0.iter().min_by_key(|(_, (_, expires_at))| *expires_at).map(|(key, _)| key.clone());
             first.map(|first| self.0.remove(&first));
         }
         self.0.insert(hash, (holder, now + lifetime));

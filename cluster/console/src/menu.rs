@@ -1,7 +1,7 @@
 //! The menu, which lists the pages that the user may open.
 
-use crate::session::Session;
 use crate::i18n::MessageCatalog;
+use crate::session::Session;
 use fen_access::role::Permission;
 use maud::{Markup, html};
 
@@ -82,29 +82,55 @@ const ENTRIES: [MenuEntry; 12] = [
         |messages| messages.staff.customers,
         Permission::ReadCustomers,
     ),
-    MenuEntry::new(MenuGroup::Customers, "/console/files", |messages| messages.staff.files, Permission::ReadFiles),
-    MenuEntry::new(MenuGroup::Customers, "/console/day-end", |messages| messages.staff.day_end, Permission::View),
+    MenuEntry::new(
+        MenuGroup::Customers,
+        "/console/files",
+        |messages| messages.staff.files,
+        Permission::ReadFiles,
+    ),
+    MenuEntry::new(
+        MenuGroup::Customers,
+        "/console/day-end",
+        |messages| messages.staff.day_end,
+        Permission::View,
+    ),
     MenuEntry::new(
         MenuGroup::Books,
         "/console/portfolio",
         |messages| messages.staff.portfolio,
         Permission::ReadAggregates,
     ),
-    MenuEntry::new(MenuGroup::Books, "/console/products", |messages| messages.staff.products, Permission::ReadAggregates),
+    MenuEntry::new(
+        MenuGroup::Books,
+        "/console/products",
+        |messages| messages.staff.products,
+        Permission::ReadAggregates,
+    ),
     MenuEntry::new(
         MenuGroup::Books,
         "/console/trial-balance",
         |messages| messages.staff.trial_balance,
         Permission::ReadAggregates,
     ),
-    MenuEntry::new(MenuGroup::Control, "/console/proposals", |messages| messages.staff.proposals, Permission::View),
-    MenuEntry::new(MenuGroup::Control, "/console/audit", |messages| messages.staff.audit, Permission::ReadAccess),
+    MenuEntry::new(
+        MenuGroup::Control,
+        "/console/proposals",
+        |messages| messages.staff.proposals,
+        Permission::View,
+    ),
+    MenuEntry::new(
+        MenuGroup::Control,
+        "/console/audit",
+        |messages| messages.staff.audit,
+        Permission::ReadAccess,
+    ),
 ];
 
 pub(crate) fn menu(session: &Session) -> Markup {
     let messages = session.messages();
     let is_visible = |entry: &&MenuEntry| {
-        (session.cluster.is_some() || !CLUSTER_ONLY_PATHS.contains(&entry.path)) && session.may(entry.permission)
+        (session.cluster.is_some() || !CLUSTER_ONLY_PATHS.contains(&entry.path))
+            && session.may(entry.permission)
     };
     let entries: Vec<&MenuEntry> = ENTRIES.iter().filter(is_visible).collect();
     let entries_in = |group: MenuGroup| entries.iter().filter(move |entry| entry.group == group);

@@ -25,7 +25,8 @@ pub(crate) fn name_of(customer: u64) -> Markup {
 
 /// Returns the customer numbers in a page's placeholders.
 fn placeholder_customers(page: &str) -> BTreeSet<u64> {
-    let placeholders = page.split(PLACEHOLDER_START).skip(1).filter_map(|rest| rest.split_once(PLACEHOLDER_END));
+    let placeholders =
+        page.split(PLACEHOLDER_START).skip(1).filter_map(|rest| rest.split_once(PLACEHOLDER_END));
     placeholders.filter_map(|(number, _)| number.parse().ok()).collect()
 }
 
@@ -45,8 +46,11 @@ fn replace_placeholders(page: &str, names: &HashMap<u64, String>) -> String {
 
 /// Inserts customer names into an HTML response.
 pub(crate) async fn fill(session: &Session, response: Response) -> Response {
-    let content_type = response.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
-    if !content_type.is_some_and(|content_type| content_type.starts_with("text/html")) || !session.may(Permission::ReadCustomers) {
+    let content_type =
+        response.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
+    if !content_type.is_some_and(|content_type| content_type.starts_with("text/html"))
+        || !session.may(Permission::ReadCustomers)
+    {
         return response;
     }
     let (mut head, body) = response.into_parts();
@@ -69,7 +73,11 @@ mod tests {
     #[test]
     fn names_replace_placeholders_and_are_escaped() {
         let page = html! { p { "1" (name_of(1)) ", 2" (name_of(2)) " <!--customer 3-->" } }.into_string();
-        assert_eq!(placeholder_customers(&page), [1, 2].into(), "user input must not be treated as a placeholder");
+        assert_eq!(
+            placeholder_customers(&page),
+            [1, 2].into(),
+            "user input must not be treated as a placeholder"
+        );
         let names = HashMap::from([(1, "<b>Anna".to_owned())]);
         assert_eq!(
             replace_placeholders(&page, &names),

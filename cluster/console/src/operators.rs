@@ -3,12 +3,12 @@
 //! Problems are detected by [`fen_api::troubles`], as in `fen cluster status`. Changes use the same requests
 //! as the CLI commands.
 
+mod capacity;
 mod changes;
 mod events;
 mod hour;
 mod nodes;
 mod overview;
-mod capacity;
 
 pub(crate) use overview::overview;
 

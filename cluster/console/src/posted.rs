@@ -1,10 +1,10 @@
 //! Forms submitted from console pages, and the flash message shown on the next page.
 
 use crate::cookies::{FLASH_COOKIE, hex, set_cookie};
-use crate::submitted_forms::FormState;
 use crate::error::Error;
-use crate::session::Session;
 use crate::i18n::MessageCatalog;
+use crate::session::Session;
+use crate::submitted_forms::FormState;
 use axum::body::Bytes;
 use axum::extract::{Form, FromRequest, Multipart, Request};
 use axum::http::header;
@@ -65,7 +65,9 @@ impl PostedForm {
         let messages = MessageCatalog::current();
         match self.session.done_forms.state(&self.session.principal, self.id()?) {
             FormState::New => Ok(None),
-            FormState::Done => Ok(Some(redirect_with_flash(&self.session, return_path, messages.staff.already_processed))),
+            FormState::Done => {
+                Ok(Some(redirect_with_flash(&self.session, return_path, messages.staff.already_processed)))
+            }
             FormState::Unknown => Err(Error::stale_form()),
         }
     }
@@ -117,12 +119,14 @@ impl PostedForm {
 
     async fn read(request: Request) -> Result<Self, Error> {
         let session = request.extensions().get::<Session>().cloned().ok_or_else(Error::invalid_form_token)?;
-        let content_type = request.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
-        let (fields, files) = if content_type.is_some_and(|content_type| content_type.starts_with("multipart/form-data")) {
-            read_multipart(request).await?
-        } else {
-            (Self::fields(request).await?, Vec::new())
-        };
+        let content_type =
+            request.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
+        let (fields, files) =
+            if content_type.is_some_and(|content_type| content_type.starts_with("multipart/form-data")) {
+                read_multipart(request).await?
+            } else {
+                (Self::fields(request).await?, Vec::new())
+            };
         let posted = Self { session, fields, files };
         if posted.text("form") != posted.session.token() {
             return Err(Error::invalid_form_token());

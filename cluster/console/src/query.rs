@@ -5,12 +5,13 @@
 
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, with_language_sync};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use std::any::Any;
 use std::sync::Arc;
 
 /// A type-erased ledger query.
-pub(crate) type Query = Box<dyn FnOnce(&dyn Connection) -> Result<Box<dyn Any + Send>, ConnectionError> + Send>;
+pub(crate) type Query =
+    Box<dyn FnOnce(&dyn Connection) -> Result<Box<dyn Any + Send>, ConnectionError> + Send>;
 
 /// Erases the result type of a query.
 pub(crate) fn erase_query<T: Send + 'static>(
@@ -34,5 +35,7 @@ pub(crate) async fn run_query(
 ) -> Result<Box<dyn Any + Send>, Error> {
     let words = MessageCatalog::current();
     let joined = tokio::task::spawn_blocking(move || with_language_sync(words, || query(&*books))).await;
-    joined.map_err(|_stopping| Error::unreachable(MessageCatalog::current().errors.shutting_down))?.map_err(Error::from)
+    joined
+        .map_err(|_stopping| Error::unreachable(MessageCatalog::current().errors.shutting_down))?
+        .map_err(Error::from)
 }

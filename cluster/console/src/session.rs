@@ -10,20 +10,20 @@
 //! }
 //! ```
 
-use crate::query;
 use crate::cookies::hex;
-use crate::submitted_forms::SubmittedForms;
 use crate::error::Error;
 use crate::host::Host;
-use crate::logins::Logins;
-use crate::recent_customers::RecentCustomers;
-use crate::sum_cache::{Calculation, CachedSum, Freshness, WAIT_TIMEOUT, PageSums};
 use crate::i18n::MessageCatalog;
+use crate::logins::Logins;
+use crate::query;
+use crate::recent_customers::RecentCustomers;
+use crate::submitted_forms::SubmittedForms;
+use crate::sum_cache::{CachedSum, Calculation, Freshness, PageSums, WAIT_TIMEOUT};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use fen_access::role::{Permission, Permissions};
 use fen_api::Client;
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_customers::CustomerFile;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
@@ -122,7 +122,10 @@ impl Session {
     ) -> Result<CachedSum<T>, Error> {
         let compute: Calculation = Arc::new(move |books| Ok(Arc::new(query(books)?)));
         let key = (self.principal.clone(), name.into());
-        self.sums.get_or_calculate(&self.books, key, (validity, WAIT_TIMEOUT), compute).await.map(CachedSum::downcast)
+        self.sums
+            .get_or_calculate(&self.books, key, (validity, WAIT_TIMEOUT), compute)
+            .await
+            .map(CachedSum::downcast)
     }
 
     /// Runs and caches a potentially slow history lookup for a single item. These results never evict cached
@@ -137,7 +140,10 @@ impl Session {
     ) -> Result<CachedSum<T>, Error> {
         let compute: Calculation = Arc::new(move |books| Ok(Arc::new(query(books)?)));
         let validity = (Freshness::For(LOOKUP_CACHE_TTL), WAIT_TIMEOUT.max(started_at.elapsed() * 4));
-        self.lookups.get_or_calculate(&self.books, (self.principal.clone(), name), validity, compute).await.map(CachedSum::downcast)
+        self.lookups
+            .get_or_calculate(&self.books, (self.principal.clone(), name), validity, compute)
+            .await
+            .map(CachedSum::downcast)
     }
 
     /// Returns the CSRF token for this session's forms.

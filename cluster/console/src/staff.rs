@@ -6,17 +6,19 @@
 mod access;
 mod account;
 mod agreements;
+mod background_jobs;
 mod cash;
 mod customer;
 mod day_end;
 mod deposit_products;
 mod details;
-mod forms;
+mod documents;
 mod files;
+mod forms;
+mod home;
 mod lending;
 mod loan;
 mod loan_actions;
-mod documents;
 mod payee;
 mod period;
 mod portfolio;
@@ -24,10 +26,8 @@ mod products;
 mod search;
 mod show;
 mod standing;
-mod home;
 mod transfer;
 mod trial_balance;
-mod background_jobs;
 
 pub(crate) use access::reason_form;
 pub(crate) use files::clean_up_uploads;
@@ -55,14 +55,20 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/accounts/{account}/cash", post(transfer::cash))
         .route("/console/accounts/{account}/standing", post(standing::create))
         .route("/console/accounts/{account}/standing/cancel", post(standing::cancel))
-        .route("/console/accounts/{account}/{act}", get(documents::account_document).merge(post(agreements::agree)))
+        .route(
+            "/console/accounts/{account}/{act}",
+            get(documents::account_document).merge(post(agreements::agree)),
+        )
         .route("/console/transfers/{transfer}", get(transfer::page))
         .route("/console/transfers/{transfer}/receipt.pdf", get(documents::receipt))
         .route("/console/transfers/{transfer}/post", post(transfer::post))
         .route("/console/transfers/{transfer}/release", post(transfer::release))
         .route("/console/transfers/{transfer}/reverse", post(transfer::reverse))
         .route("/console/loans/{loan}", get(loan::page))
-        .route("/console/loans/{loan}/{act}", get(documents::loan_document).merge(post(loan_actions::handle_action)))
+        .route(
+            "/console/loans/{loan}/{act}",
+            get(documents::loan_document).merge(post(loan_actions::handle_action)),
+        )
         .route("/console/files", get(files::page))
         .route("/console/files/check", post(files::check))
         .route("/console/files/submit", post(files::submit))

@@ -5,9 +5,9 @@
 //! the calculation is running, and loads the new value as soon as it is ready. An aggregate that is shown to
 //! a user as current includes everything that user has done in this console.
 
-use crate::query;
 use crate::error::Error;
-use fen_connection::{ConnectionError, Connection};
+use crate::query;
+use fen_connection::{Connection, ConnectionError};
 use std::any::Any;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -109,7 +109,10 @@ impl PageSums {
         let changes = lock.changes(&key.0);
         let is_live = |entry: &SumEntry| {
             entry.in_flight.as_ref().is_some_and(is_running)
-                || entry.calculated.as_ref().is_some_and(|calculated| calculated.started_at.elapsed() <= AGE_MAX)
+                || entry
+                    .calculated
+                    .as_ref()
+                    .is_some_and(|calculated| calculated.started_at.elapsed() <= AGE_MAX)
         };
         if !lock.entries.contains_key(key) && lock.entries.len() >= ENTRIES_MAX {
             lock.entries.retain(|_, entry| is_live(entry));
@@ -118,14 +121,17 @@ impl PageSums {
             }
         }
         let entry = lock.entries.entry(key.clone()).or_default();
-        if let Some((_, error)) = entry.error.take().filter(|(failed_at, _)| failed_at.elapsed() < ERROR_TTL) {
+        if let Some((_, error)) = entry.error.take().filter(|(failed_at, _)| failed_at.elapsed() < ERROR_TTL)
+        {
             return Err(error);
         }
         if let Some(calculated) = &entry.calculated {
             let age = calculated.started_at.elapsed();
             let is_fresh = calculated.started_at >= requested_at
                 || match freshness {
-                    Freshness::UntilChanged => calculated.changes == changes && age <= calculated.duration * REFRESH_FACTOR,
+                    Freshness::UntilChanged => {
+                        calculated.changes == changes && age <= calculated.duration * REFRESH_FACTOR
+                    }
                     Freshness::For(ttl) => age <= ttl,
                 };
             if is_fresh {
@@ -194,7 +200,12 @@ impl PageSums {
                 SumLookup::InFlight(in_flight) => in_flight,
                 SumLookup::Miss(done) => {
                     let in_flight = done.subscribe();
-                    tokio::spawn(self.clone().calculate(connection.clone(), key.clone(), calculation.clone(), done));
+                    tokio::spawn(self.clone().calculate(
+                        connection.clone(),
+                        key.clone(),
+                        calculation.clone(),
+                        done,
+                    ));
                     in_flight
                 }
             };
@@ -213,8 +224,14 @@ impl PageSums {
         done: watch::Sender<()>,
     ) {
         let (started_at, changes) = (Instant::now(), self.lock().changes(&key.0));
-        let result = query::run_query(connection, query::erase_query(move |connection| calculation(connection))).await;
-        let calculated = |result| Calculated { value: query::result(result), started_at, duration: started_at.elapsed(), changes };
+        let result =
+            query::run_query(connection, query::erase_query(move |connection| calculation(connection))).await;
+        let calculated = |result| Calculated {
+            value: query::result(result),
+            started_at,
+            duration: started_at.elapsed(),
+            changes,
+        };
         self.store(&key, result.map(calculated));
         drop(done);
     }

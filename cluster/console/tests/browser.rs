@@ -49,7 +49,8 @@ impl Browser {
                 self.cookies.insert(name.to_owned(), value.to_owned());
             }
         }
-        let location = response.headers().get(header::LOCATION).map(|location| location.to_str().unwrap().to_owned());
+        let location =
+            response.headers().get(header::LOCATION).map(|location| location.to_str().unwrap().to_owned());
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let bytes = axum::body::to_bytes(response.into_body(), 16 << 20).await.unwrap();
         Page { status, headers, text: String::from_utf8(bytes.to_vec()).unwrap(), location }
@@ -133,7 +134,10 @@ impl Page {
         let mut forms = self.text.split("<form").skip(1);
         let form =
             forms.find(|form| form.split('>').next().unwrap().contains(&format!("action=\"{action}\"")));
-        form.unwrap_or_else(|| panic!("no form with action {action}: {}", self.text)).split("</form>").next().unwrap()
+        form.unwrap_or_else(|| panic!("no form with action {action}: {}", self.text))
+            .split("</form>")
+            .next()
+            .unwrap()
     }
 
     /// Returns the visible text of the page.

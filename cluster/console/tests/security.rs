@@ -20,7 +20,11 @@ async fn pages_require_login_and_login_links_are_single_use() {
     assert_eq!(reused.status, 401);
     assert!(reused.visible_text().contains("This link has been used"));
     let page = teller.open("/console/").await;
-    assert_eq!(teller.post("/console/logout", &[]).await.status, 403, "a form without a CSRF token is rejected");
+    assert_eq!(
+        teller.post("/console/logout", &[]).await.status,
+        403,
+        "a form without a CSRF token is rejected"
+    );
     assert_eq!(teller.submit(&page, "/console/logout", &[]).await.status, 303);
     assert!(teller.open("/console/").await.visible_text().contains("Log in"));
 }
@@ -34,8 +38,16 @@ async fn form_input_survives_an_expired_session() {
     assert_eq!(teller.submit(&page, "/console/logout", &[]).await.status, 303);
     let preserved_form = teller.submit(&page, "/console/accounts", &[("currency", "EUR")]).await;
     assert_eq!(preserved_form.status, 401);
-    assert!(preserved_form.visible_text().contains("what you typed is kept"), "{}", preserved_form.visible_text());
-    assert_eq!(teller.submit(&preserved_form, "/console/accounts", &[]).await.status, 401, "the user is not logged in yet");
+    assert!(
+        preserved_form.visible_text().contains("what you typed is kept"),
+        "{}",
+        preserved_form.visible_text()
+    );
+    assert_eq!(
+        teller.submit(&preserved_form, "/console/accounts", &[]).await.status,
+        401,
+        "the user is not logged in yet"
+    );
     teller.open(&logins.link("")).await;
     let opened = teller.submit(&preserved_form, "/console/accounts", &[]).await;
     assert_eq!(opened.status, 303, "{}", opened.visible_text());
@@ -48,7 +60,10 @@ async fn csp_is_strict_and_cross_site_posts_are_rejected() {
     let page = teller.open("/console/?as=accounts").await;
     assert!(page.visible_text().contains("Business date 2026-07-03"), "{}", page.visible_text());
     assert!(page.header("content-security-policy").contains("script-src 'self'"));
-    assert!(!page.text.contains("style=") && !page.text.contains("onclick"), "the content security policy forbids both");
+    assert!(
+        !page.text.contains("style=") && !page.text.contains("onclick"),
+        "the content security policy forbids both"
+    );
     let not_found = teller.open("/console/%3Cscript%3E").await;
     assert_eq!((not_found.status, not_found.text.contains("<script>")), (404, false));
     assert_eq!(teller.open("/console/style.css").await.status, 200);

@@ -2,7 +2,7 @@
 
 use crate::bank::small_bank;
 use crate::browser::Browser;
-use fen_connection::{Answer, ConnectionError, Connection, PendingReply, Query};
+use fen_connection::{Answer, Connection, ConnectionError, PendingReply, Query};
 use fen_ledger::{Body, Ledger};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
@@ -29,7 +29,11 @@ impl Connection for SlowConnection {
 
     fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
         if matches!(query, Query::Portfolio {}) {
-            drop(self.allowed_changed.wait_while(self.is_allowed.lock().unwrap(), |is_allowed| !*is_allowed).unwrap());
+            drop(
+                self.allowed_changed
+                    .wait_while(self.is_allowed.lock().unwrap(), |is_allowed| !*is_allowed)
+                    .unwrap(),
+            );
             if self.should_fail.load(Ordering::Relaxed) {
                 return Err(ConnectionError::Unreachable("nobody adds it up".to_owned()));
             }
@@ -48,11 +52,17 @@ impl Connection for SlowConnection {
 
 #[tokio::test]
 async fn page_shows_progress_until_totals_are_ready() {
-    let (is_allowed, allowed_changed, should_fail) = (Mutex::new(false), Condvar::new(), AtomicBool::new(false));
-    let connection = Arc::new(SlowConnection { ledger: small_bank(), is_allowed, allowed_changed, should_fail });
+    let (is_allowed, allowed_changed, should_fail) =
+        (Mutex::new(false), Condvar::new(), AtomicBool::new(false));
+    let connection =
+        Arc::new(SlowConnection { ledger: small_bank(), is_allowed, allowed_changed, should_fail });
     let mut manager = Browser::for_ledger(connection.clone());
     let pending_page = manager.get("/console/portfolio").await;
-    assert!(pending_page.visible_text().contains("The figures are being added up."), "{}", pending_page.visible_text());
+    assert!(
+        pending_page.visible_text().contains("The figures are being added up."),
+        "{}",
+        pending_page.visible_text()
+    );
     // Pages that need no totals load immediately, and no page waits for the product list.
     assert!(manager.open("/console/customers/1001").await.visible_text().contains("Pay out a loan"));
     connection.allow_totals(true);
@@ -65,7 +75,10 @@ async fn page_shows_progress_until_totals_are_ready() {
     let opened = manager.submit(&customer, "/console/accounts", &[("currency", "CNY")]).await;
     assert_eq!(opened.status, 303);
     let stale_text = manager.get("/console/portfolio").await.visible_text();
-    assert!(stale_text.contains("Open loans 40") && stale_text.contains("Newer ones are being added up"), "{stale_text}");
+    assert!(
+        stale_text.contains("Open loans 40") && stale_text.contains("Newer ones are being added up"),
+        "{stale_text}"
+    );
     connection.should_fail.store(true, Ordering::Relaxed);
     connection.allow_totals(true);
     assert!(manager.open("/console/portfolio").await.visible_text().contains("nobody adds it up"));

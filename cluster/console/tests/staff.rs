@@ -62,14 +62,20 @@ async fn payment_is_idempotent_and_reversible() {
     let payment = teller.open(&response.location.unwrap()).await;
     assert_shows(&payment, &["Paid 250.00 CNY from 1001 to 1002.", "Amount 250.00 CNY"]);
     let resubmitted = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
-    assert_shows(&teller.open(&resubmitted.location.unwrap()).await, &["This was done before; nothing was done again."]);
+    assert_shows(
+        &teller.open(&resubmitted.location.unwrap()).await,
+        &["This was done before; nothing was done again."],
+    );
     assert_eq!((balance(&ledger, 1001), balance(&ledger, 1002)), (75_000, 25_000));
     let account = teller.open("/console/accounts/1001").await;
     assert_shows(&account, &["Balance 750.00 CNY", "250.00 750.00", "1,000.00 1,000.00"]);
 
     let reverse_form = payment.text.split("action=\"").find(|form| form.contains("/reverse\"")).unwrap();
     let action = reverse_form.split('"').next().unwrap();
-    assert_shows(&submit_and_follow(&mut teller, &payment, action, &[]).await, &["paid 250.00 CNY back from 1002 to 1001."]);
+    assert_shows(
+        &submit_and_follow(&mut teller, &payment, action, &[]).await,
+        &["paid 250.00 CNY back from 1002 to 1001."],
+    );
     assert_eq!(balance(&ledger, 1001), 100_000);
 }
 
@@ -91,7 +97,11 @@ async fn rejected_form_marks_the_field_and_preserves_input() {
         assert_eq!(rejected.status, 422, "{to} {amount}");
         assert_shows(&rejected, &["Not done:", reason, "1001 : Balance 1,000.00 CNY"]);
         let preserved_input = format!("name=\"amount\" value=\"{amount}\"");
-        assert!(rejected.text.contains(&preserved_input) && rejected.text.contains("aria-invalid"), "{}", rejected.text);
+        assert!(
+            rejected.text.contains(&preserved_input) && rejected.text.contains("aria-invalid"),
+            "{}",
+            rejected.text
+        );
     }
     assert_eq!(balance(&ledger, 1001), 100_000);
     assert_eq!(teller.open("/console/accounts/77").await.status, 404);
@@ -114,7 +124,8 @@ async fn reservation_is_partially_posted_or_released() {
     ] {
         let account = teller.open("/console/accounts/1001").await;
         let inputs = [("to", "1002"), ("amount", amount), ("hours", "48")];
-        let reserved = submit_and_follow(&mut teller, &account, "/console/accounts/1001/reserve", &inputs).await;
+        let reserved =
+            submit_and_follow(&mut teller, &account, "/console/accounts/1001/reserve", &inputs).await;
         assert_shows(&reserved, &[&format!("Reserved {amount} CNY of 1001 for 1002.")]);
         let action =
             reserved.text.split("action=\"").find(|form| form.contains(&format!("/{end}\""))).unwrap();
@@ -151,20 +162,30 @@ async fn loan_is_disbursed_repaid_and_written_off() {
             "disbursed",
         ],
     );
-    assert_eq!(officer.submit(&customer, action, &inputs).await.location.unwrap(), loan_url, "submitting the form twice creates one loan");
+    assert_eq!(
+        officer.submit(&customer, action, &inputs).await.location.unwrap(),
+        loan_url,
+        "submitting the form twice creates one loan"
+    );
     assert_eq!(balance(&ledger, 1001), 1_300_000);
     assert_shows(
         &officer.open("/console/portfolio").await,
         &["Principal outstanding 12,000.00", "current 1 12,000.00 100.00 %"],
     );
 
-    let repaid =
-        submit_and_follow(&mut officer, &loan, &format!("{loan_url}/repay"), &[("how", "amount"), ("amount", "1066.19")]).await;
+    let repaid = submit_and_follow(
+        &mut officer,
+        &loan,
+        &format!("{loan_url}/repay"),
+        &[("how", "amount"), ("amount", "1066.19")],
+    )
+    .await;
     assert_shows(&repaid, &["Repaid 1,066.19 CNY of loan", "Settlement amount now: 10,933.81."]);
     let event =
         repaid.text.split("name=\"event\" value=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
     // The latest event is listed first.
-    let reversed = submit_and_follow(&mut officer, &repaid, &format!("{loan_url}/reverse"), &[("event", &event)]).await;
+    let reversed =
+        submit_and_follow(&mut officer, &repaid, &format!("{loan_url}/reverse"), &[("event", &event)]).await;
     assert_shows(&reversed, &["Settlement amount today 12,000.00", "reversed"]);
     // Paying today's full settlement amount closes the loan, and resubmitting the form has no effect.
     let full_repayment = [("how", "amount"), ("amount", "12,000.00"), ("from", "1001")];
@@ -175,11 +196,15 @@ async fn loan_is_disbursed_repaid_and_written_off() {
     assert_eq!(balance(&ledger, 1001), 100_000);
     let event =
         settled.text.split("name=\"event\" value=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
-    let reversed = submit_and_follow(&mut officer, &settled, &format!("{loan_url}/reverse"), &[("event", &event)]).await;
+    let reversed =
+        submit_and_follow(&mut officer, &settled, &format!("{loan_url}/reverse"), &[("event", &event)]).await;
 
     let written_off = submit_and_follow(&mut officer, &reversed, &format!("{loan_url}/write_off"), &[]).await;
     assert_shows(&written_off, &["written off", "Written off 12,000.00", "Record a recovery"]);
-    assert_shows(&officer.open("/console/trial-balance").await, &["Debits equal credits.", "Loans: written off"]);
+    assert_shows(
+        &officer.open("/console/trial-balance").await,
+        &["Debits equal credits.", "Loans: written off"],
+    );
 }
 
 #[tokio::test]
@@ -207,7 +232,10 @@ async fn invalid_loan_terms_are_reported() {
         let rejected = officer.submit(&customer, "/console/customers/1001/loans", &inputs).await;
         assert_eq!(rejected.status, 422, "{field} {value}");
         assert_shows(&rejected, &[reason]);
-        assert!(rejected.text.contains(&format!("value=\"{value}\"")), "{field} {value} is preserved in the form");
+        assert!(
+            rejected.text.contains(&format!("value=\"{value}\"")),
+            "{field} {value} is preserved in the form"
+        );
     }
 }
 
@@ -259,7 +287,8 @@ async fn payment_file_is_previewed_approved_and_reported() {
     let file = submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
     assert_shows(&file, &["Submitted SALARIES-1.", "awaits release"]);
     assert_eq!(uploads(), 0, "a submitted upload is moved to the payment files");
-    let resubmitted = submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
+    let resubmitted =
+        submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
     assert_shows(&resubmitted, &["Submitted SALARIES-1.", "awaits release"]);
     let rejected = teller.upload(&page, "/console/files/check", ("odd.ndjson", "[]")).await;
     assert_eq!((rejected.status, uploads()), (422, 0), "a rejected upload is not stored");
@@ -330,7 +359,8 @@ async fn account_holds_rules_and_limits_are_enforced() {
         &submit_and_follow(&mut teller, &unrestricted, &action_url("open_deposit"), &deposit_fields).await,
         &["Balance that earns interest 1,000.00"],
     );
-    let with_overdraft = submit_and_follow(&mut teller, &unrestricted, &action_url("set_limits"), &[("limit", "50.00")]).await;
+    let with_overdraft =
+        submit_and_follow(&mut teller, &unrestricted, &action_url("set_limits"), &[("limit", "50.00")]).await;
     assert_shows(&with_overdraft, &["Overdraft limit 50.00", "Available 1,050.00"]);
 }
 
@@ -347,15 +377,24 @@ async fn term_deposit_of_the_full_balance_requires_confirmation() {
     let (action_url, product) = ("/console/accounts/1001/open_deposit", [("product_id", "206")]);
     let confirmation = teller.submit(&account, action_url, &product).await;
     assert_eq!(confirmation.status, 200);
-    assert_shows(&confirmation, &["The whole balance, 1,000.00 CNY, is put away for 36 months.", "Yes, do it"]);
-    assert!(!teller.open("/console/accounts/1001").await.visible_text().contains("Matures"), "nothing changes before confirmation");
+    assert_shows(
+        &confirmation,
+        &["The whole balance, 1,000.00 CNY, is put away for 36 months.", "Yes, do it"],
+    );
+    assert!(
+        !teller.open("/console/accounts/1001").await.visible_text().contains("Matures"),
+        "nothing changes before confirmation"
+    );
 
     let customer = teller.open("/console/customers/1001").await;
     let invalid = [("customer", "1001"), ("currency", "USD"), ("product_id", "206")];
     let rejected = teller.submit(&customer, "/console/accounts", &invalid).await;
     assert_shows(&rejected, &["This product is in CNY."]);
     let opening = [("customer", "1001"), ("currency", "CNY"), ("product_id", "206")];
-    assert_shows(&submit_and_follow(&mut teller, &customer, "/console/accounts", &opening).await, &["Opened account", "Matures"]);
+    assert_shows(
+        &submit_and_follow(&mut teller, &customer, "/console/accounts", &opening).await,
+        &["Opened account", "Matures"],
+    );
 }
 
 #[tokio::test]
@@ -364,7 +403,11 @@ async fn credit_start_page_lists_overdue_loans() {
     let start = officer.open("/console/?as=credit").await;
     assert_shows(&start, &["Overdue loans", "Loans to look at"]);
     let links_to = |loan: u128| start.text.contains(&format!("/console/loans/{loan}\""));
-    assert!(links_to(FIRST_LOAN) && links_to(FIRST_LOAN + 5) && !links_to(FIRST_LOAN + 1), "{}", start.visible_text());
+    assert!(
+        links_to(FIRST_LOAN) && links_to(FIRST_LOAN + 5) && !links_to(FIRST_LOAN + 1),
+        "{}",
+        start.visible_text()
+    );
 }
 
 #[tokio::test]
@@ -374,13 +417,15 @@ async fn closing_a_day_is_idempotent() {
     let mut manager = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
     let page = manager.open("/console/day-end").await;
     assert_shows(&page, &["Business date none yet"]);
-    let mut page = submit_and_follow(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
+    let mut page =
+        submit_and_follow(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
     while !page.visible_text().contains("Closed all days through 2026-03-02: 0 loans changed.") {
         tokio::task::yield_now().await;
         page = manager.open("/console/day-end").await;
     }
     assert_shows(&page, &["Business date 2026-03-03"]);
-    let resubmitted = submit_and_follow(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
+    let resubmitted =
+        submit_and_follow(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
     assert_shows(&resubmitted, &["2026-03-02 is closed already."]);
     let invalid = manager.submit(&page, "/console/day-end", &[("through", "soon")]).await;
     assert_eq!(invalid.status, 422);
@@ -399,7 +444,10 @@ async fn customer_names_are_displayed_until_erased() {
     assert_shows(&without_name, &["Enter a name."]);
     let details = [("name", "王伟"), ("other_name", "Wang <Wei>"), ("phone", "138 0013 8000")];
     let page = submit_and_follow(&mut teller, &customer, action, &details).await;
-    assert_shows(&page, &["王伟 · Customer 1001", "Saved the details of customer 1001.", "Telephone 138 0013 8000"]);
+    assert_shows(
+        &page,
+        &["王伟 · Customer 1001", "Saved the details of customer 1001.", "Telephone 138 0013 8000"],
+    );
     assert!(!page.text.contains("<Wei>"), "the name is HTML-escaped");
 
     let account = teller.open("/console/accounts/1001").await;
@@ -422,7 +470,13 @@ async fn customer_names_are_displayed_until_erased() {
     let rejected = teller.submit(&page, erase, &[]).await;
     assert_shows(&rejected, &["Account 1001 is not settled"]);
     let account = teller.open("/console/accounts/1001").await;
-    submit_and_follow(&mut teller, &account, "/console/accounts/1001/pay", &[("to", "1002"), ("amount", "750.00")]).await;
+    submit_and_follow(
+        &mut teller,
+        &account,
+        "/console/accounts/1001/pay",
+        &[("to", "1002"), ("amount", "750.00")],
+    )
+    .await;
     let erased = submit_and_follow(&mut teller, &page, erase, &[]).await;
     assert_shows(&erased, &["Erased the name and the contacts of customer 1001."]);
     assert_shows(&teller.open("/console/search?q=WEI").await, &["Nothing was found."]);

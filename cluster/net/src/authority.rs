@@ -52,7 +52,9 @@ fn set_validity(params: &mut CertificateParams, days: i64) {
 fn new_serial() -> Result<SerialNumber, NetError> {
     let mut serial = [0; 16];
     let random = rustls::crypto::ring::default_provider().secure_random;
-    random.fill(&mut serial).map_err(|_| security_error("generating a serial number", "the random number generator failed"))?;
+    random
+        .fill(&mut serial)
+        .map_err(|_| security_error("generating a serial number", "the random number generator failed"))?;
     // Make the number nonzero, positive and of fixed length.
     serial[0] = serial[0] & 0x3f | 0x40;
     Ok(SerialNumber::from_slice(&serial))
@@ -119,7 +121,8 @@ impl CertificateAuthority {
             .map_err(|error| security_error("subject alternative names", error))?;
         set_leaf_params(&mut params, names.first().map_or("fen", String::as_str), days)?;
         params.extended_key_usages.insert(0, ExtendedKeyUsagePurpose::ServerAuth);
-        let certificate = params.signed_by(&key, &self.issuer).map_err(|error| security_error("signing", error))?;
+        let certificate =
+            params.signed_by(&key, &self.issuer).map_err(|error| security_error("signing", error))?;
         Ok((certificate.pem(), key.serialize_pem()))
     }
 
@@ -129,7 +132,12 @@ impl CertificateAuthority {
     ///
     /// # Errors
     /// Returns an error if `request` is not a CSR or the URI is not valid in a certificate.
-    pub fn sign_request(&self, request: &str, (name, uri): (&str, &str), days: u16) -> Result<String, NetError> {
+    pub fn sign_request(
+        &self,
+        request: &str,
+        (name, uri): (&str, &str),
+        days: u16,
+    ) -> Result<String, NetError> {
         let mut csr = CertificateSigningRequestParams::from_pem(request)
             .map_err(|error| security_error("certificate signing request", error))?;
         let uri = uri.try_into().map_err(|error| security_error("subject alternative names", error))?;

@@ -151,7 +151,9 @@ impl Credentials {
     pub fn expires_at(&self) -> Option<i64> {
         let current = self.current.borrow().clone();
         let certificate = certificate_expiry(&current.pem.certificate)?;
-        Some(latest_expiry(&current.pem.authority).map_or(certificate, |authority| authority.min(certificate)))
+        Some(
+            latest_expiry(&current.pem.authority).map_or(certificate, |authority| authority.min(certificate)),
+        )
     }
 
     pub(crate) fn peer_acceptor(&self) -> TlsAcceptor {
@@ -198,7 +200,8 @@ pub(crate) fn crl_number(crl: &CertificateRevocationList<'_>) -> BigUint {
 pub fn newest_crls(text: &str) -> Result<String, NetError> {
     const BEGIN: &str = "-----BEGIN X509 CRL-----";
     const END: &str = "-----END X509 CRL-----";
-    let parse_error = |error: &dyn std::fmt::Display| security_error("revoked certificates", error.to_string());
+    let parse_error =
+        |error: &dyn std::fmt::Display| security_error("revoked certificates", error.to_string());
     let mut newest: BTreeMap<Vec<u8>, ((BigUint, usize), &str)> = BTreeMap::new();
     for block in text.split_inclusive(END) {
         let Some(begin) = block.find(BEGIN) else { continue };
@@ -220,7 +223,8 @@ pub fn newest_crls(text: &str) -> Result<String, NetError> {
 /// # Errors
 /// Returns an error if a CRL cannot be parsed.
 pub fn revoked_certificates(crls: &str) -> Result<BTreeSet<CertificateId>, NetError> {
-    let parse_error = |error: &dyn std::fmt::Display| security_error("revoked certificates", error.to_string());
+    let parse_error =
+        |error: &dyn std::fmt::Display| security_error("revoked certificates", error.to_string());
     let mut listed = BTreeSet::new();
     for crl in CertificateRevocationListDer::pem_slice_iter(crls.as_bytes()) {
         let crl = crl.map_err(|error| parse_error(&error))?;
@@ -259,10 +263,8 @@ impl TlsState {
         parsed.check_crls(&*verifier)?;
         let mut client_acceptor = parsed.server_config(&verifier, rustls::ALL_VERSIONS)?;
         client_acceptor.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        let mut optional_auth_acceptor = parsed.server_config(
-            &parsed.verifier(&parsed.revoked, ClientAuth::Optional)?,
-            rustls::ALL_VERSIONS,
-        )?;
+        let mut optional_auth_acceptor = parsed
+            .server_config(&parsed.verifier(&parsed.revoked, ClientAuth::Optional)?, rustls::ALL_VERSIONS)?;
         optional_auth_acceptor.alpn_protocols.clone_from(&client_acceptor.alpn_protocols);
         let peer_acceptor = parsed.server_config(&verifier, &[&rustls::version::TLS13])?;
         let connector = parsed.client_config()?;
@@ -314,11 +316,15 @@ impl ParsedCredentials {
 
     /// Rejects a CRL signed by another CA, because it would make every connection fail.
     fn check_crls(&self, verifier: &dyn ClientCertVerifier) -> Result<(), NetError> {
-        let Some((leaf, intermediates)) = self.chain.split_first().filter(|_| !self.revoked.is_empty()) else {
+        let Some((leaf, intermediates)) = self.chain.split_first().filter(|_| !self.revoked.is_empty())
+        else {
             return Ok(());
         };
         let (without_crls, now) = (self.verifier(&[], ClientAuth::Required)?, UnixTime::now());
-        match (without_crls.verify_client_cert(leaf, intermediates, now), verifier.verify_client_cert(leaf, intermediates, now)) {
+        match (
+            without_crls.verify_client_cert(leaf, intermediates, now),
+            verifier.verify_client_cert(leaf, intermediates, now),
+        ) {
             // If this node's own certificate is revoked, its peers report that.
             (Ok(_), Err(rustls::Error::InvalidCertificate(CertificateError::Revoked)) | Ok(_))
             | (Err(_), _) => Ok(()),

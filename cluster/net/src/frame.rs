@@ -50,7 +50,10 @@ impl StreamKind {
     }
 
     pub(crate) fn from_wire(byte: u8) -> Result<Self, NetError> {
-        Self::ALL.into_iter().find(|lane| *lane as u8 == byte).ok_or(NetError::Malformed("unknown stream kind"))
+        Self::ALL
+            .into_iter()
+            .find(|lane| *lane as u8 == byte)
+            .ok_or(NetError::Malformed("unknown stream kind"))
     }
 }
 
@@ -216,7 +219,9 @@ async fn read_rest<R: AsyncRead + Unpin>(
     bytes_read: usize,
 ) -> Result<Frame, NetError> {
     stream.read_exact(&mut header[bytes_read..]).await?;
-    let u32_at = |offset: usize| u32::from_le_bytes([header[offset], header[offset + 1], header[offset + 2], header[offset + 3]]);
+    let u32_at = |offset: usize| {
+        u32::from_le_bytes([header[offset], header[offset + 1], header[offset + 2], header[offset + 3]])
+    };
     if header[0..4] != MAGIC {
         return Err(NetError::Malformed("not Fen's protocol"));
     }

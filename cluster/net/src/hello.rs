@@ -44,8 +44,9 @@ impl Hello {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, NetError> {
-        let bytes =
-            bytes.first_chunk::<HELLO_BYTES>().ok_or(NetError::Malformed("the hello message is too short"))?;
+        let bytes = bytes
+            .first_chunk::<HELLO_BYTES>()
+            .ok_or(NetError::Malformed("the hello message is too short"))?;
         let u16_at = |offset: usize| u16::from_le_bytes([bytes[offset], bytes[offset + 1]]);
         let release = Release { protocol: u16_at(0), protocol_min: u16_at(36), behaviour: u16_at(38) };
         let (mut cluster, mut from, mut to) = ([0; 16], [0; 8], [0; 8]);
@@ -74,8 +75,9 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let mut writer = Writer::new(&mut *stream, StreamKind::Control);
     writer.write(&frame).await?;
     writer.flush().await?;
-    let response =
-        frame::read(stream, StreamKind::Control).await?.ok_or(NetError::Malformed("no response to the hello message"))?;
+    let response = frame::read(stream, StreamKind::Control)
+        .await?
+        .ok_or(NetError::Malformed("no response to the hello message"))?;
     let body = response.body.into_bytes();
     if response.kind == Kind::REJECTED {
         let reason = String::from_utf8_lossy(&body);
@@ -86,7 +88,10 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let reply = Hello::decode(&body)?;
     let protocol = peer_versions.negotiate(reply.release)?;
     if reply.from != hello.to || reply.cluster != hello.cluster {
-        return Err(NetError::Rejected(format!("the address belongs to {} of {}", reply.from, reply.cluster)));
+        return Err(NetError::Rejected(format!(
+            "the address belongs to {} of {}",
+            reply.from, reply.cluster
+        )));
     }
     let incarnation = Incarnation::decode(&body[HELLO_BYTES..]);
     // The node that responds at its own address is authoritative for its start id, so skip that check.
@@ -106,7 +111,9 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     certificate: Option<&[u8]>,
     peer_versions: &PeerVersions,
 ) -> Result<Hello, NetError> {
-    let frame = frame::read(stream, StreamKind::Control).await?.ok_or(NetError::Malformed("connection closed before the hello message"))?;
+    let frame = frame::read(stream, StreamKind::Control)
+        .await?
+        .ok_or(NetError::Malformed("connection closed before the hello message"))?;
     let result = if frame.kind == Kind::HELLO {
         let bytes = frame.body.into_bytes();
         Hello::decode(&bytes).and_then(|hello| {
@@ -140,7 +147,10 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
 
 fn check(hello: Hello, local: (ClusterId, NodeId), certificate: Option<&[u8]>) -> Result<Hello, NetError> {
     if hello.cluster != local.0 {
-        return Err(NetError::Rejected(format!("the caller belongs to {}; this node belongs to {}", hello.cluster, local.0)));
+        return Err(NetError::Rejected(format!(
+            "the caller belongs to {}; this node belongs to {}",
+            hello.cluster, local.0
+        )));
     }
     if hello.to != local.1 {
         return Err(NetError::Rejected(format!("the caller expected {}; this is {}", hello.to, local.1)));

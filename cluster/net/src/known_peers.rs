@@ -98,7 +98,8 @@ impl KnownPeers {
         // Replacing a node resolves its earlier problems.
         self.rejected.retain(|node, _| self.removed.contains(node) || !peers.removed.contains(node));
         self.stale.retain(|node, _| !peers.removed.contains(node));
-        (self.data_dir_ids, self.addresses, self.removed) = (peers.data_dir_ids, peers.addresses, peers.removed);
+        (self.data_dir_ids, self.addresses, self.removed) =
+            (peers.data_dir_ids, peers.addresses, peers.removed);
     }
 
     pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
@@ -179,12 +180,21 @@ impl KnownPeers {
                  an empty data directory, then run fen cluster add-node"
             )));
         }
-        let data_dir_id = self.data_dir_ids.get(&node.0).copied().filter(|data_dir_id| *data_dir_id != 0 && incarnation.data_dir_id != 0);
+        let data_dir_id = self
+            .data_dir_ids
+            .get(&node.0)
+            .copied()
+            .filter(|data_dir_id| *data_dir_id != 0 && incarnation.data_dir_id != 0);
         if data_dir_id.is_some_and(|data_dir_id| data_dir_id != incarnation.data_dir_id) {
             return Err(NetError::Rejected(data_dir_mismatch_message(node)));
         }
-        let observed = self.observed.get(&node.0).filter(|(start_id, at)| *start_id != 0 && at.elapsed() < OBSERVATION_TTL);
-        if incarnation.start_id != 0 && observed.is_some_and(|(start_id, _)| *start_id != incarnation.start_id) {
+        let observed = self
+            .observed
+            .get(&node.0)
+            .filter(|(start_id, at)| *start_id != 0 && at.elapsed() < OBSERVATION_TTL);
+        if incarnation.start_id != 0
+            && observed.is_some_and(|(start_id, _)| *start_id != incarnation.start_id)
+        {
             return Err(NetError::Rejected(format!(
                 "another {node} is running at its address: this instance runs on a copy of its data \
                  directory. Stop it"
@@ -204,7 +214,10 @@ mod tests {
         let data_dir_ids = [(1, 11), (2, 22)].into();
         known.update(Peers { data_dir_ids, removed: [3].into(), ..Peers::default() });
         let rejected = |known: &KnownPeers, node, data_dir_id, start_id| {
-            known.check(NodeId(node), Incarnation { data_dir_id, start_id }).err().map(|error| error.to_string())
+            known
+                .check(NodeId(node), Incarnation { data_dir_id, start_id })
+                .err()
+                .map(|error| error.to_string())
         };
         assert_eq!(rejected(&known, 2, 22, 5), None);
         assert_eq!(rejected(&known, 2, 0, 0), None, "an earlier release sends no ids");

@@ -26,15 +26,15 @@ mod ids;
 mod known_peers;
 mod links;
 mod listener;
-mod release;
 mod log_limiter;
+mod release;
 mod security;
 mod stale_disk;
 mod transport;
 
-pub use authority::{CertificateAuthority, CERTIFICATE_DAYS};
+pub use authority::{CERTIFICATE_DAYS, CertificateAuthority};
 pub use credentials::{
-    ClientAuth, CertificateId, Credentials, Pem, certificate_expiry, newest_crls, revoked_certificates,
+    CertificateId, ClientAuth, Credentials, Pem, certificate_expiry, newest_crls, revoked_certificates,
 };
 pub use error::NetError;
 pub use frame::{Frame, FrameBody, HEADER_BYTES, Kind, StreamKind};
@@ -42,11 +42,11 @@ pub use frame::{Frame, FrameBody, HEADER_BYTES, Kind, StreamKind};
 pub use frame::{framed, frames};
 pub use hello::Hello;
 pub use ids::{ClusterId, NodeId};
-pub use known_peers::{Peers, Incarnation, data_dir_mismatch_message};
+pub use known_peers::{Incarnation, Peers, data_dir_mismatch_message};
 pub use links::{CallSender, Link, LinkCall, Links};
-pub use listener::{Listener, ListenerHandle, Outbox, SessionFactory, Session};
-pub use release::{INITIAL_BEHAVIOUR, PeerVersions, Release};
+pub use listener::{Listener, ListenerHandle, Outbox, Session, SessionFactory};
 pub use log_limiter::LogRateLimiter;
-pub use security::{NODES_NAME, RemoteIdentity, ClientAcceptor, Security, certificate_names, node_name};
+pub use release::{INITIAL_BEHAVIOUR, PeerVersions, Release};
+pub use security::{ClientAcceptor, NODES_NAME, RemoteIdentity, Security, certificate_names, node_name};
 pub use stale_disk::{DiskHistory, NodeStart, ObservedDisk, ObservedLog};
 pub use transport::{Acceptor, BoxedStream, Stream, Tcp, Transport, TransportFuture, listen_on};

@@ -9,7 +9,7 @@ use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
 use crate::frame::{self, Frame, FrameBody, Kind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::transport::{BoxedStream, Tcp, Transport};
-use crate::{ClusterId, NetError, NodeId, RemoteIdentity, PeerVersions, Security, node_name, security};
+use crate::{ClusterId, NetError, NodeId, PeerVersions, RemoteIdentity, Security, node_name, security};
 use bytes::Bytes;
 use rustls::pki_types::ServerName;
 use std::collections::HashMap;
@@ -61,7 +61,14 @@ impl Links {
         let LinkContext { cluster, local_id, .. } = *self.shared;
         let (security, wire) = (self.shared.security.clone(), self.shared.wire.clone());
         Self {
-            shared: Arc::new(LinkContext { cluster, local_id, security, wire, peer_versions, links: Mutex::default() }),
+            shared: Arc::new(LinkContext {
+                cluster,
+                local_id,
+                security,
+                wire,
+                peer_versions,
+                links: Mutex::default(),
+            }),
         }
     }
 
@@ -146,7 +153,8 @@ impl Link {
             call.send(kind, group, body).await?;
             call.next().await
         };
-        let timeout_error = NetError::Timeout { milliseconds: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX) };
+        let timeout_error =
+            NetError::Timeout { milliseconds: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX) };
         let response = tokio::time::timeout(timeout, exchange).await.map_err(|_| timeout_error)??;
         Ok(response.body.into_bytes())
     }
@@ -285,18 +293,23 @@ impl Dialler {
     async fn dial(&self) -> Result<(BoxedStream, Option<RemoteIdentity>, u16), NetError> {
         let handshake_timeout = Duration::from_secs(HANDSHAKE_SECONDS_MAX);
         let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_SECONDS_MAX * 1_000 };
-        let (mut pipe, peer) = tokio::time::timeout(handshake_timeout, self.connect()).await.map_err(|_| timeout_error)??;
+        let (mut pipe, peer) =
+            tokio::time::timeout(handshake_timeout, self.connect()).await.map_err(|_| timeout_error)??;
         let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_SECONDS_MAX * 1_000 };
-        let protocol = tokio::time::timeout(handshake_timeout, hello::client_handshake(&mut pipe, self.hello, &self.peer_versions))
-            .await
-            .map_err(|_| timeout_error)?
-            .map_err(security::map_handshake_error)?;
+        let protocol = tokio::time::timeout(
+            handshake_timeout,
+            hello::client_handshake(&mut pipe, self.hello, &self.peer_versions),
+        )
+        .await
+        .map_err(|_| timeout_error)?
+        .map_err(security::map_handshake_error)?;
         Ok((pipe, peer, protocol))
     }
 
     async fn connect(&self) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
         // The node's address may have changed since the group's membership was recorded.
-        let current_address = if self.is_address_pinned { None } else { self.peer_versions.address_of(self.hello.to) };
+        let current_address =
+            if self.is_address_pinned { None } else { self.peer_versions.address_of(self.hello.to) };
         let stream = self.wire.dial(current_address.as_deref().unwrap_or(&self.address)).await?;
         match &self.security {
             Security::Plain => Ok((stream, None)),
@@ -312,7 +325,12 @@ impl Dialler {
     }
 
     /// Runs the connection until the read or write half ends, and returns the reason.
-    async fn run_connection(&self, pipe: BoxedStream, first: Frame, frames: &mut mpsc::Receiver<Frame>) -> String {
+    async fn run_connection(
+        &self,
+        pipe: BoxedStream,
+        first: Frame,
+        frames: &mut mpsc::Receiver<Frame>,
+    ) -> String {
         let (mut read_half, write_half) = tokio::io::split(pipe);
         let (queue, mut queued) = mpsc::channel(QUEUE_FRAMES_MAX);
         let feed = async {
@@ -350,7 +368,8 @@ impl Dialler {
     }
 
     fn deliver(&self, frame: Frame) -> Result<(), &'static str> {
-        let sender = self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).get(&frame.id).cloned();
+        let sender =
+            self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).get(&frame.id).cloned();
         let Some(sender) = sender else { return Ok(()) };
         match sender.try_send(frame) {
             // A closed channel means that the caller timed out.

@@ -5,7 +5,7 @@ use crate::frame::{self, Frame, FrameBody, Kind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::log_limiter::LogRateLimiter;
 use crate::transport::{Acceptor, BoxedStream, Tcp, Transport};
-use crate::{ClusterId, NetError, NodeId, RemoteIdentity, PeerVersions, Security, security};
+use crate::{ClusterId, NetError, NodeId, PeerVersions, RemoteIdentity, Security, security};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -96,7 +96,9 @@ impl Listener {
         security: Security,
     ) -> Result<Self, NetError> {
         if matches!(security, Security::Plain) && !address.ip().is_loopback() {
-            return Err(NetError::Security(format!("cannot listen on {address} without TLS: plaintext is allowed on loopback only")));
+            return Err(NetError::Security(format!(
+                "cannot listen on {address} without TLS: plaintext is allowed on loopback only"
+            )));
         }
         let acceptor = wire.listen(address).await?;
         Ok(Self { acceptor, local: (cluster, local), security, versions: PeerVersions::default() })
@@ -112,8 +114,11 @@ impl Listener {
     pub fn serve(self, sessions: Arc<dyn SessionFactory>) -> Result<ListenerHandle, NetError> {
         let (signal, stopped) = watch::channel(());
         let rejected_connections = Arc::new(AtomicU64::new(0));
-        let handle =
-            ListenerHandle { _signal: signal, address: self.acceptor.address(), rejected_connections: rejected_connections.clone() };
+        let handle = ListenerHandle {
+            _signal: signal,
+            address: self.acceptor.address(),
+            rejected_connections: rejected_connections.clone(),
+        };
         tokio::spawn(self.run(sessions, stopped, rejected_connections));
         Ok(handle)
     }
@@ -124,7 +129,8 @@ impl Listener {
         mut stopped: watch::Receiver<()>,
         rejected_connections: Arc<AtomicU64>,
     ) {
-        let (permits, log_limiter) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), Arc::new(LogRateLimiter::default()));
+        let (permits, log_limiter) =
+            (Arc::new(Semaphore::new(CONNECTIONS_MAX)), Arc::new(LogRateLimiter::default()));
         loop {
             let accepted = tokio::select! {
                 _changed = stopped.changed() => return,
@@ -141,7 +147,8 @@ impl Listener {
                 continue;
             };
             let (local, security, versions) = (self.local, self.security.clone(), self.versions.clone());
-            let (sessions, mut stopped, rejected_connections) = (sessions.clone(), stopped.clone(), rejected_connections.clone());
+            let (sessions, mut stopped, rejected_connections) =
+                (sessions.clone(), stopped.clone(), rejected_connections.clone());
             let log_limiter = log_limiter.clone();
             tokio::spawn(async move {
                 let result = tokio::select! {
@@ -181,7 +188,8 @@ async fn handle_connection(
         let hello = hello::server_handshake(&mut connection, local, certificate, versions).await?;
         Ok::<_, NetError>((connection, caller, hello))
     };
-    let (connection, caller, hello) = tokio::time::timeout(timeout, handshake).await.map_err(|_| timed_out())??;
+    let (connection, caller, hello) =
+        tokio::time::timeout(timeout, handshake).await.map_err(|_| timed_out())??;
     let (queue, queued) = mpsc::channel(QUEUE_FRAMES_MAX);
     let mut session = sessions.open(&hello, Outbox { queue });
     tokio::select! {
@@ -207,7 +215,10 @@ async fn exchange(
 }
 
 /// Performs the TLS handshake, if TLS is enabled, and returns the stream and the peer's identity.
-async fn tls_handshake(stream: BoxedStream, security: Security) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
+async fn tls_handshake(
+    stream: BoxedStream,
+    security: Security,
+) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
     match security {
         Security::Plain => Ok((stream, None)),
         Security::Mutual(credentials) => {

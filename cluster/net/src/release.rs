@@ -27,7 +27,7 @@
 //! add a row here, check the ledger's version where the old and new behaviour diverge, and propose nothing
 //! that the active version does not support.
 
-use crate::known_peers::{KnownPeers, Peers, Incarnation};
+use crate::known_peers::{Incarnation, KnownPeers, Peers};
 use crate::stale_disk::{DiskHistory, LocalDisk, StaleDisk};
 use crate::{NetError, NodeId};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -128,8 +128,10 @@ impl PeerVersions {
         has_responded: bool,
     ) -> Result<(), NetError> {
         let disk = trailer.get(Incarnation::BYTES..).unwrap_or_default();
-        let start =
-            self.disk.check_peer(local, peer, Incarnation::decode(trailer), disk).map_err(|stale| self.reject(peer, stale))?;
+        let start = self
+            .disk
+            .check_peer(local, peer, Incarnation::decode(trailer), disk)
+            .map_err(|stale| self.reject(peer, stale))?;
         self.peers().clear_stale(peer);
         if let Some(reason) = self.disk.data_dir_mismatch((local, self.identity), disk) {
             self.peers().record_result(peer, Some(&NetError::Rejected(reason)));
@@ -253,7 +255,9 @@ mod tests {
         assert_eq!(next.negotiate(Release::CURRENT).unwrap(), Release::CURRENT.protocol);
         assert_eq!(next.negotiate(Release::NEXT).unwrap(), Release::NEXT.protocol);
         next.activate_behaviour(Release::NEXT.behaviour);
-        assert!(next.negotiate(Release::CURRENT).unwrap_err().to_string().contains("install the newer release"));
+        assert!(
+            next.negotiate(Release::CURRENT).unwrap_err().to_string().contains("install the newer release")
+        );
         let later_release = Release { protocol_min: Release::NEXT.protocol, ..Release::NEXT };
         assert!(current.negotiate(later_release).unwrap_err().to_string().contains("this node speaks"));
     }

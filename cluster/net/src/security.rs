@@ -4,7 +4,7 @@
 //! that the other's is signed by the cluster CA, is not revoked, and matches the claimed name.
 
 use crate::credentials::{ClientAuth, Credentials, Pem, security_error};
-use crate::{NetError, NodeId, BoxedStream};
+use crate::{BoxedStream, NetError, NodeId};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use std::io;
@@ -65,12 +65,7 @@ pub struct ClientAcceptor(Credentials, ClientAuth);
 impl ClientAcceptor {
     /// Creates an acceptor from the same PEM inputs as [`Security::mutual`]. Both sides present a certificate
     /// issued by the CA, and negotiate HTTP/2 or HTTP/1.1.
-    pub fn new(
-        ca: &str,
-        certificate: &str,
-        key: &str,
-        callers: ClientAuth,
-    ) -> Result<Self, NetError> {
+    pub fn new(ca: &str, certificate: &str, key: &str, callers: ClientAuth) -> Result<Self, NetError> {
         Ok(Self(Credentials::new(Pem::of(ca, certificate, key))?, callers))
     }
 
@@ -115,10 +110,7 @@ pub(crate) fn handshake_error(other: &str, error: io::Error) -> NetError {
     }
 }
 
-#[allow(
-    clippy::wildcard_enum_match_arm,
-    reason = "rustls adds variants; its own messages cover the rest"
-)]
+#[allow(clippy::wildcard_enum_match_arm, reason = "rustls adds variants; its own messages cover the rest")]
 fn certificate_reason(other: &str, error: &rustls::Error) -> Option<String> {
     use rustls::{AlertDescription as Alert, CertificateError as Wrong, Error};
     Some(match error {
@@ -153,7 +145,9 @@ fn certificate_reason(other: &str, error: &rustls::Error) -> Option<String> {
             Alert::UnknownCA | Alert::DecryptError => {
                 format!("{other} reports that this certificate was not issued by its CA")
             }
-            Alert::BadCertificate => format!("{other} reports that this certificate was issued for a different name"),
+            Alert::BadCertificate => {
+                format!("{other} reports that this certificate was issued for a different name")
+            }
             Alert::CertificateRevoked => format!("{other} reports that this certificate has been revoked"),
             Alert::CertificateRequired => format!("{other} requires a certificate, but none was presented"),
             _other_alert => return None,
@@ -170,8 +164,8 @@ impl Security {
 
     pub(crate) fn check_name(certificate: &[u8], name: &str) -> Result<(), NetError> {
         let der = CertificateDer::from(certificate);
-        let parsed =
-            webpki::EndEntityCert::try_from(&der).map_err(|error| security_error("peer's certificate", error))?;
+        let parsed = webpki::EndEntityCert::try_from(&der)
+            .map_err(|error| security_error("peer's certificate", error))?;
         let expected =
             ServerName::try_from(name.to_owned()).map_err(|error| security_error("peer's name", error))?;
         parsed
@@ -239,14 +233,20 @@ mod tests {
             "{foreign:?}"
         );
         let wrong_name = handshake_outcomes(valid(), issue(&ca, 2, 90), 3).await;
-        assert!(wrong_name[0].contains("the caller says that this certificate bears another name"), "{wrong_name:?}");
+        assert!(
+            wrong_name[0].contains("the caller says that this certificate bears another name"),
+            "{wrong_name:?}"
+        );
         assert!(wrong_name[1].contains("the certificate of the peer bears another name"), "{wrong_name:?}");
         let lost = issue(&ca, 2, 90);
         let revoked = ca.revoke("", &lost.certificate).unwrap();
         let outcomes = handshake_outcomes(Pem { revoked: revoked.clone(), ..valid() }, lost.clone(), 1).await;
         assert!(outcomes[0].contains("certificate of the caller has been revoked"), "{outcomes:?}");
         assert!(outcomes[1].contains("the peer says that this certificate has been revoked"), "{outcomes:?}");
-        assert_eq!(handshake_outcomes(Pem { revoked, ..valid() }, issue(&ca, 2, 90), 1).await, ["well", "well"]);
+        assert_eq!(
+            handshake_outcomes(Pem { revoked, ..valid() }, issue(&ca, 2, 90), 1).await,
+            ["well", "well"]
+        );
     }
 
     #[test]
@@ -315,7 +315,8 @@ mod tests {
         assert!(credentials.renew(Pem { revoked: foreign_list, ..second.clone() }).is_err());
         credentials.renew(Pem { revoked: list.clone(), ..second.clone() }).unwrap();
         assert!(closed.await.unwrap().contains("revoked"));
-        let wait_result = tokio::time::timeout(std::time::Duration::from_millis(50), unaffected.revoked()).await;
+        let wait_result =
+            tokio::time::timeout(std::time::Duration::from_millis(50), unaffected.revoked()).await;
         assert!(wait_result.is_err(), "the other certificate is not revoked");
         let both = ca.revoke(&list, &other).unwrap();
         for lists in [format!("{both}\n{list}"), format!("{list}\n{both}")] {

@@ -154,7 +154,8 @@ impl LocalDisk {
         let Some(history) = &self.history else { return Vec::new() };
         let is_stale = self.stale.borrow().is_some();
         let is_void = is_stale && !self.is_participating.load(Ordering::SeqCst);
-        DiskTrailer { number: history.start_number(), is_stale, is_void, observed: history.observed(to) }.encode()
+        DiskTrailer { number: history.start_number(), is_stale, is_void, observed: history.observed(to) }
+            .encode()
     }
 
     /// Checks a peer's hello against the local record. The peer's claims about this node are its own
@@ -170,10 +171,13 @@ impl LocalDisk {
             return Err(StaleDisk::Local(reason.clone()));
         }
         let trailer = DiskTrailer::decode(trailer);
-        let start = NodeStart { data_dir_id: identity.data_dir_id, number: trailer.number, nonce: identity.start_id };
+        let start =
+            NodeStart { data_dir_id: identity.data_dir_id, number: trailer.number, nonce: identity.start_id };
         let Some(history) = &self.history else { return Ok(start) };
         if let Some(missing_state) = history.missing_state(&trailer.observed) {
-            return Err(self.mark_stale(rejection_message(local, &format!("{peer} has seen {missing_state}"))));
+            return Err(
+                self.mark_stale(rejection_message(local, &format!("{peer} has seen {missing_state}")))
+            );
         }
         if trailer.is_void {
             let mut peers = self.peers();
@@ -187,7 +191,8 @@ impl LocalDisk {
             return Err(StaleDisk::Peer(rejection_message(peer, "a peer has reported this to it")));
         }
         let observed = history.observed(peer).start;
-        let is_older = start.number < observed.number || start.number == observed.number && start.nonce != observed.nonce;
+        let is_older = start.number < observed.number
+            || start.number == observed.number && start.nonce != observed.nonce;
         if start.number != 0 && start.data_dir_id == observed.data_dir_id && is_older {
             let cause = format!("{local} has seen a later start of that node, number {}", observed.number);
             return Err(StaleDisk::Peer(rejection_message(peer, &cause)));
@@ -197,7 +202,11 @@ impl LocalDisk {
 
     /// Returns a reason if the peer knows this node by a different data directory. The peer then rejects this
     /// node, even if this node sends it no requests.
-    pub(crate) fn data_dir_mismatch(&self, (local, identity): (NodeId, Incarnation), trailer: &[u8]) -> Option<String> {
+    pub(crate) fn data_dir_mismatch(
+        &self,
+        (local, identity): (NodeId, Incarnation),
+        trailer: &[u8],
+    ) -> Option<String> {
         let observed = DiskTrailer::decode(trailer).observed.start.data_dir_id;
         let is_other = self.history.is_some() && observed != 0 && observed != identity.data_dir_id;
         is_other.then(|| data_dir_mismatch_message(local))
@@ -312,7 +321,8 @@ mod tests {
     #[test]
     fn peer_with_earlier_start_is_rejected_and_named() {
         let local_disk = disk(start(4, 40), start(7, 70));
-        let presented = |number, token| check_peer(&local_disk, &disk(start(number, token), NodeStart::default()), token);
+        let presented =
+            |number, token| check_peer(&local_disk, &disk(start(number, token), NodeStart::default()), token);
         assert!(presented(7, 70).is_ok(), "the observed start is accepted");
         assert!(presented(8, 80).is_ok(), "the next start is accepted");
         assert!(presented(0, 90).is_ok(), "an earlier release does not count starts");
@@ -334,11 +344,21 @@ mod tests {
         let peer = disk(start(9, 90), start(5, 50));
         assert!(matches!(check_peer(&local_disk, &peer, 90), Err(StaleDisk::Local(_))));
         assert!(
-            local_disk.stale().borrow().as_ref().is_some_and(|reason| reason.contains("node 1 has seen start 5"))
+            local_disk
+                .stale()
+                .borrow()
+                .as_ref()
+                .is_some_and(|reason| reason.contains("node 1 has seen start 5"))
         );
         let other = disk(start(2, 20), NodeStart::default());
-        assert!(matches!(check_peer(&local_disk, &other, 20), Err(StaleDisk::Local(_))), "still stale towards peers that have observed nothing");
-        assert!(matches!(check_peer(&other, &local_disk, 40), Err(StaleDisk::Peer(_))), "the node reports its stale disk to peers");
+        assert!(
+            matches!(check_peer(&local_disk, &other, 20), Err(StaleDisk::Local(_))),
+            "still stale towards peers that have observed nothing"
+        );
+        assert!(
+            matches!(check_peer(&other, &local_disk, 40), Err(StaleDisk::Peer(_))),
+            "the node reports its stale disk to peers"
+        );
     }
 
     #[test]

@@ -59,7 +59,8 @@ impl Transport for Tcp {
 
     fn dial<'a>(&'a self, to: &'a str) -> TransportFuture<'a, BoxedStream> {
         Box::pin(async move {
-            let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
+            let mut last_error =
+                io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
             for address in tokio::net::lookup_host(to).await? {
                 match connect(address).await {
                     Ok(stream) => return Ok(Box::new(stream) as BoxedStream),
@@ -82,7 +83,8 @@ async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
     let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, format!("connection to {address} timed out"));
-    let stream = tokio::time::timeout(CONNECT_TIMEOUT, socket.connect(address)).await.map_err(timed_out)??;
+    let stream =
+        tokio::time::timeout(CONNECT_TIMEOUT, socket.connect(address)).await.map_err(timed_out)??;
     reject_self_connection(&stream)?;
     stream.set_nodelay(true)?;
     Ok(stream)

@@ -4,8 +4,9 @@
 
 use bytes::Bytes;
 use fen_net::{
-    CertificateAuthority, ClusterId, Frame, FrameBody, Hello, Kind, StreamKind, Links, Listener, ListenerHandle, NetError,
-    NodeId, Outbox, PeerVersions, SessionFactory, Release, Security, Session, node_name,
+    CertificateAuthority, ClusterId, Frame, FrameBody, Hello, Kind, Links, Listener, ListenerHandle,
+    NetError, NodeId, Outbox, PeerVersions, Release, Security, Session, SessionFactory, StreamKind,
+    node_name,
 };
 use std::future::Future;
 use std::pin::Pin;
@@ -102,7 +103,10 @@ async fn wrong_cluster_node_or_name_is_rejected() {
         link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await
     };
     assert!(request(ClusterId(8), NodeId(2), NodeId(1), two.clone()).await.is_err());
-    assert!(request(CLUSTER, NodeId(3), NodeId(1), two.clone()).await.is_err(), "the certificate is for node 2");
+    assert!(
+        request(CLUSTER, NodeId(3), NodeId(1), two.clone()).await.is_err(),
+        "the certificate is for node 2"
+    );
     assert!(request(CLUSTER, NodeId(2), NodeId(4), two.clone()).await.is_err());
     let (_other, _one, untrusted) = identities();
     assert!(request(CLUSTER, NodeId(2), NodeId(1), untrusted).await.is_err(), "signed by a different CA");
@@ -134,8 +138,11 @@ async fn malformed_input_closes_only_its_connection() {
 async fn calls_fail_while_peer_is_down_and_succeed_after_restart() {
     let server = mirror(Security::Plain).await;
     let address = server.address();
-    let link =
-        Links::new(CLUSTER, NodeId(2), Security::Plain).link(NodeId(1), &address.to_string(), StreamKind::Control);
+    let link = Links::new(CLUSTER, NodeId(2), Security::Plain).link(
+        NodeId(1),
+        &address.to_string(),
+        StreamKind::Control,
+    );
     assert_eq!(link.protocol(), Release::CURRENT.protocol_min);
     assert!(link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok());
     assert_eq!(link.protocol(), Release::CURRENT.protocol);

@@ -2,8 +2,10 @@
 
 use crate::codec::{BytesReader, BytesWriter};
 use crate::executor::Executor;
-use crate::state_machine::{Job, MachineHandle, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent};
 use crate::replay::ReplayBacklog;
+use crate::state_machine::{
+    Job, MachineHandle, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
+};
 use crate::types::{LogId, LogPosition, MachineResponse, Members, Membership, Peer, StoredMembership, Types};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
@@ -77,7 +79,10 @@ impl SnapshotMark {
         let ids: BTreeSet<u64> = nodes.keys().copied().collect();
         let membership = Membership::new(vec![ids], nodes).expect("every voter has an address");
         let stored = StoredMembership::new(Some(position.log_id()), membership);
-        Self { position: Some(position), membership: BytesWriter::default().stored_membership(&stored).finish().into() }
+        Self {
+            position: Some(position),
+            membership: BytesWriter::default().stored_membership(&stored).finish().into(),
+        }
     }
 }
 
@@ -159,8 +164,10 @@ impl RaftSnapshotBuilder<Types> for Builder {
     type SnapshotData = Arc<dyn StateSnapshotContent>;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
-        let state_snapshot =
-            self.state_snapshot.take().ok_or_else(|| io::Error::other("the snapshot builder was already used"))??;
+        let state_snapshot = self
+            .state_snapshot
+            .take()
+            .ok_or_else(|| io::Error::other("the snapshot builder was already used"))??;
         snapshot(state_snapshot.await.map_err(|_| io::Error::other("the state machine worker has stopped"))??)
     }
 }

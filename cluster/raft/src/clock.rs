@@ -11,11 +11,11 @@
 //! leader that gets no response from a quorum periodically suspends its heartbeats.
 
 use crate::adapter::Adapter;
-use crate::idle::{self, Activity, Follower, IdleGroups, HeartbeatSchedule};
-use crate::lease::{self, LeaderContact};
 use crate::context::RaftTiming;
+use crate::idle::{self, Activity, Follower, HeartbeatSchedule, IdleGroups};
+use crate::lease::{self, LeaderContact};
 use crate::types::{GroupId, IdleGroup, LogId, LogPosition, Peer, Types};
-use fen_net::{StreamKind, Link, Links, NodeId};
+use fen_net::{Link, Links, NodeId, StreamKind};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, Raft, RaftMetrics, ServerState};
 use std::sync::Arc;
@@ -55,7 +55,8 @@ impl HeartbeatClock {
         // The library measures the minimum election timeout from the end of the leader's lease, which equals
         // the maximum election timeout.
         let lease = self.leader_contact.lease;
-        let election_timeouts = [self.timing.election_ms_min, self.timing.election_ms_max].map(Duration::from_millis);
+        let election_timeouts =
+            [self.timing.election_ms_min, self.timing.election_ms_max].map(Duration::from_millis);
         let idle_interval = (active_interval * 2).min(lease / 2).max(active_interval);
         let (mut server, metrics) = (self.raft.server_metrics(), self.raft.metrics());
         let (mut last_seen_index, mut written_at) = (None, Instant::now());
@@ -69,7 +70,10 @@ impl HeartbeatClock {
                 (last_seen_index, written_at) = (last_index, Instant::now());
             }
             let is_idle = written_at.elapsed() >= IDLE_AFTER;
-            let schedule = HeartbeatSchedule { origin: self.leader_contact.origin, interval: if is_idle { idle_interval } else { active_interval } };
+            let schedule = HeartbeatSchedule {
+                origin: self.leader_contact.origin,
+                interval: if is_idle { idle_interval } else { active_interval },
+            };
             let is_disk_stalled = *self.disk_stalled.borrow_and_update();
             let since_contact = self.leader_contact.elapsed();
             if since_contact.is_some_and(|since_contact| since_contact < lease) {
@@ -98,7 +102,9 @@ impl HeartbeatClock {
             let pause = match since_contact {
                 Some(since_contact) if !is_leader && since_contact < lease => {
                     let remaining = lease.saturating_sub(since_contact);
-                    remaining + HeartbeatSchedule { interval: active_interval, ..schedule }.until_next(now + remaining)
+                    remaining
+                        + HeartbeatSchedule { interval: active_interval, ..schedule }
+                            .until_next(now + remaining)
                 }
                 Some(since_contact) if !is_leader => election_timeout.saturating_sub(since_contact),
                 _ => schedule.until_next(now),
@@ -114,7 +120,8 @@ impl HeartbeatClock {
     /// Sends a heartbeat unless this leader is in a quiet period. Returns whether the Raft instance is still
     /// running.
     async fn send_heartbeat(&self, awake_since: Instant) -> bool {
-        let (lease, active_interval) = (self.leader_contact.lease, Duration::from_millis(self.timing.heartbeat_ms));
+        let (lease, active_interval) =
+            (self.leader_contact.lease, Duration::from_millis(self.timing.heartbeat_ms));
         let metrics = self.raft.metrics();
         let (is_ready, since_ack) = {
             let metrics = metrics.borrow_watched();
@@ -135,9 +142,12 @@ impl HeartbeatClock {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let local_id = metrics.id;
-        let committed = metrics.cluster_committed.filter(|committed| metrics.last_log_index == Some(committed.index))?;
-        let is_caught_up = |(node, matching): (&u64, &Option<LogId>)| *node == local_id || *matching == Some(committed);
-        let is_acked = time_since_quorum_ack(&metrics).is_some_and(|elapsed| elapsed < self.leader_contact.lease);
+        let committed =
+            metrics.cluster_committed.filter(|committed| metrics.last_log_index == Some(committed.index))?;
+        let is_caught_up =
+            |(node, matching): (&u64, &Option<LogId>)| *node == local_id || *matching == Some(committed);
+        let is_acked =
+            time_since_quorum_ack(&metrics).is_some_and(|elapsed| elapsed < self.leader_contact.lease);
         let membership = &metrics.membership_config;
         if !is_acked
             || !membership.voter_ids().any(|voter| voter == local_id)
@@ -149,14 +159,24 @@ impl HeartbeatClock {
             let node = NodeId(*node);
             ((node, peer.address.clone()), self.links.link(node, &peer.address, StreamKind::Control))
         };
-        let followers: Vec<_> = membership.nodes().filter(|(node, _)| **node != local_id).map(follower).collect();
-        let idle = IdleGroup { group: self.group, term: metrics.current_term, end: LogPosition::of(committed) };
-        followers.iter().all(|(_, link)| link.protocol() >= idle::MIN_PROTOCOL_VERSION).then_some((idle, followers))
+        let followers: Vec<_> =
+            membership.nodes().filter(|(node, _)| **node != local_id).map(follower).collect();
+        let idle =
+            IdleGroup { group: self.group, term: metrics.current_term, end: LogPosition::of(committed) };
+        followers
+            .iter()
+            .all(|(_, link)| link.protocol() >= idle::MIN_PROTOCOL_VERSION)
+            .then_some((idle, followers))
     }
 
     /// Delegates heartbeats to the node until the group becomes active. Returns whether the Raft instance is
     /// still running.
-    async fn stay_idle(&mut self, idle: IdleGroup, followers: Vec<(Follower, Link)>, schedule: HeartbeatSchedule) -> bool {
+    async fn stay_idle(
+        &mut self,
+        idle: IdleGroup,
+        followers: Vec<(Follower, Link)>,
+        schedule: HeartbeatSchedule,
+    ) -> bool {
         let (mut server, metrics) = (self.raft.server_metrics(), self.raft.metrics());
         if server.borrow_and_update().state != ServerState::Leader {
             return true;

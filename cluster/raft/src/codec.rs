@@ -3,8 +3,8 @@
 //! Entries are sent without copying: all headers first, in one part, then each body in its own part.
 
 use crate::types::{
-    CommittedEntry, CommittedLeader, EntryBatch, GroupId, IdleGroup, LeaderId, LogId, LogPosition, Membership, Peer,
-    RaftEntry, SnapshotPart, StoredMembership, Types, Vote,
+    CommittedEntry, CommittedLeader, EntryBatch, GroupId, IdleGroup, LeaderId, LogId, LogPosition,
+    Membership, Peer, RaftEntry, SnapshotPart, StoredMembership, Types, Vote,
 };
 use bytes::{Buf, Bytes};
 use fen_net::FrameBody;
@@ -161,8 +161,8 @@ impl BytesReader {
         for _node in 0..self.count(MEMBERS_MAX)? {
             let node = self.u64()?;
             let length = self.count(ADDRESS_BYTES_MAX)?;
-            let address =
-                String::from_utf8(self.take(length)?.to_vec()).map_err(|_| malformed("address is not valid UTF-8"))?;
+            let address = String::from_utf8(self.take(length)?.to_vec())
+                .map_err(|_| malformed("address is not valid UTF-8"))?;
             nodes.insert(node, Peer { address });
         }
         if configs.is_empty() && nodes.is_empty() {
@@ -220,7 +220,9 @@ pub(crate) fn read_bits(message: &[u8], count: usize) -> io::Result<Vec<bool>> {
 pub(crate) fn entry_body(entry: &RaftEntry) -> (u16, u64, Bytes) {
     match &entry.payload {
         EntryPayload::Blank => (kind::BLANK, 0, Bytes::new()),
-        EntryPayload::Normal(entry_batch) => (kind::ENTRY_BATCH, entry_batch.timestamp, entry_batch.body.clone()),
+        EntryPayload::Normal(entry_batch) => {
+            (kind::ENTRY_BATCH, entry_batch.timestamp, entry_batch.body.clone())
+        }
         EntryPayload::Membership(membership) => {
             (kind::MEMBERSHIP, 0, BytesWriter::default().membership(membership).finish().into())
         }
@@ -228,7 +230,12 @@ pub(crate) fn entry_body(entry: &RaftEntry) -> (u16, u64, Bytes) {
 }
 
 /// The inverse of [`entry_body`].
-pub(crate) fn entry_from(log_id: LogId, kind_number: u16, timestamp: u64, body: Bytes) -> io::Result<RaftEntry> {
+pub(crate) fn entry_from(
+    log_id: LogId,
+    kind_number: u16,
+    timestamp: u64,
+    body: Bytes,
+) -> io::Result<RaftEntry> {
     let payload = match kind_number {
         kind::BLANK => EntryPayload::Blank,
         kind::ENTRY_BATCH => EntryPayload::Normal(EntryBatch { timestamp, body }),
@@ -240,7 +247,10 @@ pub(crate) fn entry_from(log_id: LogId, kind_number: u16, timestamp: u64, body: 
 
 pub(crate) fn append_request(request: &AppendEntriesRequest<Types>) -> FrameBody {
     let mut writer = BytesWriter(Vec::with_capacity(128 + 32 * request.entries.len()));
-    writer.vote(&request.vote).optional_log_id(request.prev_log_id.as_ref()).optional_log_id(request.leader_commit.as_ref());
+    writer
+        .vote(&request.vote)
+        .optional_log_id(request.prev_log_id.as_ref())
+        .optional_log_id(request.leader_commit.as_ref());
     writer.count(request.entries.len());
     let mut bodies = Vec::with_capacity(request.entries.len());
     for entry in &request.entries {
@@ -257,7 +267,8 @@ pub(crate) fn append_request(request: &AppendEntriesRequest<Types>) -> FrameBody
 
 pub(crate) fn read_append_request(message: Bytes) -> io::Result<AppendEntriesRequest<Types>> {
     let mut reader = BytesReader(message);
-    let (vote, prev_log_id, leader_commit) = (reader.vote()?, reader.optional_log_id()?, reader.optional_log_id()?);
+    let (vote, prev_log_id, leader_commit) =
+        (reader.vote()?, reader.optional_log_id()?, reader.optional_log_id()?);
     let count = reader.count(ENTRIES_MAX)?;
     let mut headers = Vec::new();
     for _entry in 0..count {
@@ -312,7 +323,11 @@ pub(crate) fn read_idle_groups(message: Bytes) -> io::Result<Vec<IdleGroup>> {
     let mut groups = Vec::new();
     for _group in 0..reader.count(IDLE_GROUPS_MAX)? {
         let (group, term) = (GroupId(reader.u32()?), reader.u64()?);
-        groups.push(IdleGroup { group, term, end: LogPosition { term: reader.u64()?, index: reader.u64()? } });
+        groups.push(IdleGroup {
+            group,
+            term,
+            end: LogPosition { term: reader.u64()?, index: reader.u64()? },
+        });
     }
     reader.expect_end()?;
     Ok(groups)
@@ -337,7 +352,10 @@ pub(crate) fn read_group_ids(message: Bytes) -> io::Result<Vec<GroupId>> {
 
 pub(crate) fn vote_request(request: &VoteRequest<Types>) -> FrameBody {
     let mut writer = BytesWriter::default();
-    writer.vote(&request.vote).optional_log_id(request.last_log_id.as_ref()).u8(u8::from(request.leadership_transfer));
+    writer
+        .vote(&request.vote)
+        .optional_log_id(request.last_log_id.as_ref())
+        .u8(u8::from(request.leadership_transfer));
     FrameBody::from(writer.finish())
 }
 
@@ -351,7 +369,10 @@ pub(crate) fn read_vote_request(message: Bytes) -> io::Result<VoteRequest<Types>
 
 pub(crate) fn vote_response(response: &VoteResponse<Types>) -> FrameBody {
     let mut writer = BytesWriter::default();
-    writer.vote(&response.vote).u8(u8::from(response.vote_granted)).optional_log_id(response.last_log_id.as_ref());
+    writer
+        .vote(&response.vote)
+        .u8(u8::from(response.vote_granted))
+        .optional_log_id(response.last_log_id.as_ref());
     FrameBody::from(writer.finish())
 }
 
@@ -404,7 +425,8 @@ impl CommittedEntry {
 
     /// Returns the entry's batch for the state machine, if it has one.
     pub fn entry_batch(&self) -> Option<EntryBatch> {
-        (self.kind == kind::ENTRY_BATCH).then(|| EntryBatch { timestamp: self.timestamp, body: self.body.clone() })
+        (self.kind == kind::ENTRY_BATCH)
+            .then(|| EntryBatch { timestamp: self.timestamp, body: self.body.clone() })
     }
 }
 

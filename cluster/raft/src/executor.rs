@@ -72,7 +72,11 @@ impl<T> BackgroundWorker<T> {
 
 impl Executor {
     /// Spawns a worker.
-    pub fn spawn_worker(&self, name: &str, work: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
+    pub fn spawn_worker(
+        &self,
+        name: &str,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) -> io::Result<()> {
         match self {
             Self::Threads => {
                 std::thread::Builder::new().name(name.to_owned()).spawn(move || block_on(work))?;
@@ -111,7 +115,10 @@ impl Executor {
         downcast_result(self.run_blocking_erased(Box::new(move || Box::new(work()))))
     }
 
-    async fn run_blocking_erased(&self, work: Box<dyn FnOnce() -> AnyResult + Send>) -> io::Result<AnyResult> {
+    async fn run_blocking_erased(
+        &self,
+        work: Box<dyn FnOnce() -> AnyResult + Send>,
+    ) -> io::Result<AnyResult> {
         match self {
             Self::Threads => tokio::task::spawn_blocking(work).await.map_err(io::Error::other),
             Self::Tasks(latency) => {

@@ -1,9 +1,9 @@
 //! The public handle to one Raft group on this node: proposals, reads, membership changes and status.
 
 use crate::any_result::downcast_result;
-use crate::state_machine::{ReadQuery, StateMachine};
-use crate::replica::{Replica, ReplicaFuture};
 use crate::context::GroupContext;
+use crate::replica::{Replica, ReplicaFuture};
+use crate::state_machine::{ReadQuery, StateMachine};
 use crate::status::{GroupError, GroupStatus};
 use crate::types::{CommittedEntry, EntryBatch, GroupId, MachineResponse, Members, Peer};
 use fen_net::NodeId;

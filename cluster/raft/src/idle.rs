@@ -108,7 +108,8 @@ pub(crate) struct HeartbeatSchedule {
 impl HeartbeatSchedule {
     /// Returns the time until the next heartbeat.
     pub(crate) fn until_next(&self, from: Instant) -> Duration {
-        let elapsed_ns = from.saturating_duration_since(self.origin).as_nanos() % self.interval.as_nanos().max(1);
+        let elapsed_ns =
+            from.saturating_duration_since(self.origin).as_nanos() % self.interval.as_nanos().max(1);
         self.interval.saturating_sub(Duration::from_nanos(u64::try_from(elapsed_ns).unwrap_or(0)))
     }
 }

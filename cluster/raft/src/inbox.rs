@@ -223,7 +223,8 @@ impl IncomingSnapshot {
             offset += part.bytes;
         }
         let (mut start, mut seen) = (0, HashSet::new());
-        let (mut placed, mut missing_parts) = (Vec::with_capacity(parts.len()), Vec::with_capacity(parts.len()));
+        let (mut placed, mut missing_parts) =
+            (Vec::with_capacity(parts.len()), Vec::with_capacity(parts.len()));
         for part in parts {
             let source = local_offsets.get(&part).map_or(Source::Inbox, |offset| Source::Local(*offset));
             // A part that occurs twice in the snapshot is transferred once.
@@ -250,10 +251,13 @@ impl IncomingSnapshot {
         while !bytes.is_empty() {
             let part_index = self.parts.partition_point(|placed| placed.start <= offset).wrapping_sub(1);
             let placed = self.parts.get(part_index).filter(|_| self.missing_parts[part_index]);
-            let placed = placed.ok_or_else(|| malformed("snapshot chunk does not belong to a missing part"))?;
+            let placed =
+                placed.ok_or_else(|| malformed("snapshot chunk does not belong to a missing part"))?;
             let (part_offset, length) = (offset - placed.start, placed.part.bytes);
             let mut partial = match self.partial.take() {
-                Some(partial) if partial.part_index == part_index && partial.written == part_offset => partial,
+                Some(partial) if partial.part_index == part_index && partial.written == part_offset => {
+                    partial
+                }
                 Some(_) | None if part_offset == 0 => self.begin_part(part_index)?,
                 Some(_) | None => return Err(malformed("snapshot chunk is out of order")),
             };
@@ -344,7 +348,8 @@ impl StateSnapshotContent for AssembledSnapshot {
                 self.parts.partition_point(|placed| placed.start <= offset).checked_sub(1).ok_or_else(eof)?;
             let placed = &self.parts[part_index];
             let part_offset = offset - placed.start;
-            let remaining = usize::try_from(placed.part.bytes.saturating_sub(part_offset)).map_err(io::Error::other)?;
+            let remaining =
+                usize::try_from(placed.part.bytes.saturating_sub(part_offset)).map_err(io::Error::other)?;
             if remaining == 0 {
                 return Err(eof());
             }

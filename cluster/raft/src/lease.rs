@@ -109,8 +109,9 @@ mod tests {
 
     #[test]
     fn leader_without_quorum_alternates_pausing_and_sending() {
-        let quiet =
-            |since_quorum_ack| is_quiet(Duration::from_millis(since_quorum_ack), LEASE, Duration::from_millis(285));
+        let quiet = |since_quorum_ack| {
+            is_quiet(Duration::from_millis(since_quorum_ack), LEASE, Duration::from_millis(285))
+        };
         assert_eq!(
             [0, 129, 130, 414, 415, 699, 700].map(quiet),
             [false, false, true, true, false, false, true]

@@ -27,6 +27,8 @@ mod any_result;
 #[cfg(not(test))]
 mod clock;
 mod codec;
+#[cfg(not(test))]
+mod context;
 mod executor;
 #[cfg(not(test))]
 mod group;
@@ -34,45 +36,45 @@ mod idle;
 mod inbox;
 mod lease;
 mod log;
-mod log_writer;
-mod state_machine;
-#[cfg(not(test))]
-mod replica;
-#[cfg(not(test))]
-mod network;
 mod log_commands;
-mod peer_logs;
+mod log_writer;
 #[cfg(feature = "planted")]
 pub mod mutations;
+#[cfg(not(test))]
+mod network;
+mod peer_logs;
 #[cfg(not(test))]
 mod receive;
 mod replay;
 #[cfg(not(test))]
-mod context;
+mod replica;
+mod state_machine;
 mod status;
 mod tail;
 mod term_starts;
-mod witness;
 mod types;
+mod witness;
 
 #[cfg(test)]
 mod suite;
 
 #[cfg(feature = "fuzz")]
 pub use codec::decode_as_every_message;
-pub use executor::{Executor, BackgroundWorker, LatencyModel};
+#[cfg(not(test))]
+pub use context::{GroupContext, RaftTiming};
+pub use executor::{BackgroundWorker, Executor, LatencyModel};
 #[cfg(not(test))]
 pub use group::ReplicationGroup;
 pub use inbox::{Inbox, IncomingSnapshot};
 pub use log_writer::LogWriter;
-pub use state_machine::{Recipient, Checkpoint, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent};
 #[cfg(not(test))]
-pub use receive::{Groups, ForwardHandler, forward};
-#[cfg(not(test))]
-pub use context::{GroupContext, RaftTiming};
+pub use receive::{ForwardHandler, Groups, forward};
+pub use state_machine::{
+    Checkpoint, Recipient, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
+};
 pub use status::{GroupError, GroupStatus};
-pub use witness::LogWitness;
 pub use types::{
     CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogPosition, MachineResponse, Members, Peer,
     SnapshotPart,
 };
+pub use witness::LogWitness;

@@ -110,12 +110,16 @@ fn entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
         }
         EntryContent::OnDisk { log_position: place, position } => {
             let frame = reader.read(position).map_err(io::Error::other)?;
-            let stored =
-                frame.entry().ok_or_else(|| codec::malformed("the write-ahead log has no entry at the recorded position"))?;
+            let stored = frame.entry().ok_or_else(|| {
+                codec::malformed("the write-ahead log has no entry at the recorded position")
+            })?;
             if (stored.index.get(), stored.term) != (place.index, place.term) {
-                return Err(codec::malformed("the write-ahead log has a different entry at the recorded position"));
+                return Err(codec::malformed(
+                    "the write-ahead log has a different entry at the recorded position",
+                ));
             }
-            let (kind, timestamp, body) = (stored.kind, stored.timestamp.get(), Bytes::copy_from_slice(stored.body));
+            let (kind, timestamp, body) =
+                (stored.kind, stored.timestamp.get(), Bytes::copy_from_slice(stored.body));
             codec::entry_from(place.log_id(), kind, timestamp, body)
         }
     }
@@ -211,7 +215,13 @@ impl RaftLogStorage<Types> for GroupLog {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         self.tail.state().set_vote(*vote);
         let freed = self.tail.state().purged_terms.clone();
-        self.send_and_wait(|done| LogCommand::Vote { group: self.group, vote: *vote, purged_terms: freed, completion: done }).await
+        self.send_and_wait(|done| LogCommand::Vote {
+            group: self.group,
+            vote: *vote,
+            purged_terms: freed,
+            completion: done,
+        })
+        .await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
@@ -285,7 +295,11 @@ mod tests {
         assert!(error.contains("its leader lacks them from 3 on"), "{error}");
         assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(5), "no entry is truncated");
         log.truncate_after(Some(at(3))).await.unwrap();
-        assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(3), "uncommitted entries may be truncated");
+        assert_eq!(
+            log.tail.bounds().1.map(|last| last.index),
+            Some(3),
+            "uncommitted entries may be truncated"
+        );
     }
 
     #[tokio::test]

@@ -11,18 +11,18 @@ use crate::executor::{Closed, Executor, JobSender, Queue};
 use crate::idle::IdleGroups;
 use crate::log::GroupLog;
 use crate::log_commands::{Completion, LogCommand};
-use crate::peer_logs::PeerLogs;
 #[cfg(feature = "planted")]
 use crate::mutations::{self, Bug};
+use crate::peer_logs::PeerLogs;
 use crate::tail::{Tail, TailState};
 use crate::term_starts::TermStarts;
-use crate::witness::LogWitness;
 use crate::types::{GroupId, LogPosition, RaftEntry};
+use crate::witness::LogWitness;
 use fen_book::Timestamp;
 use fen_store::disk::Disk;
 use fen_store::disk_space::{self, DiskSpace, WaitGuard};
 use fen_store::wal::{
-    self, Control, RecoveredFrame, LogIndex, Position, SegmentNumber, Wal, WalError, WalOptions, WalReader,
+    self, Control, LogIndex, Position, RecoveredFrame, SegmentNumber, Wal, WalError, WalOptions, WalReader,
 };
 use std::collections::HashMap;
 use std::io;
@@ -353,7 +353,9 @@ impl LogWorker {
                 self.staged.push(StagedWrite { done, positions: Some(positions) });
             }
             #[cfg(feature = "planted")]
-            LogCommand::Vote { completion: done, .. } if mutations::is_injected(Bug::LostVote) => done.complete(Ok(())),
+            LogCommand::Vote { completion: done, .. } if mutations::is_injected(Bug::LostVote) => {
+                done.complete(Ok(()))
+            }
             #[cfg(feature = "planted")]
             LogCommand::Truncate { .. } if mutations::is_injected(Bug::ForgottenTruncation) => {}
             LogCommand::Vote { group, vote, purged_terms: freed, completion: done } => {
@@ -520,7 +522,8 @@ mod tests {
         disk.set_capacity(Some(disk.used_bytes()));
         worker.disk_space.close();
         let entries: Vec<RaftEntry> = (0..30).map(entry).collect();
-        let result = worker.write(LogCommand::Entries { group: GROUP, entries, tail, completion: done() }).await;
+        let result =
+            worker.write(LogCommand::Entries { group: GROUP, entries, tail, completion: done() }).await;
         assert!(matches!(result, Err(WalError::Full { .. })), "{result:?}");
     }
 
@@ -533,7 +536,8 @@ mod tests {
 
         let entries: Vec<RaftEntry> = (0..30).map(entry).collect();
         tail.append(&entries);
-        worker.write(LogCommand::Entries { group: GROUP, entries, tail: tail.clone(), completion: done() })
+        worker
+            .write(LogCommand::Entries { group: GROUP, entries, tail: tail.clone(), completion: done() })
             .await
             .unwrap();
         let up_to = LogPosition { term: 1, index: 0 };
@@ -543,7 +547,9 @@ mod tests {
         let contents = tail.contents(1, 30, usize::MAX);
         assert_eq!(contents.len(), 29);
         for content in contents {
-            let EntryContent::OnDisk { log_position: place, position } = content else { panic!("no entry should be cached") };
+            let EntryContent::OnDisk { log_position: place, position } = content else {
+                panic!("no entry should be cached")
+            };
             let stored = reader.read(position).unwrap();
             assert_eq!(stored.entry().map(|entry| entry.index.get()), Some(place.index));
         }

@@ -10,7 +10,7 @@ use crate::state_machine::StateSnapshotContent;
 use crate::tail::Tail;
 use crate::types::{GroupId, LogPosition, Peer, Types, Vote};
 use bytes::{Bytes, BytesMut};
-use fen_net::{FrameBody, Kind, StreamKind, Link, LinkCall, Links, NetError, NodeId};
+use fen_net::{FrameBody, Kind, Link, LinkCall, Links, NetError, NodeId, StreamKind};
 use futures_util::{Stream, StreamExt, stream};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -170,7 +170,8 @@ impl NetStreamAppend<Types> for Remote {
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         if self.heartbeats_only && self.activity.is_quiet() {
-            let reason = AnyError::error("this leader has lost its quorum and has temporarily paused heartbeats");
+            let reason =
+                AnyError::error("this leader has lost its quorum and has temporarily paused heartbeats");
             return Box::pin(async move { Err(RPCError::Unreachable(Unreachable::new(&reason))) });
         }
         if self.heartbeats_only && self.control.protocol() >= HEARTBEATS_SINCE {
@@ -180,8 +181,10 @@ impl NetStreamAppend<Types> for Remote {
         let mut call = self.data_link.open();
         call.send_end_on_drop();
         let (window, in_flight) = mpsc::channel(WINDOW_REQUESTS);
-        let send_task = SendTask::start(input, call.sender(), (self.group, self.follower.tail.clone()), window);
-        let state = Some(ResponseStream { call, in_flight, follower: self.follower.clone(), _send_task: send_task });
+        let send_task =
+            SendTask::start(input, call.sender(), (self.group, self.follower.tail.clone()), window);
+        let state =
+            Some(ResponseStream { call, in_flight, follower: self.follower.clone(), _send_task: send_task });
         let responses: BoxStream<'s, _> = Box::pin(stream::unfold(state, |state| async move {
             let mut state = state?;
             let has_entries = state.in_flight.recv().await?;
@@ -311,7 +314,9 @@ pub(crate) fn transfer_response(response: &TransferLeaderResponse<Types>) -> Fra
     let mut writer = BytesWriter::default();
     match response {
         Ok(()) => writer.u8(0),
-        Err(TransferLeaderError::VoteChanged { expected, actual }) => writer.u8(1).vote(expected).vote(actual),
+        Err(TransferLeaderError::VoteChanged { expected, actual }) => {
+            writer.u8(1).vote(expected).vote(actual)
+        }
         Err(TransferLeaderError::LogNotFlushed { expected, actual }) => {
             writer.u8(2).optional_log_id(expected.as_ref()).optional_log_id(actual.as_ref())
         }
@@ -344,7 +349,10 @@ impl Remote {
     async fn send_term_starts(&self, vote: &Vote, last: LogPosition) -> Result<(), RemoteError> {
         let mut writer = BytesWriter::default();
         self.follower.tail.state().term_starts(last).write(writer.vote(vote));
-        match self.control.call(kind::TERM_STARTS, self.group.0, FrameBody::from(writer.finish()), RPC_TIMEOUT).await
+        match self
+            .control
+            .call(kind::TERM_STARTS, self.group.0, FrameBody::from(writer.finish()), RPC_TIMEOUT)
+            .await
         {
             Ok(_) | Err(NetError::Rejected(_)) => Ok(()),
             Err(reason) => Err(error(&reason)),
@@ -419,7 +427,8 @@ impl Remote {
             let mut chunk = BytesMut::zeroed(usize::try_from(bytes).map_err(io::Error::other)?);
             content.read(offset, &mut chunk).map(|()| chunk.freeze())
         };
-        let chunk = self.executor.run_blocking(chunk).await.flatten().map_err(|error| io_to_rpc_error(&error))?;
+        let chunk =
+            self.executor.run_blocking(chunk).await.flatten().map_err(|error| io_to_rpc_error(&error))?;
         let mut body = FrameBody::from(BytesWriter::default().u64(offset).finish());
         body.push(chunk);
         Ok(body)
@@ -430,14 +439,17 @@ impl Remote {
 async fn await_snapshot_response(call: &mut LinkCall, expected: Kind) -> Result<Bytes, RemoteError> {
     let timeout_error = NetError::Timeout { milliseconds: 10_000 };
     loop {
-        let frame =
-            tokio::time::timeout(STATE_SNAPSHOT_TIMEOUT, call.next()).await.map_err(|_| error(&timeout_error))?;
+        let frame = tokio::time::timeout(STATE_SNAPSHOT_TIMEOUT, call.next())
+            .await
+            .map_err(|_| error(&timeout_error))?;
         let frame = frame.map_err(|reason| error(&reason))?;
         if frame.kind == expected {
             return Ok(frame.body.into_bytes());
         }
         if frame.kind != kind::STATE_SNAPSHOT_KEEPALIVE {
-            return Err(io_to_rpc_error(&codec::malformed("unexpected response kind during a snapshot transfer")));
+            return Err(io_to_rpc_error(&codec::malformed(
+                "unexpected response kind during a snapshot transfer",
+            )));
         }
     }
 }

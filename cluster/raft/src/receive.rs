@@ -4,13 +4,13 @@ use crate::adapter::{Snapshot, SnapshotMeta};
 use crate::codec::{self, BytesReader, BytesWriter};
 use crate::group::ReplicationGroup;
 use crate::inbox::Inbox;
-use crate::state_machine::{Job, StateMachine, StateSnapshotContent};
-use crate::replica::Replica;
 use crate::network::{self, kind};
+use crate::replica::Replica;
+use crate::state_machine::{Job, StateMachine, StateSnapshotContent};
 use crate::term_starts::TermStarts;
 use crate::types::{GroupId, IdleGroup, LogPosition, Types, Vote};
 use bytes::Bytes;
-use fen_net::{Frame, FrameBody, Hello, Kind, NodeId, Outbox, SessionFactory, Session};
+use fen_net::{Frame, FrameBody, Hello, Kind, NodeId, Outbox, Session, SessionFactory};
 use futures_util::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
@@ -90,8 +90,9 @@ impl Groups {
     fn out_of_sync_groups(&self, leader: NodeId, message: Bytes) -> io::Result<Vec<GroupId>> {
         let idle = codec::read_idle_groups(message)?;
         let replicas = self.replicas.read().unwrap_or_else(PoisonError::into_inner);
-        let in_sync =
-            |idle: &&IdleGroup| replicas.get(&idle.group).is_some_and(|replica| replica.is_in_sync(leader, idle));
+        let in_sync = |idle: &&IdleGroup| {
+            replicas.get(&idle.group).is_some_and(|replica| replica.is_in_sync(leader, idle))
+        };
         Ok(idle.iter().filter(|idle| !in_sync(idle)).map(|idle| idle.group).collect())
     }
 
@@ -229,7 +230,8 @@ impl PeerSession {
         self.state_snapshots.insert(reply.id, frames);
         let inbox = self.groups.inbox.clone();
         tokio::spawn(async move {
-            let result = SnapshotReceiver { replica, inbox, reply: reply.clone(), frames: queue }.run(header).await;
+            let result =
+                SnapshotReceiver { replica, inbox, reply: reply.clone(), frames: queue }.run(header).await;
             if let Err(error) = result {
                 reply.fail(&error.to_string()).await;
             }
@@ -300,7 +302,9 @@ impl SnapshotReceiver {
             Snapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: incoming.finish()? };
         let vote = self.with_keepalive(self.replica.install(vote, snapshot)).await?;
         inbox.clear(group).await?;
-        self.reply.send(kind::STATE_SNAPSHOT_END, FrameBody::from(BytesWriter::default().vote(&vote).finish())).await;
+        self.reply
+            .send(kind::STATE_SNAPSHOT_END, FrameBody::from(BytesWriter::default().vote(&vote).finish()))
+            .await;
         Ok(())
     }
 
@@ -310,7 +314,9 @@ impl SnapshotReceiver {
         loop {
             match tokio::time::timeout(KEEPALIVE_INTERVAL, &mut work).await {
                 Ok(output) => return output,
-                Err(_elapsed) => drop(self.reply.send(kind::STATE_SNAPSHOT_KEEPALIVE, FrameBody::EMPTY).await),
+                Err(_elapsed) => {
+                    drop(self.reply.send(kind::STATE_SNAPSHOT_KEEPALIVE, FrameBody::EMPTY).await)
+                }
             }
         }
     }
@@ -362,7 +368,12 @@ impl Replica {
         Some(VoteResponse::new(tail.vote()?, tail.bounds().1.map(LogPosition::log_id), false))
     }
 
-    async fn handle_request(&self, frame_kind: Kind, message: Bytes, commits_are_durable: bool) -> io::Result<FrameBody> {
+    async fn handle_request(
+        &self,
+        frame_kind: Kind,
+        message: Bytes,
+        commits_are_durable: bool,
+    ) -> io::Result<FrameBody> {
         match frame_kind {
             kind::HEARTBEAT => {
                 let request = codec::read_append_request(message)?;
@@ -424,7 +435,11 @@ impl Replica {
         let log = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
         self.verify_leader_log(&request.vote, request.leader_commit, log.map(LogPosition::of))?;
         if let Some(committed) = request.leader_commit.filter(|_| commits_are_durable) {
-            self.log.tail().state().peers.record_leader_commit(request.vote.leader_id.voted_for, LogPosition::of(committed));
+            self.log
+                .tail()
+                .state()
+                .peers
+                .record_leader_commit(request.vote.leader_id.voted_for, LogPosition::of(committed));
         }
         Ok(())
     }

@@ -6,19 +6,20 @@
 use crate::adapter::Adapter;
 use crate::any_result::AnyResult;
 use crate::clock::{self, HeartbeatClock};
+use crate::context::GroupContext;
 use crate::idle::Activity;
 use crate::inbox::Inbox;
 use crate::lease::LeaderContact;
 use crate::log::{GroupLog, leader_missing_entries_message};
-use crate::state_machine::{ReadQuery, MachineHandle, StateMachine};
-use crate::network::Network;
 #[cfg(feature = "planted")]
 use crate::mutations::{self, Bug};
+use crate::network::Network;
 use crate::replay::ReplayBacklog;
-use crate::context::GroupContext;
+use crate::state_machine::{MachineHandle, ReadQuery, StateMachine};
 use crate::status::{GroupError, GroupStatus};
 use crate::types::{
-    CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition, MachineResponse, Peer, Types, Vote,
+    CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition, MachineResponse, Peer,
+    Types, Vote,
 };
 use fen_net::NodeId;
 use futures_util::future::BoxFuture;
@@ -92,7 +93,16 @@ impl Replica {
                 disk_stalled: stalled.clone(),
             };
             tokio::spawn(clock.run_until_stopped());
-            let replica = Self { id, raft, machine_handle, stalled, log, leader_contact, activity, halted: Arc::default() };
+            let replica = Self {
+                id,
+                raft,
+                machine_handle,
+                stalled,
+                log,
+                leader_contact,
+                activity,
+                halted: Arc::default(),
+            };
             tokio::spawn(snapshot_loop(replica.clone(), replay, context.inbox.clone()));
             Ok(replica)
         })
@@ -171,7 +181,11 @@ impl Replica {
     }
 
     /// Changes the membership. With `retain`, removed voters remain as learners.
-    pub(crate) fn change_membership(&self, change_membership: ChangeMembers<u64, Peer>, retain: bool) -> ReplicaFuture<'_, ()> {
+    pub(crate) fn change_membership(
+        &self,
+        change_membership: ChangeMembers<u64, Peer>,
+        retain: bool,
+    ) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
             self.wake().await;
             self.raft.change_membership(change_membership, retain).await.map(|_| ()).map_err(write_error)
@@ -231,7 +245,10 @@ impl Replica {
                 metrics.changed().await.map_err(stopped)?;
             }
         };
-        let timeout_error = GroupError::Rejected(format!("the group did not reach the expected state within {} ms", timeout.as_millis()));
+        let timeout_error = GroupError::Rejected(format!(
+            "the group did not reach the expected state within {} ms",
+            timeout.as_millis()
+        ));
         Box::pin(async move { tokio::time::timeout(timeout, waiting).await.map_err(|_| timeout_error)? })
     }
 
@@ -247,7 +264,8 @@ impl Replica {
             return Err(io::Error::other(reason.clone()));
         }
         let tail = self.log.tail();
-        let missing = tail.state().first_missing_on_leader(vote.leader_id, leader_commit.map(LogPosition::of), log);
+        let missing =
+            tail.state().first_missing_on_leader(vote.leader_id, leader_commit.map(LogPosition::of), log);
         let Some(missing) = missing else { return Ok(()) };
         let committed = tail.committed().map_or(0, |position| position.index);
         let reason = leader_missing_entries_message(committed, missing.index);
@@ -283,8 +301,10 @@ async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBack
         // one starts. Success shows in the replay at the next start, and failure in the group's status.
         while replay.is_over_limit() {
             let _triggered = raft.trigger().snapshot().await;
-            if matches!(tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, server.changed()).await, Ok(Err(_stopped)))
-            {
+            if matches!(
+                tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, server.changed()).await,
+                Ok(Err(_stopped))
+            ) {
                 return;
             }
         }
@@ -325,7 +345,8 @@ fn config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
         ..Config::default()
     };
     #[cfg(feature = "planted")]
-    let config = Config { enable_leader_restore: Some(mutations::is_injected(Bug::LeaderRestored)), ..config };
+    let config =
+        Config { enable_leader_restore: Some(mutations::is_injected(Bug::LeaderRestored)), ..config };
     config.validate().map_err(|error| GroupError::Rejected(error.to_string()))
 }
 

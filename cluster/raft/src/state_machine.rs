@@ -8,7 +8,8 @@ use crate::codec::BytesWriter;
 use crate::executor::Executor;
 use crate::replay::ReplayBacklog;
 use crate::types::{
-    EntryBatch, LogPosition, MachineResponse, Members, Membership, Peer, SnapshotPart, StoredMembership, Types,
+    EntryBatch, LogPosition, MachineResponse, Members, Membership, Peer, SnapshotPart, StoredMembership,
+    Types,
 };
 use bytes::Bytes;
 use openraft::storage::ApplyResponder;
@@ -304,7 +305,12 @@ impl Worker {
         }
     }
 
-    fn apply(&mut self, position: LogPosition, entry_batch: &EntryBatch, responder: Option<ApplyResponder<Types>>) {
+    fn apply(
+        &mut self,
+        position: LogPosition,
+        entry_batch: &EntryBatch,
+        responder: Option<ApplyResponder<Types>>,
+    ) {
         if self.error.is_some() {
             return;
         }
@@ -329,7 +335,11 @@ impl Worker {
             return StepOutcome::Done;
         }
         let progress = self.machine.step_checkpoint();
-        let outcome = if matches!(progress, Ok(Checkpoint::Waiting)) { StepOutcome::Waiting } else { StepOutcome::Done };
+        let outcome = if matches!(progress, Ok(Checkpoint::Waiting)) {
+            StepOutcome::Waiting
+        } else {
+            StepOutcome::Done
+        };
         self.handle_progress(progress);
         outcome
     }
@@ -404,9 +414,11 @@ mod tests {
             assert_eq!(first, second);
             assert!(handle.call(Job::Barrier).await.is_err(), "no further entries are applied");
             assert_eq!(
-                downcast_result::<u64, _>(handle.read(ReadQuery::new(|machine: &mut FailingMachine| machine.checkpoints)))
-                    .await
-                    .unwrap(),
+                downcast_result::<u64, _>(
+                    handle.read(ReadQuery::new(|machine: &mut FailingMachine| machine.checkpoints))
+                )
+                .await
+                .unwrap(),
                 1,
                 "reads still succeed"
             );

@@ -5,7 +5,7 @@ use crate::adapter::Adapter;
 use crate::executor::Executor;
 use crate::log::GroupLog;
 use crate::log_writer::LogWriter;
-use crate::state_machine::{Recipient, Checkpoint, SnapshotMark, StateMachine, StateSnapshot};
+use crate::state_machine::{Checkpoint, Recipient, SnapshotMark, StateMachine, StateSnapshot};
 use crate::types::{EntryBatch, GroupId, LogPosition, MachineResponse, Types};
 use bytes::Bytes;
 use fen_store::disk::MemoryDisk;

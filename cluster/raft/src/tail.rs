@@ -88,7 +88,11 @@ impl TailState {
         if log_position.index != self.next_index() {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("gap in the log: expected entry {}, found entry {}", self.next_index(), log_position.index),
+                format!(
+                    "gap in the log: expected entry {}, found entry {}",
+                    self.next_index(),
+                    log_position.index
+                ),
             ));
         }
         let record = TailEntry {
@@ -206,9 +210,13 @@ impl TailState {
     ) -> Option<LogPosition> {
         // A leader of an earlier term is obsolete and implies nothing about the current one.
         let committed = self.committed.filter(|_| leader.term >= self.vote_term())?;
-        let is_later = |log_position: &LogPosition| log_position.term > committed.term && log_position.index <= committed.index;
+        let is_later = |log_position: &LogPosition| {
+            log_position.term > committed.term && log_position.index <= committed.index
+        };
         let conflicts = |log_position: &LogPosition| {
-            log_position.index <= committed.index && self.slot(log_position.index).is_some() && !self.contains(*log_position)
+            log_position.index <= committed.index
+                && self.slot(log_position.index).is_some()
+                && !self.contains(*log_position)
         };
         // The leader was elected by nodes that had forgotten this term, so it has different entries at the
         // same indexes.
@@ -221,7 +229,8 @@ impl TailState {
     /// new information.
     pub(crate) fn is_in_sync(&self, leader: u64, idle: &IdleGroup) -> bool {
         let vote = Vote { leader_id: LeaderId { term: idle.term, voted_for: leader }, committed: true };
-        let last = self.records.back().map(|last| LogPosition { term: last.term, index: self.next_index() - 1 });
+        let last =
+            self.records.back().map(|last| LogPosition { term: last.term, index: self.next_index() - 1 });
         // Entries replaced by a snapshot are committed, whether or not that was announced.
         let committed = self.committed.max(self.purged);
         self.vote == Some(vote) && last.or(self.purged) == Some(idle.end) && committed == Some(idle.end)
@@ -286,7 +295,8 @@ impl Tail {
         let mut state = self.state();
         for (log_position, position) in durable {
             // Ignore an entry that was truncated while it was being written.
-            if let Some(slot) = state.slot(log_position.index).filter(|slot| state.records[*slot].term == log_position.term)
+            if let Some(slot) =
+                state.slot(log_position.index).filter(|slot| state.records[*slot].term == log_position.term)
             {
                 state.records[slot].position = Some(*position);
             }
@@ -326,7 +336,12 @@ impl Tail {
             contents.push(match (&record.cached, record.position) {
                 (Some(body), _) => {
                     bytes += body.len();
-                    EntryContent::Cached { log_position, kind: record.kind, timestamp: record.timestamp, body: body.clone() }
+                    EntryContent::Cached {
+                        log_position,
+                        kind: record.kind,
+                        timestamp: record.timestamp,
+                        body: body.clone(),
+                    }
                 }
                 (None, Some(position)) => {
                     bytes += usize::try_from(position.length).unwrap_or(usize::MAX);
@@ -342,7 +357,10 @@ impl Tail {
     /// Returns the last purged entry and the last entry.
     pub(crate) fn bounds(&self) -> (Option<LogPosition>, Option<LogPosition>) {
         let state = self.state();
-        let last = state.records.back().map(|record| LogPosition { term: record.term, index: state.next_index() - 1 });
+        let last = state
+            .records
+            .back()
+            .map(|record| LogPosition { term: record.term, index: state.next_index() - 1 });
         (state.purged, last.or(state.purged))
     }
 
@@ -391,7 +409,10 @@ mod tests {
             leader.purge(at(2, 40));
             let starts: Vec<LogPosition> = leader.term_starts(at(4, 55)).positions().collect();
             assert_eq!(starts, [at(1, 10), at(2, elected_at), at(4, 50)]);
-            assert_eq!(replica.first_missing_on_leader(LeaderId { term: 4, voted_for: 3 }, Some(at(4, 55)), starts), missing);
+            assert_eq!(
+                replica.first_missing_on_leader(LeaderId { term: 4, voted_for: 3 }, Some(at(4, 55)), starts),
+                missing
+            );
         }
     }
 
@@ -401,8 +422,9 @@ mod tests {
         let mut state = state();
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
-        let missing =
-            |state: &TailState, term, voted_for| state.first_missing_on_leader(LeaderId { term, voted_for }, None, []);
+        let missing = |state: &TailState, term, voted_for| {
+            state.first_missing_on_leader(LeaderId { term, voted_for }, None, [])
+        };
         assert_eq!((missing(&state, 1, 1), missing(&state, 1, 2)), (None, Some(at(1, 15))));
         state.set_vote(Vote::new(2, 1));
         assert_eq!(missing(&state, 2, 2), None, "the candidate that this node voted for lost the election");
@@ -415,10 +437,18 @@ mod tests {
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
         let missing = |state: &TailState, leader_commit, log: [Option<LogPosition>; 2]| {
-            state.first_missing_on_leader(LeaderId { term: 2, voted_for: 3 }, leader_commit, log.into_iter().flatten())
+            state.first_missing_on_leader(
+                LeaderId { term: 2, voted_for: 3 },
+                leader_commit,
+                log.into_iter().flatten(),
+            )
         };
         let log = |one, other| [Some(one), Some(other)];
-        assert_eq!(missing(&state, Some(at(1, 12)), log(at(1, 15), at(2, 16))), None, "uncommitted entries may differ");
+        assert_eq!(
+            missing(&state, Some(at(1, 12)), log(at(1, 15), at(2, 16))),
+            None,
+            "uncommitted entries may differ"
+        );
         assert_eq!(missing(&state, None, log(at(1, 11), at(2, 12))), Some(at(2, 12)));
         assert_eq!(
             missing(&state, Some(at(2, 12)), [None; 2]),
@@ -428,7 +458,11 @@ mod tests {
         assert_eq!(missing(&state, Some(at(2, 16)), [None; 2]), None);
         assert_eq!(missing(&state, None, [Some(at(0, 5)), None]), None, "purged entries cannot be compared");
         state.set_vote(Vote::new(3, 1));
-        assert_eq!(missing(&state, None, log(at(1, 11), at(2, 12))), None, "a leader of an earlier term is ignored");
+        assert_eq!(
+            missing(&state, None, log(at(1, 11), at(2, 12))),
+            None,
+            "a leader of an earlier term is ignored"
+        );
     }
 
     #[test]

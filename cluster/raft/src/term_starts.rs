@@ -72,7 +72,10 @@ mod tests {
         let mut writer = BytesWriter::default();
         starts.write(&mut writer);
         let bytes = writer.finish();
-        assert!(bytes.len() + 17 <= fen_store::wal::KEEP_BYTES_MAX, "must fit in a marker together with a vote");
+        assert!(
+            bytes.len() + 17 <= fen_store::wal::KEEP_BYTES_MAX,
+            "must fit in a marker together with a vote"
+        );
         assert_eq!(TermStarts::read(&mut BytesReader(bytes.into())).unwrap(), starts);
         assert_eq!(TermStarts::read(&mut BytesReader(bytes::Bytes::new())).unwrap(), TermStarts::default());
     }

@@ -29,7 +29,12 @@ impl LogWitness {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let observed = groups.iter().filter_map(|(group, tail)| {
             let log = tail.state().peers.get(peer.0)?;
-            Some(ObservedLog { group: group.0, term: log.position.term, index: log.position.index, voted_term: log.voted_term })
+            Some(ObservedLog {
+                group: group.0,
+                term: log.position.term,
+                index: log.position.index,
+                voted_term: log.voted_term,
+            })
         });
         let mut observed: Vec<ObservedLog> = observed.collect();
         observed.sort_unstable_by_key(|log| log.group);
@@ -44,7 +49,11 @@ impl LogWitness {
             let last = tail.bounds().1;
             (last, tail.state().vote_term())
         });
-        let name = if observed.group == 0 { "the cluster directory".to_owned() } else { format!("shard {}", observed.group) };
+        let name = if observed.group == 0 {
+            "the cluster directory".to_owned()
+        } else {
+            format!("shard {}", observed.group)
+        };
         let position = LogPosition { term: observed.term, index: observed.index };
         // A log that was never rolled back extends every committed entry: later entries have the same or a
         // higher term.
@@ -91,7 +100,9 @@ mod tests {
         tail.state().record_commit(at(2, 7));
         tail.state().peers.record_vote(5, 2);
         let witness = witness(tail);
-        let observed = |peer| witness.observed_logs(NodeId(peer)).first().map(|log| (log.term, log.index, log.voted_term));
+        let observed = |peer| {
+            witness.observed_logs(NodeId(peer)).first().map(|log| (log.term, log.index, log.voted_term))
+        };
         assert_eq!(observed(2), Some((2, 7, 0)), "entries after 7 may still be truncated");
         assert_eq!(observed(3), Some((2, 4, 0)));
         assert_eq!(observed(4), None, "it was acknowledged to an earlier leader");
@@ -101,13 +112,11 @@ mod tests {
     #[test]
     fn log_shorter_than_a_peer_observed_is_stale() {
         let witness = witness(tail());
-        let missing = |group, term, index, voted| witness.describe_missing(&ObservedLog { group, term, index, voted_term: voted });
+        let missing = |group, term, index, voted| {
+            witness.describe_missing(&ObservedLog { group, term, index, voted_term: voted })
+        };
         assert_eq!(missing(1, 2, 9, 2), None);
-        assert_eq!(
-            missing(1, 1, 40, 0),
-            None,
-            "uncommitted entries of an earlier term were overwritten"
-        );
+        assert_eq!(missing(1, 1, 40, 0), None, "uncommitted entries of an earlier term were overwritten");
         assert!(missing(1, 2, 10, 0).unwrap().contains("entry 10 of shard 1 on it, where its log ends at 9"));
         assert!(missing(1, 3, 9, 0).is_some());
         assert!(missing(1, 2, 9, 3).unwrap().contains("a later vote"));

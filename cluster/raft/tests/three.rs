@@ -6,8 +6,9 @@
 use bytes::Bytes;
 use fen_net::{ClusterId, Links, Listener, ListenerHandle, NodeId, Security};
 use fen_raft::{
-    Recipient, Checkpoint, EntryBatch, Executor, GroupError, GroupId, Groups, Inbox, LogPosition, LogWriter,
-    MachineResponse, SnapshotMark, Members, Peer, ReplicationGroup, ForwardHandler, GroupContext, StateMachine, StateSnapshot, RaftTiming,
+    Checkpoint, EntryBatch, Executor, ForwardHandler, GroupContext, GroupError, GroupId, Groups, Inbox,
+    LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming, Recipient, ReplicationGroup,
+    SnapshotMark, StateMachine, StateSnapshot,
 };
 use fen_store::disk::MemoryDisk;
 use fen_store::wal::WalOptions;
@@ -134,7 +135,9 @@ impl Node {
             replay_bytes_max,
             retained_entries,
         };
-        let group = ReplicationGroup::start(&context, GROUP, HashingMachine::open(&self.stored_snapshot)).await.unwrap();
+        let group = ReplicationGroup::start(&context, GROUP, HashingMachine::open(&self.stored_snapshot))
+            .await
+            .unwrap();
         groups.add(group.clone());
         let address = self.address.parse().unwrap();
         let listener = Listener::bind(address, CLUSTER, self.id, Security::Plain).await.unwrap();
@@ -187,7 +190,8 @@ async fn leader(nodes: &[Node]) -> usize {
     let any = running(nodes).next().unwrap();
     let down: BTreeSet<NodeId> =
         nodes.iter().filter(|node| node.running.is_none()).map(|node| node.id).collect();
-    let has_live_leader = |status: &fen_raft::GroupStatus| status.leader.is_some_and(|leader| !down.contains(&leader));
+    let has_live_leader =
+        |status: &fen_raft::GroupStatus| status.leader.is_some_and(|leader| !down.contains(&leader));
     let status = any.group().wait_for(TIMEOUT, has_live_leader).await.unwrap();
     nodes.iter().position(|node| Some(node.id) == status.leader).unwrap()
 }
@@ -270,7 +274,10 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
     let voters: BTreeSet<NodeId> = nodes.iter().map(|node| node.id).collect();
     nodes[0].group().set_voters(voters.clone()).await.unwrap();
     assert_converged(&nodes, 3_001).await;
-    assert!(nodes[1].stored_snapshot.lock().unwrap().is_some(), "the new replica must have installed the snapshot");
+    assert!(
+        nodes[1].stored_snapshot.lock().unwrap().is_some(),
+        "the new replica must have installed the snapshot"
+    );
     let status = nodes[2].group().wait_for(TIMEOUT, |status| status.voters == voters).await.unwrap();
     assert_eq!(status.leader, Some(NodeId(1)));
     nodes[0].group().transfer_leadership(NodeId(2)).await.unwrap();
@@ -409,7 +416,10 @@ async fn unarchived_entries_survive_snapshots_and_restarts() {
         next = last.position.index + 1;
         all.extend(entries);
     }
-    assert!((0..).zip(&all).all(|(index, entry)| entry.position.index == index), "the entries must have no gaps");
+    assert!(
+        (0..).zip(&all).all(|(index, entry)| entry.position.index == index),
+        "the entries must have no gaps"
+    );
     let bodies: Vec<Bytes> = all.iter().filter_map(|entry| Some(entry.entry_batch()?.body)).collect();
     assert_eq!((bodies.len(), &bodies[299][..]), (301, &299_u64.to_le_bytes()[..]));
 

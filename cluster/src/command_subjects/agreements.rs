@@ -41,7 +41,9 @@ pub(crate) fn agreement_operation(action: &AgreementAction) -> Operation {
 pub(super) fn deferred_transfer(action: &AgreementAction) -> Option<(Operation, AccountId)> {
     match action {
         AgreementAction::SetSweep(sweep) => Some((Operation::CreateTransfers, sweep.to)),
-        AgreementAction::SetRule(rule) => rule.rest_to.map(|remainder_account| (Operation::EndRule, remainder_account)),
+        AgreementAction::SetRule(rule) => {
+            rule.rest_to.map(|remainder_account| (Operation::EndRule, remainder_account))
+        }
         AgreementAction::OpenDeposit { .. }
         | AgreementAction::CloseDeposit
         | AgreementAction::EndRule
@@ -73,7 +75,9 @@ pub(super) fn receivable_amount(action: &AgreementAction) -> Option<Amount> {
     let AgreementAction::Receivable(order) = action else { return None };
     match &order.act {
         ReceivableAction::Confirm { amount, .. } => Some(*amount),
-        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => Some(assignment.amount),
+        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
+            Some(assignment.amount)
+        }
         ReceivableAction::Settle { .. } => None,
     }
 }
@@ -84,7 +88,9 @@ pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFac
     let account_ledger = facts.ledger_of(order.account_id).get();
     let AgreementAction::Receivable(receivable) = &order.act else { return account_ledger };
     let holders = match &receivable.act {
-        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => [assignment.from, assignment.to],
+        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
+            [assignment.from, assignment.to]
+        }
         ReceivableAction::Confirm { .. } | ReceivableAction::Settle { .. } => return account_ledger,
     };
     let ledgers = holders.into_iter().map(|account| facts.ledger_of(account).get());
@@ -96,7 +102,12 @@ pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFac
 pub(super) fn contingent_loan(action: &AgreementAction, ledger: u32) -> Option<EventAttributes> {
     let AgreementAction::Receivable(order) = action else { return None };
     let ReceivableAction::Confirm { amount, late, .. } = &order.act else { return None };
-    let touched = EventAttributes { ledger, product: late.product_id, amount: amount.get(), ..EventAttributes::default() };
+    let touched = EventAttributes {
+        ledger,
+        product: late.product_id,
+        amount: amount.get(),
+        ..EventAttributes::default()
+    };
     (late.product_id != 0).then_some(touched)
 }
 

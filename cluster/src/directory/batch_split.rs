@@ -5,7 +5,9 @@
 //! split or copied.
 
 use crate::directory::Directory;
-use crate::shard::cross_shard_transfer::steps::{CROSS_SHARD, LEDGER_INITIATED, mark_cross_shard, mark_ledger_initiated};
+use crate::shard::cross_shard_transfer::steps::{
+    CROSS_SHARD, LEDGER_INITIATED, mark_cross_shard, mark_ledger_initiated,
+};
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RECORD_BYTES, RESULT_BYTES};
 use fen_book::clearing::is_clearing;
@@ -216,7 +218,8 @@ pub fn transfers(
                 }
             }
             Path::WithPending => {
-                let pending_shard = opened.get(&transfer.pending_id).or_else(|| found.get(&transfer.pending_id));
+                let pending_shard =
+                    opened.get(&transfer.pending_id).or_else(|| found.get(&transfer.pending_id));
                 TransferRoute::Local(pending_shard.copied().unwrap_or(first))
             }
         };
@@ -287,7 +290,11 @@ impl Split {
     /// Returns the parts and the rejected events if nothing crosses shards. Otherwise returns an error that
     /// names the cross-shard event.
     pub fn require_local(self) -> Result<(Parts, Vec<Unrouted>), String> {
-        let unrouted = self.unrouted.iter().find(|unrouted| unrouted.event.is_none()).map(|unrouted| unrouted.events.start);
+        let unrouted = self
+            .unrouted
+            .iter()
+            .find(|unrouted| unrouted.event.is_none())
+            .map(|unrouted| unrouted.events.start);
         match unrouted.or(self.first_cross_shard) {
             None => Ok((self.parts, self.unrouted)),
             Some(event) => Err(format!(
@@ -301,7 +308,8 @@ impl Split {
     fn route_chain(&mut self, events: &[(Transfer, TransferRoute)], chain: Range<usize>) {
         let (first, first_route) = events[chain.start];
         let mut routes = events[chain.clone()].iter().map(|(_, route)| *route);
-        if chain.len() > 1 && routes.any(|route| route != first_route || matches!(route, TransferRoute::CrossShard(..)))
+        if chain.len() > 1
+            && routes.any(|route| route != first_route || matches!(route, TransferRoute::CrossShard(..)))
         {
             let status = CreateTransferStatus::LinkedEventsCrossShards;
             self.unrouted.push(Unrouted { events: chain, first, status, event: None });
@@ -314,7 +322,8 @@ impl Split {
             let internal_flags = CROSS_SHARD.with(LEDGER_INITIATED);
             let has_internal_flags = transfer.flags.intersects(internal_flags);
             let invalid_flag = TransferFlags::from_bits(1 << 12);
-            let sanitised = Transfer { flags: transfer.flags.without(internal_flags).with(invalid_flag), ..*transfer };
+            let sanitised =
+                Transfer { flags: transfer.flags.without(internal_flags).with(invalid_flag), ..*transfer };
             let sanitised = if has_internal_flags { sanitised } else { *transfer };
             let imported = transfer.flags.contains(TransferFlags::IMPORTED);
             let record = match route {
@@ -325,7 +334,9 @@ impl Split {
                     continue;
                 }
                 // The book rejects a client-supplied timestamp, so such a transfer need not cross shards.
-                TransferRoute::CrossShard(_, target) if !has_internal_flags && transfer.timestamp.is_zero() => {
+                TransferRoute::CrossShard(_, target)
+                    if !has_internal_flags && transfer.timestamp.is_zero() =>
+                {
                     mark_cross_shard(transfer, target.0)
                 }
                 TransferRoute::CrossShard(..) | TransferRoute::Local(_) => sanitised,

@@ -2,8 +2,8 @@
 //! rejection carries a reason.
 
 use super::{
-    Directory, DIRECTORY_VOTERS, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange, SlotRange, SplitOutcome,
-    VERSION, is_default,
+    DIRECTORY_VOTERS, Directory, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange, SlotRange,
+    SplitOutcome, VERSION, is_default,
 };
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
@@ -186,7 +186,8 @@ impl DirectoryChange {
 
     /// Decodes a change from the log, or returns why this release cannot read it.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(bytes).map_err(|error| format!("cannot decode a cluster directory change: {error}"))
+        serde_json::from_slice(bytes)
+            .map_err(|error| format!("cannot decode a cluster directory change: {error}"))
     }
 }
 
@@ -283,7 +284,12 @@ impl Directory {
         self.shards.iter_mut().chain(open_split).find(|shard| shard.group == group).ok_or_else(unknown)
     }
 
-    fn initialise(&mut self, nodes: BTreeMap<u64, NodeEntry>, shards: u32, replicas: u32) -> Result<(), String> {
+    fn initialise(
+        &mut self,
+        nodes: BTreeMap<u64, NodeEntry>,
+        shards: u32,
+        replicas: u32,
+    ) -> Result<(), String> {
         if self.is_initialised() {
             return Err("the cluster is already initialised".to_owned());
         }
@@ -464,7 +470,9 @@ impl Directory {
             return Err("ledger_must_not_change".to_owned());
         }
         if self.products.len() >= PRODUCTS_MAX {
-            return Err(format!("a cluster can store at most {PRODUCTS_MAX} products, counting each version"));
+            return Err(format!(
+                "a cluster can store at most {PRODUCTS_MAX} products, counting each version"
+            ));
         }
         self.products.push(product);
         Ok(())
@@ -512,7 +520,10 @@ mod tests {
         let restored = directory
             .with_new_nodes((1..=7_u16).map(|node| (u64::from(node), entry(node * 10))).collect())
             .unwrap();
-        assert!(restored.shards.iter().all(|shard| shard.founders.len() == 5), "a restored cluster has the same replica count");
+        assert!(
+            restored.shards.iter().all(|shard| shard.founders.len() == 5),
+            "a restored cluster has the same replica count"
+        );
     }
 
     #[test]
@@ -526,7 +537,10 @@ mod tests {
             assert_eq!(directory, once);
         }
         assert_eq!(directory.keepers, [1, 2, 3, 4]);
-        assert!(directory.shards.iter().all(|shard| shard.wanted == [1, 2, 3]), "no more than three replicas");
+        assert!(
+            directory.shards.iter().all(|shard| shard.wanted == [1, 2, 3]),
+            "no more than three replicas"
+        );
         let rejected = |change| directory.clone().apply_change(change).unwrap_err();
         assert!(rejected(DirectoryChange::Join { node: 4, entry: entry(50) }).contains("taken"));
         assert!(rejected(DirectoryChange::Join { node: 5, entry: entry(40) }).contains("node 4 has one"));
@@ -537,7 +551,11 @@ mod tests {
         directory.apply_change(move_replica.clone()).unwrap();
         directory.apply_change(move_replica).unwrap();
         assert_eq!(directory.shards[0].wanted, [2, 3, 4]);
-        assert_eq!(directory.shards[0].holders, [1, 2, 3, 4], "the old node stays a holder until it has left");
+        assert_eq!(
+            directory.shards[0].holders,
+            [1, 2, 3, 4],
+            "the old node stays a holder until it has left"
+        );
         directory.apply_change(DirectoryChange::MembersLeft { group: 1 }).unwrap();
         assert_eq!(directory.shards[0].holders, [2, 3, 4]);
     }
@@ -572,7 +590,11 @@ mod tests {
         assert!(directory.shard_split.is_some(), "a retry refers to the same split");
         let other = DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 2 };
         assert!(directory.clone().apply_change(other.clone()).unwrap_err().contains("shard 3 is being made"));
-        assert_eq!((directory.shards.len(), directory.groups().count()), (2, 3), "the new shard is not serving yet");
+        assert_eq!(
+            (directory.shards.len(), directory.groups().count()),
+            (2, 3),
+            "the new shard is not serving yet"
+        );
 
         // The first bootstrap node is lost with the only copy.
         let mut aborted = directory.clone();

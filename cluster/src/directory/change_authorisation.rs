@@ -59,7 +59,8 @@ pub(super) fn instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a I
 impl Directory {
     /// Checks that the given callers are authorised to make a change.
     pub(super) fn authorise(&self, by: &str, change: &DirectoryChange) -> Result<(), String> {
-        self.authorise_callers(by, change.operation(), change.touched()).map_err(|rejection| rejection.to_string())
+        self.authorise_callers(by, change.operation(), change.touched())
+            .map_err(|rejection| rejection.to_string())
     }
 
     /// Checks that the given callers are authorised to send a command to the payment file registry. The
@@ -81,7 +82,8 @@ impl Directory {
             };
             return self.authorise_callers(by, legacy_operation, None);
         }
-        let touching = |ledger: LedgerCode| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() };
+        let touching =
+            |ledger: LedgerCode| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() };
         let touched = match command {
             BatchOrder::Enter(file) if operation == Operation::SubmitFile => Some(touching(file.ledger)),
             BatchOrder::Cancel { key, .. }
@@ -94,13 +96,20 @@ impl Directory {
                 ..touching(entry.file.ledger)
             }),
             BatchOrder::Instruct(standing) => Some(touching(standing.ledger)),
-            BatchOrder::Withdraw { name, .. } => instruction(registry, name).map(|standing| touching(standing.ledger)),
+            BatchOrder::Withdraw { name, .. } => {
+                instruction(registry, name).map(|standing| touching(standing.ledger))
+            }
             BatchOrder::Enter(_) | BatchOrder::Begin { .. } => None,
         };
         self.authorise_callers(by, operation, touched)
     }
 
-    fn authorise_callers(&self, by: &str, operation: Operation, touched: Option<EventAttributes>) -> Result<(), Rejection> {
+    fn authorise_callers(
+        &self,
+        by: &str,
+        operation: Operation,
+        touched: Option<EventAttributes>,
+    ) -> Result<(), Rejection> {
         if self.access.mode() != Mode::Closed {
             return Ok(());
         }

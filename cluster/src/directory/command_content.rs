@@ -6,8 +6,9 @@
 //! an operation.
 
 use crate::command_subjects::{
-    CommandFacts, CommandAuthoriser, MovedAmount, LedgerAndProduct, OrderDetails, ReservationDetails, moved_by_agreements,
-    moved_by_ends, moved_by_orders, moved_by_records, classify_loan_event, agreement_operation, records_operation, records,
+    CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
+    agreement_operation, classify_loan_event, moved_by_agreements, moved_by_ends, moved_by_orders,
+    moved_by_records, records, records_operation,
 };
 use crate::directory::{Directory, DirectoryChange};
 use crate::shard::kind;
@@ -89,7 +90,11 @@ impl<'a> GatewayFacts<'a> {
     }
 
     /// Returns an authoriser for one principal. Gateways apply the newest rules.
-    pub(crate) fn authoriser<'j>(&'j self, principal: Option<&'j Principal>, approval: ApprovalRole) -> CommandAuthoriser<'j> {
+    pub(crate) fn authoriser<'j>(
+        &'j self,
+        principal: Option<&'j Principal>,
+        approval: ApprovalRole,
+    ) -> CommandAuthoriser<'j> {
         let holders = self.directory.access.holders();
         CommandAuthoriser { holders, principal, approval, facts: self, behaviour: Behaviour::NEWEST }
     }
@@ -223,7 +228,9 @@ impl CommandContent<'_> {
     pub(crate) fn operation(&self) -> Operation {
         match self {
             Self::Records(number, _) => records_operation(*number),
-            Self::Orders(orders) => orders.first().map_or(Operation::Repay, |order| classify_loan_event(&order.act).0),
+            Self::Orders(orders) => {
+                orders.first().map_or(Operation::Repay, |order| classify_loan_event(&order.act).0)
+            }
             Self::Product(_) | Self::DepositProduct(_) => Operation::PutProduct,
             Self::Agreements(orders) => {
                 orders.first().map_or(Operation::OpenDeposit, |order| agreement_operation(&order.act))
@@ -235,7 +242,12 @@ impl CommandContent<'_> {
     /// Checks that a principal is authorised for the entire command.
     pub(crate) fn authorise(&self, authoriser: &CommandAuthoriser<'_>) -> Result<(), Rejection> {
         let admit = |operation, touched: Option<EventAttributes>| {
-            authoriser.holders.authorize(authoriser.principal, authoriser.approval, operation, touched.into_iter())
+            authoriser.holders.authorize(
+                authoriser.principal,
+                authoriser.approval,
+                operation,
+                touched.into_iter(),
+            )
         };
         match self {
             Self::Records(number, bytes) => authoriser.check_records(*number, bytes),
@@ -253,31 +265,38 @@ impl CommandContent<'_> {
     /// Describes the command for the approver and for the audit stream.
     pub(crate) fn describe(&self) -> String {
         match self {
-            Self::Records(kind::CREATE_ACCOUNTS, bytes) => descriptions(records::<Account>(bytes), |account| {
-                let limit = describe_limit(&account, || "no overdraft".to_owned());
-                format!(
-                    "account {} in {}, code {}, {limit}",
-                    account.id,
-                    currency(account.ledger.get()),
-                    account.code
-                )
-            }),
-            Self::Records(kind::OPEN_ACCOUNTS, bytes) => descriptions(records::<AccountOpening>(bytes), |opening| {
-                let balance = opening.opening_debit.get().max(opening.opening_credit.get());
-                let ledger = opening.account.ledger.get();
-                let sum = |amount| format!("{} {}", unsigned_money(ledger, amount), currency(ledger));
-                let contra = if balance == 0 {
-                    String::new()
-                } else {
-                    format!(" from account {}", opening.contra_account_id)
-                };
-                format!(
-                    "account {} with {}{contra}, {}",
-                    opening.account.id,
-                    sum(balance),
-                    describe_limit(&opening.account, || format!("overdraft {}", sum(opening.limit.get())))
-                )
-            }),
+            Self::Records(kind::CREATE_ACCOUNTS, bytes) => {
+                descriptions(records::<Account>(bytes), |account| {
+                    let limit = describe_limit(&account, || "no overdraft".to_owned());
+                    format!(
+                        "account {} in {}, code {}, {limit}",
+                        account.id,
+                        currency(account.ledger.get()),
+                        account.code
+                    )
+                })
+            }
+            Self::Records(kind::OPEN_ACCOUNTS, bytes) => {
+                descriptions(records::<AccountOpening>(bytes), |opening| {
+                    let balance = opening.opening_debit.get().max(opening.opening_credit.get());
+                    let ledger = opening.account.ledger.get();
+                    let sum = |amount| format!("{} {}", unsigned_money(ledger, amount), currency(ledger));
+                    let contra = if balance == 0 {
+                        String::new()
+                    } else {
+                        format!(" from account {}", opening.contra_account_id)
+                    };
+                    format!(
+                        "account {} with {}{contra}, {}",
+                        opening.account.id,
+                        sum(balance),
+                        describe_limit(&opening.account, || format!(
+                            "overdraft {}",
+                            sum(opening.limit.get())
+                        ))
+                    )
+                })
+            }
             Self::Records(kind::SET_LIMITS, bytes) => descriptions(records::<LimitChange>(bytes), |change| {
                 format!("account {} has the limit {}", change.account_id, change.limit)
             }),
@@ -286,7 +305,11 @@ impl CommandContent<'_> {
             }),
             Self::Records(_transfers, bytes) => descriptions(records::<Transfer>(bytes), |transfer| {
                 if transfer.flags.intersects(RESOLVING_FLAGS) {
-                    return format!("{} of reservation {}", resolution_name(transfer.flags), transfer.pending_id);
+                    return format!(
+                        "{} of reservation {}",
+                        resolution_name(transfer.flags),
+                        transfer.pending_id
+                    );
                 }
                 let is_reserved = transfer.flags.contains(TransferFlags::PENDING);
                 let ledger = transfer.ledger.get();
@@ -357,7 +380,8 @@ fn describe_limit(account: &Account, limited: impl FnOnce() -> String) -> String
 }
 
 /// The flags that resolve a reservation.
-const RESOLVING_FLAGS: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+const RESOLVING_FLAGS: TransferFlags =
+    TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 fn resolution_name(flags: TransferFlags) -> &'static str {
     if flags.contains(TransferFlags::POST_PENDING_TRANSFER) { "payment" } else { "release" }

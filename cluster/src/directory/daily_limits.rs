@@ -53,7 +53,10 @@ fn amount_of(candidate: &Instruction) -> u128 {
 }
 
 /// Returns an instruction's payment days within one year from a date.
-fn payment_days_within_year(candidate: &Instruction, from: BusinessDate) -> impl Iterator<Item = BusinessDate> {
+fn payment_days_within_year(
+    candidate: &Instruction,
+    from: BusinessDate,
+) -> impl Iterator<Item = BusinessDate> {
     let first = candidate.next_after(BusinessDate::new(from.get().saturating_sub(1)));
     let days = std::iter::successors(first, move |day| candidate.next_after(*day));
     days.take_while(move |day| day.get() < from.get().saturating_add(DAYS_PER_YEAR_MAX))
@@ -81,7 +84,9 @@ impl Submitter<'_> {
     fn peak_daily_total(&self, candidate: &Instruction) -> u128 {
         let others = self.instructions(candidate.ledger);
         let latest_start = others.iter().map(|other| other.first_on).fold(candidate.first_on, Ord::max);
-        let days = [candidate.first_on, latest_start].into_iter().flat_map(|from| payment_days_within_year(candidate, from));
+        let days = [candidate.first_on, latest_start]
+            .into_iter()
+            .flat_map(|from| payment_days_within_year(candidate, from));
         let peak = days.map(|day| self.total_on(day, candidate.ledger, &others)).max();
         peak.unwrap_or(0).saturating_add(amount_of(candidate))
     }
@@ -107,7 +112,8 @@ impl Directory {
         let requesters = Requesters::parse(by);
         let is_enforced = self.access.mode() == Mode::Closed && self.behaviour >= Behaviour::FIFTH.get();
         let Some(principal) = requesters.requester.filter(|_| is_enforced) else { return Ok(None) };
-        let permissions = self.access.holders().get(&principal).filter(|permissions| permissions.has_daily_limit());
+        let permissions =
+            self.access.holders().get(&principal).filter(|permissions| permissions.has_daily_limit());
         let Some(permissions) = permissions else { return Ok(None) };
         let (person, today) = (self.access.person_of(&principal), self.limit_day(now));
         let submitter = Submitter { person, registry, files, today };
@@ -118,18 +124,29 @@ impl Directory {
                 // A file in several currencies has no meaningful total.
                 let amount = if file.ledger.is_zero() { u128::MAX } else { file.sum.get() };
                 let before = submitter.total_on(today, file.ledger, &submitter.instructions(file.ledger));
-                file.needs_release = needs_approval(permissions, file.ledger, amount, before.saturating_add(amount));
+                file.needs_release =
+                    needs_approval(permissions, file.ledger, amount, before.saturating_add(amount));
                 let (person, ledger) = (person.clone(), file.ledger.get());
                 let usage = SubmittedFile { person, day: today.get(), ledger, amount };
                 Ok((!file.needs_release).then_some(usage))
             }
             // The registry handles incomplete and already known instructions.
             BatchOrder::Instruct(candidate)
-                if candidate.fault(&candidate.name).is_none() && instruction(registry, &candidate.name).is_none() =>
+                if candidate.fault(&candidate.name).is_none()
+                    && instruction(registry, &candidate.name).is_none() =>
             {
-                if needs_approval(permissions, candidate.ledger, amount_of(candidate), submitter.peak_daily_total(candidate)) {
+                if needs_approval(
+                    permissions,
+                    candidate.ledger,
+                    amount_of(candidate),
+                    submitter.peak_daily_total(candidate),
+                ) {
                     let detail = DAILY_LIMIT_MESSAGE.to_owned();
-                    return Err(Rejection::OutOfScope { principal, operation: Operation::Instruct, subject: detail });
+                    return Err(Rejection::OutOfScope {
+                        principal,
+                        operation: Operation::Instruct,
+                        subject: detail,
+                    });
                 }
                 Ok(None)
             }

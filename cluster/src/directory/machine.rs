@@ -17,7 +17,8 @@ use fen_access::day_sums::DaySums;
 use fen_book::Timestamp;
 use fen_book::batches::{BatchOrder, BatchReply, BatchStatus, Batches};
 use fen_raft::{
-    Recipient, Checkpoint, EntryBatch, LogPosition, MachineResponse, SnapshotMark, Members, StateMachine, StateSnapshot,
+    Checkpoint, EntryBatch, LogPosition, MachineResponse, Members, Recipient, SnapshotMark, StateMachine,
+    StateSnapshot,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use serde::{Deserialize, Serialize};
@@ -60,7 +61,12 @@ pub(crate) fn registry_entry_batch_at(log_time: u64, timestamp: u64, command: &[
 
 /// Builds a registry entry batch with a log time and the requester's name as recorded in history, prefixed by
 /// a length byte.
-pub(crate) fn registry_entry_batch_by(log_time: u64, timestamp: u64, requester: &str, command: &[u8]) -> EntryBatch {
+pub(crate) fn registry_entry_batch_by(
+    log_time: u64,
+    timestamp: u64,
+    requester: &str,
+    command: &[u8],
+) -> EntryBatch {
     let length = u8::try_from(requester.len()).unwrap_or(0);
     let requester = &requester.as_bytes()[..usize::from(length)];
     EntryBatch {
@@ -238,8 +244,13 @@ impl DirectoryMachine {
         }
     }
 
-    fn apply_encoded(&mut self, apply_if_registry_command: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
-        let apply_if_registry_command = BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
+    fn apply_encoded(
+        &mut self,
+        apply_if_registry_command: &[u8],
+        timestamp: u64,
+    ) -> io::Result<MachineResponse> {
+        let apply_if_registry_command =
+            BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
         Ok(MachineResponse(Bytes::from(self.apply_command(&apply_if_registry_command, timestamp).encode())))
     }
 
@@ -252,12 +263,17 @@ impl DirectoryMachine {
     fn apply_authorised(&mut self, rest: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
         let truncated = || newer_release_error("truncated registry command");
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
-        let (requester, apply_if_registry_command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
-        let mut apply_if_registry_command = BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
+        let (requester, apply_if_registry_command) =
+            rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
+        let mut apply_if_registry_command =
+            BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
         let (requester, submitted) = (String::from_utf8_lossy(requester), (&self.batches, &self.submitted));
-        let authorised = self.directory.authorise_registry_command(&requester, &apply_if_registry_command, &self.batches);
+        let authorised =
+            self.directory.authorise_registry_command(&requester, &apply_if_registry_command, &self.batches);
         let now = timestamp.max(self.clock + 1);
-        match authorised.and_then(|()| self.directory.check_daily_limit(&requester, &mut apply_if_registry_command, submitted, now)) {
+        match authorised.and_then(|()| {
+            self.directory.check_daily_limit(&requester, &mut apply_if_registry_command, submitted, now)
+        }) {
             Ok(file) => {
                 let reply = self.apply_command(&apply_if_registry_command, timestamp);
                 if let Some(file) = file.filter(|_| reply.outcome.status == BatchStatus::Created) {
@@ -431,8 +447,14 @@ mod tests {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, changes) = DirectoryMachine::open(disk.clone(), Path::new("d")).unwrap();
         let position = LogPosition { term: 1, index: 1 };
-        assert_eq!(machine.apply(position, &bootstrap_entry(7), Recipient::Client).unwrap(), MachineResponse::default());
-        assert_ne!(machine.apply(position, &bootstrap_entry(2), Recipient::Client).unwrap(), MachineResponse::default());
+        assert_eq!(
+            machine.apply(position, &bootstrap_entry(7), Recipient::Client).unwrap(),
+            MachineResponse::default()
+        );
+        assert_ne!(
+            machine.apply(position, &bootstrap_entry(2), Recipient::Client).unwrap(),
+            MachineResponse::default()
+        );
         let directory = changes.borrow().clone();
         assert_eq!(directory.shards.len(), 7);
         assert!(directory.shards.iter().all(|shard| shard.founders.len() == DEFAULT_REPLICAS));
@@ -451,8 +473,9 @@ mod tests {
         let register = BatchOrder::Enter(Box::new(file)).encode();
         let mut outcomes = Vec::new();
         for timestamp in [90, 20] {
-            let response =
-                machine.apply(position, &registry_entry_batch(timestamp, &register), Recipient::Client).unwrap();
+            let response = machine
+                .apply(position, &registry_entry_batch(timestamp, &register), Recipient::Client)
+                .unwrap();
             outcomes.push(BatchReply::decode(&response.0).unwrap().outcome);
         }
         let timestamp = Timestamp::new(90);
@@ -484,7 +507,8 @@ mod tests {
             ("wu", Role::SecurityOfficer, all),
             ("li", Role::Submitter, daily_limit),
         ] {
-            let command = AccessCommand::Grant { principal: name.parse().unwrap(), role, scope, person: None };
+            let command =
+                AccessCommand::Grant { principal: name.parse().unwrap(), role, scope, person: None };
             access.change(AccessChange::Order { order: command, by: None, at: 1, proposal: None }).unwrap();
         }
         access.change(AccessChange::Close { by: "sun".parse().unwrap(), at: 2 }).unwrap();
@@ -492,7 +516,12 @@ mod tests {
     }
 
     /// Applies a registry command on behalf of a principal and returns the response.
-    fn apply_as(machine: &mut DirectoryMachine, requester: &str, command: &BatchOrder, timestamp: u64) -> Bytes {
+    fn apply_as(
+        machine: &mut DirectoryMachine,
+        requester: &str,
+        command: &BatchOrder,
+        timestamp: u64,
+    ) -> Bytes {
         let entry_batch = registry_entry_batch_by(timestamp, timestamp, requester, &command.encode());
         machine.apply(LogPosition { term: 1, index: 1 }, &entry_batch, Recipient::Client).unwrap().0
     }
@@ -523,10 +552,18 @@ mod tests {
         };
         let states = [1, 2, 2, 3, 4].map(|key| submit(&mut machine, key, 100, 1));
         let (running, awaits_approval) = (BatchState::GoesOn, BatchState::AwaitsRelease);
-        assert_eq!(states, [running, running, running, running, awaits_approval], "a retried file counts once");
+        assert_eq!(
+            states,
+            [running, running, running, running, awaits_approval],
+            "a retried file counts once"
+        );
         let next_day = NANOSECONDS_PER_DAY;
         assert_eq!([5, 6].map(|key| submit(&mut machine, key, 200, next_day)), [running, awaits_approval]);
-        assert_eq!(submit(&mut machine, 7, 100, next_day), running, "a file that awaits approval does not count towards the limit");
+        assert_eq!(
+            submit(&mut machine, 7, 100, next_day),
+            running,
+            "a file that awaits approval does not count towards the limit"
+        );
         // After the first day-end, the business date applies regardless of the clock.
         machine.directory.closed_through = Some(40);
         assert_eq!(submit(&mut machine, 8, 300, next_day), running);
@@ -552,7 +589,8 @@ mod tests {
                 given_by: "li".to_owned(),
                 cancelled_by: String::new(),
             };
-            let response = apply_as(&mut machine, "person/li", &BatchOrder::Instruct(Box::new(instruction)), 1);
+            let response =
+                apply_as(&mut machine, "person/li", &BatchOrder::Instruct(Box::new(instruction)), 1);
             parse_rejection(&response).map_or_else(
                 || BatchReply::decode(&response).unwrap().outcome.status.name().to_owned(),
                 |rejection| rejection.split(':').nth(1).unwrap().trim().to_owned(),

@@ -3,7 +3,7 @@
 //! These changes were introduced in [`SINCE`]. Earlier releases cannot read them, so they are proposed only
 //! once that version is active.
 
-use super::{Directory, DIRECTORY_VOTERS, NodeEntry, ShardEntry};
+use super::{DIRECTORY_VOTERS, Directory, NodeEntry, ShardEntry};
 
 /// The first behaviour version in which the directory accepts these changes.
 pub(crate) const SINCE: u16 = 2;
@@ -18,7 +18,10 @@ impl Directory {
             return Err(format!("cannot remove node {node}: no such node"));
         }
         if let Some(shard_split) = self.active_split() {
-            return Err(format!("shard {} is being created: wait until the split completes", shard_split.shard.group));
+            return Err(format!(
+                "shard {} is being created: wait until the split completes",
+                shard_split.shard.group
+            ));
         }
         let others: Vec<u64> = self
             .nodes
@@ -57,7 +60,8 @@ impl Directory {
     /// Chooses a replacement replica for a shard: the node with the fewest replicas among those not yet
     /// hosting it.
     fn choose_replacement(&self, shard: &ShardEntry, others: &[u64]) -> Option<u64> {
-        let replica_count = |node: &u64| self.shards.iter().filter(|shard| shard.wanted.contains(node)).count();
+        let replica_count =
+            |node: &u64| self.shards.iter().filter(|shard| shard.wanted.contains(node)).count();
         others.iter().copied().filter(|other| !shard.wanted.contains(other)).min_by_key(replica_count)
     }
 
@@ -69,7 +73,8 @@ impl Directory {
         if let Some((other, _)) = self.nodes.iter().find(|(id, other)| **id != node && is_taken(other)) {
             return Err(format!("node {node}: node {other} already uses one of these addresses"));
         }
-        let current = self.nodes.get_mut(&node).ok_or_else(|| format!("node {node}: there is no such node"))?;
+        let current =
+            self.nodes.get_mut(&node).ok_or_else(|| format!("node {node}: there is no such node"))?;
         *current = entry;
         Ok(())
     }
@@ -120,7 +125,11 @@ mod tests {
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 2));
         let mut last = bootstrapped(1);
         assert!(last.apply_change(DirectoryChange::Remove { node: 1 }).unwrap_err().contains("the last one"));
-        assert!(last.apply_change(DirectoryChange::Remove { node: 7 }).unwrap_err().contains("none to be removed"));
+        assert!(
+            last.apply_change(DirectoryChange::Remove { node: 7 })
+                .unwrap_err()
+                .contains("none to be removed")
+        );
     }
 
     #[test]

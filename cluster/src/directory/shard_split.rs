@@ -23,7 +23,10 @@ impl Directory {
             if shard_split.end.is_none() && shard_split.shard.founders == nodes {
                 return Ok(());
             }
-            return Err(format!("shard {} is being created: wait until the split completes", shard_split.shard.group));
+            return Err(format!(
+                "shard {} is being created: wait until the split completes",
+                shard_split.shard.group
+            ));
         }
         let next = self.next_shard();
         if group != next || next > SHARDS_MAX {

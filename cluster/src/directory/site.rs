@@ -221,13 +221,16 @@ impl Directory {
             SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at } => {
                 if let Some(Standby { site, cluster, reached: at, .. }) = self.standby.take() {
                     self.term += 1;
-                    self.takeover = Some(Takeover { site, cluster, at, feed, fence_fault: fence_error, stopped_at });
+                    self.takeover =
+                        Some(Takeover { site, cluster, at, feed, fence_fault: fence_error, stopped_at });
                 }
                 Ok(())
             }
             SiteChange::Fence(fence) => {
                 if self.standby.is_some() {
-                    return Err("this site is a standby and needs no fence: stop its nodes instead".to_owned());
+                    return Err(
+                        "this site is a standby and needs no fence: stop its nodes instead".to_owned()
+                    );
                 }
                 let current = self.fence.get_or_insert_with(SiteFence::default);
                 if current.site.is_empty() || fence.term > current.term {
@@ -240,19 +243,24 @@ impl Directory {
 
     fn promote(&mut self, by: Option<Principal>, at: u64, accept_data_loss: bool) -> Result<(), String> {
         let is_enforced = self.access.mode() == Mode::Closed;
-        let standby =
-            self.standby.as_mut().ok_or("this site is not a standby, so it cannot be promoted")?;
+        let standby = self.standby.as_mut().ok_or("this site is not a standby, so it cannot be promoted")?;
         if standby.is_promoted(accept_data_loss) {
             return Ok(());
         }
         let mut is_loss_approved = accept_data_loss;
         if is_enforced {
             let principal = by.as_ref().ok_or("authentication required: grants are enforced")?;
-            self.access.authorize(Some(principal), Operation::SwitchSites).map_err(|rejection| rejection.to_string())?;
+            self.access
+                .authorize(Some(principal), Operation::SwitchSites)
+                .map_err(|rejection| rejection.to_string())?;
             let person = |principal| self.access.person_of(principal);
-            let pending = standby.asked.as_ref().filter(|(_, since)| at.saturating_sub(*since) < PROMOTION_REQUEST_TTL_MS);
-            let is_second_user = pending
-                .is_some_and(|(first, _)| first.as_ref().is_some_and(|first| person(first) != person(principal)));
+            let pending = standby
+                .asked
+                .as_ref()
+                .filter(|(_, since)| at.saturating_sub(*since) < PROMOTION_REQUEST_TTL_MS);
+            let is_second_user = pending.is_some_and(|(first, _)| {
+                first.as_ref().is_some_and(|first| person(first) != person(principal))
+            });
             // Data loss needs the approval of both operators, too.
             is_loss_approved &= is_second_user && standby.asked_with_data_loss;
             if pending.is_none() || is_second_user {
@@ -313,7 +321,12 @@ mod tests {
         let mut closed = standby();
         let principal = |name: &str| -> Principal { name.parse().unwrap() };
         let grant = |name: &str, role| AccessChange::Order {
-            order: AccessCommand::Grant { principal: principal(name), role, scope: Scope::default(), person: None },
+            order: AccessCommand::Grant {
+                principal: principal(name),
+                role,
+                scope: Scope::default(),
+                person: None,
+            },
             by: None,
             at: 1,
             proposal: None,
@@ -328,12 +341,20 @@ mod tests {
         }
         closed.access.change(AccessChange::Close { by: principal("chen"), at: 2 }).unwrap();
         let request_promotion = |directory: &mut Directory, name: &str, at| {
-            directory.change_site(SiteChange::Promote { by: Some(principal(name)), at, accept_data_loss: false })
+            directory.change_site(SiteChange::Promote {
+                by: Some(principal(name)),
+                at,
+                accept_data_loss: false,
+            })
         };
         assert!(request_promotion(&mut closed, "chen", 5).is_err(), "a security officer is not an operator");
         for at in [6, 7, 8 + PROMOTION_REQUEST_TTL_MS] {
             request_promotion(&mut closed, "li", at).unwrap();
-            assert_eq!(closed.standby.as_ref().unwrap().promoted_at, None, "the same user, or the request expired");
+            assert_eq!(
+                closed.standby.as_ref().unwrap().promoted_at,
+                None,
+                "the same user, or the request expired"
+            );
         }
         request_promotion(&mut closed, "wang", 9 + PROMOTION_REQUEST_TTL_MS).unwrap();
         assert!(closed.standby.as_ref().unwrap().promoted_at.is_some());

@@ -82,7 +82,8 @@ impl Directory {
         if self.skipped_in(group).iter().any(|listed| listed.is_same_failure(&failed)) {
             return Ok(());
         }
-        let existing = self.failures.iter_mut().find(|existing| existing.group == group && existing.failed == failed);
+        let existing =
+            self.failures.iter_mut().find(|existing| existing.group == group && existing.failed == failed);
         let nodes = if let Some(existing) = existing {
             existing.nodes.insert(node);
             existing.nodes.clone()
@@ -95,7 +96,8 @@ impl Directory {
         };
         let has_quorum = nodes.intersection(&voters).count() * 2 > voters.len();
         if has_quorum && failed.can_be_skipped() {
-            self.failures.retain(|existing| existing.group != group || !existing.failed.is_same_failure(&failed));
+            self.failures
+                .retain(|existing| existing.group != group || !existing.failed.is_same_failure(&failed));
             self.passed_over.push(SkippedCommand { group, failed, is_of_another_log: false });
         }
         Ok(())

@@ -6,7 +6,7 @@
 use super::daily_limits::EventOutcomes;
 use super::{Call, Gateway, status};
 use crate::clock::ProposalClock as _;
-use crate::command_subjects::{is_standing, file_operation};
+use crate::command_subjects::{file_operation, is_standing};
 use crate::directory::command_content::{CommandContent, GatewayFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
@@ -44,7 +44,9 @@ impl Gateway {
     /// Runs `work` on behalf of a principal, as if a certificate had authenticated them. For in-process
     /// callers.
     pub async fn on_behalf_of<T>(&self, principal: &Principal, work: impl Future<Output = T>) -> T {
-        Arc::new(Caller::in_process(principal, known_grants(&self.context.router.directory()))).scope(work).await
+        Arc::new(Caller::in_process(principal, known_grants(&self.context.router.directory())))
+            .scope(work)
+            .await
     }
 
     /// Authorises an operation whose permission does not depend on the request's content.
@@ -55,16 +57,20 @@ impl Gateway {
         if mode == Mode::Open || caller.is_approved {
             return Ok(());
         }
-        let decision = directory.access.authorize(caller.principal.as_ref(), operation).and_then(|permissions| {
-            let principal = caller.principal.as_ref().filter(|_| !permissions.is_unrestricted(operation.permission()));
-            match (operation, principal) {
-                (Operation::BackUp, Some(principal)) => {
-                    let scope = "all ledgers and products, which a backup contains".to_owned();
-                    Err(Rejection::OutOfScope { principal: principal.clone(), operation, subject: scope })
+        let decision =
+            directory.access.authorize(caller.principal.as_ref(), operation).and_then(|permissions| {
+                let principal = caller
+                    .principal
+                    .as_ref()
+                    .filter(|_| !permissions.is_unrestricted(operation.permission()));
+                match (operation, principal) {
+                    (Operation::BackUp, Some(principal)) => {
+                        let scope = "all ledgers and products, which a backup contains".to_owned();
+                        Err(Rejection::OutOfScope { principal: principal.clone(), operation, subject: scope })
+                    }
+                    _any => Ok(()),
                 }
-                _any => Ok(()),
-            }
-        });
+            });
         caller.record_authorisation(directory.access.grants_version(), None);
         self.enforce(caller, mode, decision)
     }
@@ -74,7 +80,12 @@ impl Gateway {
         Caller::current().map_or(Ok(()), |caller| self.authorize(&caller, operation))
     }
 
-    fn enforce(&self, caller: &Caller, mode: Mode, decision: Result<(), Rejection>) -> Result<(), ServeError> {
+    fn enforce(
+        &self,
+        caller: &Caller,
+        mode: Mode,
+        decision: Result<(), Rejection>,
+    ) -> Result<(), ServeError> {
         let Err(rejection) = decision else { return Ok(()) };
         let message = rejection.to_string();
         if mode == Mode::Watched {
@@ -98,7 +109,8 @@ impl Gateway {
         }
         // Transfers by programs are only recorded in the ledger; those by people are also described in the
         // audit stream.
-        let is_person = caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
+        let is_person =
+            caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
         let is_described = operation != Operation::CreateTransfers || is_person;
         let description = if is_described && caller.details().operation.is_none() {
             self.describe(&content, call).await
@@ -108,17 +120,24 @@ impl Gateway {
         caller.record_operation(operation, || description);
         let decision = match &caller.principal {
             Some(principal) if mode == Mode::Closed => {
-                let check = Box::pin(self.authorise_daily_limit(&directory, &content, (principal, ApprovalRole::Maker), call));
+                let check = Box::pin(self.authorise_daily_limit(
+                    &directory,
+                    &content,
+                    (principal, ApprovalRole::Maker),
+                    call,
+                ));
                 let (decision, allowed) = check.await?;
                 caller.set_allowance(allowed);
                 decision
             }
-            Some(_) | None => {
-                content.authorise(&GatewayFacts::of(&directory).authoriser(caller.principal.as_ref(), ApprovalRole::Maker))
-            }
+            Some(_) | None => content.authorise(
+                &GatewayFacts::of(&directory).authoriser(caller.principal.as_ref(), ApprovalRole::Maker),
+            ),
         };
         let grants = directory.access.grants_version();
-        if let (Err(rejection @ Rejection::NeedsApproval { .. }), Mode::Closed, Some(_)) = (&decision, mode, &caller.principal) {
+        if let (Err(rejection @ Rejection::NeedsApproval { .. }), Mode::Closed, Some(_)) =
+            (&decision, mode, &caller.principal)
+        {
             let approver = self.require_approval(&content, &rejection.to_string(), call).await?;
             caller.record_authorisation(grants, Some(&approver));
             return Ok(());
@@ -142,7 +161,10 @@ impl Gateway {
         match result {
             Err(ServeError::Forbidden(message)) if needs_approval(&message) => {
                 let approver = self.require_approval(&content, &message, call).await?;
-                caller.record_authorisation(self.context.router.directory().access.grants_version(), Some(&approver));
+                caller.record_authorisation(
+                    self.context.router.directory().access.grants_version(),
+                    Some(&approver),
+                );
                 Box::pin(work()).await
             }
             result => result,
@@ -159,18 +181,24 @@ impl Gateway {
         call: &Call,
     ) -> Result<Principal, ServeError> {
         let caller = Caller::current();
-        let principal = caller.as_ref().and_then(|caller| caller.principal.clone()).ok_or_else(|| forbidden(reason))?;
+        let principal =
+            caller.as_ref().and_then(|caller| caller.principal.clone()).ok_or_else(|| forbidden(reason))?;
         let directory = self.context.router.directory();
         if let Some(permissions) = directory.access.holders().get(&principal)
             && let Some(scope) = self.find_out_of_scope(content, permissions, call).await?
         {
-            return Err(forbidden(Rejection::OutOfScope { principal, operation: content.operation(), subject: scope }));
+            return Err(forbidden(Rejection::OutOfScope {
+                principal,
+                operation: content.operation(),
+                subject: scope,
+            }));
         }
         let stored = serde_json::to_string(&content.to_proposed()).map_err(forbidden)?;
         let text = self.describe(content, call).await;
         let proposal = Proposal::new(content.operation(), text, stored, principal, self.now_ms());
         let directory = self.context.router.directory();
-        let approver = directory.access.proposals().approver_of_duplicate(&proposal).filter(|_| content.is_idempotent());
+        let approver =
+            directory.access.proposals().approver_of_duplicate(&proposal).filter(|_| content.is_idempotent());
         if let Some(approver) = approver {
             return Ok(approver.clone());
         }
@@ -214,7 +242,8 @@ impl Gateway {
         if directory.behaviour < GRANTS_SINCE {
             return Ok(());
         }
-        let is_propagated = |directory: &Directory| directory.shards.iter().all(|shard| shard.grants >= version);
+        let is_propagated =
+            |directory: &Directory| directory.shards.iter().all(|shard| shard.grants >= version);
         if self.context.router.wait_for_directory(is_propagated, call.deadline).await {
             return Ok(());
         }
@@ -270,7 +299,8 @@ impl Gateway {
     async fn handle_access(&self, request: Asked, call: &Call) -> Result<AccessReply, ServeError> {
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.clone());
-        let require_principal = |operation| principal.clone().ok_or_else(|| forbidden(Rejection::Unauthenticated { operation }));
+        let require_principal =
+            |operation| principal.clone().ok_or_else(|| forbidden(Rejection::Unauthenticated { operation }));
         match request {
             Asked::List => {
                 self.authorize_current(Operation::ReadAccess)?;
@@ -289,7 +319,8 @@ impl Gateway {
             Asked::AuditOfAll(query) => {
                 self.authorize_current(Operation::ReadAudit)?;
                 Self::set_audit_subject(|| describe_query(&query));
-                let (mut lines, unresponsive) = self.context.audit_lines_of_all(bounded(query.clone())).await?;
+                let (mut lines, unresponsive) =
+                    self.context.audit_lines_of_all(bounded(query.clone())).await?;
                 self.redact_customers(&mut lines, &query);
                 Ok(AccessReply::AuditOfAll { lines, silent: unresponsive })
             }
@@ -350,7 +381,8 @@ impl Gateway {
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
         let permissions = principal.and_then(|principal| directory.access.holders().get(principal));
-        let may_read_customers = permissions.is_some_and(|permissions| permissions.is_unrestricted(Permission::ReadCustomers));
+        let may_read_customers =
+            permissions.is_some_and(|permissions| permissions.is_unrestricted(Permission::ReadCustomers));
         if directory.access.mode() != Mode::Closed || may_read_customers {
             return;
         }
@@ -368,7 +400,9 @@ impl Gateway {
         let certificate = caller.and_then(|caller| caller.certificate.as_ref());
         if let Some(caller) = caller {
             let serial = certificate.map_or("", |certificate| certificate.serial());
-            caller.record_operation(Operation::LogIn, || format!("a link to the console, certificate {serial}"));
+            caller.record_operation(Operation::LogIn, || {
+                format!("a link to the console, certificate {serial}")
+            });
         }
         if !caller.is_none_or(Caller::is_identified_by_connection) {
             return Err(forbidden("a login link requires a client certificate"));
@@ -376,8 +410,10 @@ impl Gateway {
         let console = self.context.console.get();
         let console =
             console.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
-        let principal = caller.and_then(|caller| caller.principal.as_ref()).map(Principal::to_string).unwrap_or_default();
-        let link = self.context.logins.link_with_certificate(&principal, certificate.map(CertificateId::text));
+        let principal =
+            caller.and_then(|caller| caller.principal.as_ref()).map(Principal::to_string).unwrap_or_default();
+        let link =
+            self.context.logins.link_with_certificate(&principal, certificate.map(CertificateId::text));
         Ok(AccessReply::Link { url: format!("{console}{link}") })
     }
 
@@ -401,7 +437,8 @@ impl Gateway {
             self.directory_supporting(Behaviour::FIFTH, call).await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
-        let is_enforced = self.context.router.latest_directory(call.deadline).await?.access.mode() == Mode::Closed;
+        let is_enforced =
+            self.context.router.latest_directory(call.deadline).await?.access.mode() == Mode::Closed;
         if let (true, Some(caller), Some(by)) = (is_enforced, caller, &by) {
             let proposal = Proposal::new(Operation::Grant, command.to_string(), content, by.clone(), at);
             self.propose(
@@ -411,10 +448,13 @@ impl Gateway {
                 call,
             )
             .await?;
-            return Ok(AccessReply::Done { text: "awaiting approval by a second security officer".to_owned() });
+            return Ok(AccessReply::Done {
+                text: "awaiting approval by a second security officer".to_owned(),
+            });
         }
         let text = command.to_string();
-        self.change_access(AccessChange::Order { order: command, by: by.clone(), at, proposal: None }, call).await?;
+        self.change_access(AccessChange::Order { order: command, by: by.clone(), at, proposal: None }, call)
+            .await?;
         tracing::info!(by = ?by.map(|by| by.to_string()), order = text, "grants changed");
         self.wait_for_grants(call).await?;
         Ok(AccessReply::Done { text })
@@ -440,7 +480,8 @@ impl Gateway {
             ));
         }
         let directory = self.context.router.latest_directory(call.deadline).await?;
-        let (before, given) = (directory.access.revoked().to_owned(), newest_crls(lists).map_err(to_rejection)?);
+        let (before, given) =
+            (directory.access.revoked().to_owned(), newest_crls(lists).map_err(to_rejection)?);
         let merged = newest_crls(&format!("{before}\n{given}")).map_err(to_rejection)?;
         let parse = |lists: &str| revoked_certificates(lists).map_err(to_rejection);
         let (earlier, requested, later) = (parse(&before)?, parse(&given)?, parse(&merged)?);
@@ -454,9 +495,11 @@ impl Gateway {
         credentials.check_crl(&merged).map_err(to_rejection)?;
         let new: Vec<CertificateId> = requested.difference(&earlier).cloned().collect();
         Self::set_audit_subject(|| {
-            let serials: Vec<&str> = new.iter().take(AUDITED_REVOCATIONS_MAX).map(CertificateId::serial).collect();
+            let serials: Vec<&str> =
+                new.iter().take(AUDITED_REVOCATIONS_MAX).map(CertificateId::serial).collect();
             let reinstated = earlier.difference(&later).count();
-            let reinstated = if reinstated == 0 { String::new() } else { format!("; {reinstated} are let in again") };
+            let reinstated =
+                if reinstated == 0 { String::new() } else { format!("; {reinstated} are let in again") };
             format!("certificates {}{reinstated}", serials.join(", "))
         });
         let change = AccessChange::RevokeCertificates { lists: merged, by: by.clone(), at: self.now_ms() };
@@ -499,10 +542,12 @@ impl Gateway {
             }
         };
         let person = directory.access.person_of(principal);
-        let is_own_name = actor_name.is_empty() || principal.matches_name(actor_name) || person.matches_name(actor_name);
+        let is_own_name =
+            actor_name.is_empty() || principal.matches_name(actor_name) || person.matches_name(actor_name);
         let mode = directory.access.mode();
         if !is_own_name {
-            let message = format!("by '{actor_name}': the caller is {principal} and cannot act under another name");
+            let message =
+                format!("by '{actor_name}': the caller is {principal} and cannot act under another name");
             if mode == Mode::Closed {
                 caller.record_rejection(message.clone());
                 return Err(forbidden(message));

@@ -58,11 +58,15 @@ impl PresentedCredential {
     pub(crate) fn from_tls(certificate: Option<&[u8]>) -> Self {
         let principal_of = |der| {
             Principal::from_certificate(der).unwrap_or_else(|reason| {
-                tracing::warn!(reason, "client certificate names no valid principal; treating it as anonymous");
+                tracing::warn!(
+                    reason,
+                    "client certificate names no valid principal; treating it as anonymous"
+                );
                 None
             })
         };
-        certificate.map_or(Self::NoCertificate, |der| Self::Certificate(principal_of(der), CertificateId::of(der)))
+        certificate
+            .map_or(Self::NoCertificate, |der| Self::Certificate(principal_of(der), CertificateId::of(der)))
     }
 }
 
@@ -89,7 +93,8 @@ pub(crate) fn authenticate(
     headers: &HeaderMap,
 ) -> Result<Caller, AuthError> {
     let from = peer.map(|peer| peer.from);
-    if let (Some(issuer), Some(authorization)) = (context.access.issuer(), headers.get(header::AUTHORIZATION)) {
+    if let (Some(issuer), Some(authorization)) = (context.access.issuer(), headers.get(header::AUTHORIZATION))
+    {
         let token = authorization.to_str().ok().and_then(|text| text.split_once(' '));
         let token = token.filter(|(kind, _)| kind.eq_ignore_ascii_case("bearer"));
         let (_, token) = token.ok_or("authorization: expected a bearer token")?;
@@ -99,20 +104,27 @@ pub(crate) fn authenticate(
         })?;
         return Ok(Caller::new(Some(principal), "token", from));
     }
-    let from_certificate = |principal: &Option<Principal>, certificate: &Option<CertificateId>, auth_method| {
-        let credentials = context.health.credentials();
-        let is_revoked =
-            |id: &CertificateId| credentials.is_some_and(|credentials| credentials.is_revoked(id));
-        if certificate.as_ref().is_some_and(is_revoked) {
-            return Err(AuthError::from("the certificate has been revoked: request a new one"));
-        }
-        Ok(Caller::new(principal.clone(), auth_method, from).with_certificate(certificate.clone()))
-    };
+    let from_certificate =
+        |principal: &Option<Principal>, certificate: &Option<CertificateId>, auth_method| {
+            let credentials = context.health.credentials();
+            let is_revoked =
+                |id: &CertificateId| credentials.is_some_and(|credentials| credentials.is_revoked(id));
+            if certificate.as_ref().is_some_and(is_revoked) {
+                return Err(AuthError::from("the certificate has been revoked: request a new one"));
+            }
+            Ok(Caller::new(principal.clone(), auth_method, from).with_certificate(certificate.clone()))
+        };
     match peer.map(|peer| &peer.credential) {
         None | Some(PresentedCredential::Plaintext) => Ok(Caller::new(None, "", from)),
-        Some(PresentedCredential::NoCertificate) => Err("present a client certificate of this cluster or a bearer token".into()),
-        Some(PresentedCredential::Certificate(principal, certificate)) => from_certificate(principal, certificate, "certificate"),
-        Some(PresentedCredential::Link(principal, certificate)) => from_certificate(principal, certificate, "link"),
+        Some(PresentedCredential::NoCertificate) => {
+            Err("present a client certificate of this cluster or a bearer token".into())
+        }
+        Some(PresentedCredential::Certificate(principal, certificate)) => {
+            from_certificate(principal, certificate, "certificate")
+        }
+        Some(PresentedCredential::Link(principal, certificate)) => {
+            from_certificate(principal, certificate, "link")
+        }
     }
 }
 
@@ -158,7 +170,9 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
         authenticated = authenticate(&context, request.extensions().get(), headers);
     }
     let caller = match authenticated {
-        Ok(caller) => Arc::new(caller.named_in_log(known_grants(&directory)).with_reason(reason_header(headers))),
+        Ok(caller) => {
+            Arc::new(caller.named_in_log(known_grants(&directory)).with_reason(reason_header(headers)))
+        }
         Err(AuthError { reason, .. }) => {
             let anonymous = Caller::new(None, "", request.extensions().get::<Peer>().map(|peer| peer.from));
             anonymous.record_rejection(reason.clone());
@@ -172,10 +186,11 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
         CallAccess::Unrestricted | CallAccess::ByContent | CallAccess::Unknown => Ok(()),
     };
     let decision = decision.map_err(|error| error.to_string());
-    let mut response = match decision.and_then(|()| sites::rejection_reason(&context, &call).map_or(Ok(()), Err)) {
-        Ok(()) => caller.clone().scope(next.run(request)).await,
-        Err(reason) => rejection_response(headers, StatusCode::FORBIDDEN, &reason),
-    };
+    let mut response =
+        match decision.and_then(|()| sites::rejection_reason(&context, &call).map_or(Ok(()), Err)) {
+            Ok(()) => caller.clone().scope(next.run(request)).await,
+            Err(reason) => rejection_response(headers, StatusCode::FORBIDDEN, &reason),
+        };
     sites::add_staleness(&context, &mut response);
     control.audit_call(&caller, mode, call, outcome(&response));
     if let Some(rejection) = control.rejection_event(&caller) {

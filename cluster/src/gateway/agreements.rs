@@ -3,10 +3,10 @@
 
 use super::receivables::is_sale;
 use super::{Call, Gateway, not_bootstrapped};
-use crate::peer_request::ShardQuestion;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
+use crate::peer_request::ShardQuestion;
 use crate::shard::kind;
 use crate::shard::new_ids::{confirmed_receivable, recorded_decision};
 use data_encoding::HEXLOWER;
@@ -83,13 +83,16 @@ impl Gateway {
         let existing = directory.products.iter().rev().find(|existing| existing.id == entry.id);
         let is_known = existing == Some(&entry);
         match existing {
-            Some(existing) if existing.ledger != entry.ledger => return Ok(result_of(Status::LedgerMustNotChange)),
+            Some(existing) if existing.ledger != entry.ledger => {
+                return Ok(result_of(Status::LedgerMustNotChange));
+            }
             None if self.any_account_exists(accounts, call).await? => {
                 return Ok(result_of(Status::ControlAccountExists));
             }
             Some(_) | None => {}
         }
-        self.register_product(&entry, (!is_known).then_some(CommandContent::DepositProduct(product)), call).await?;
+        self.register_product(&entry, (!is_known).then_some(CommandContent::DepositProduct(product)), call)
+            .await?;
         Ok(result_of(if is_known { Status::Exists } else { Status::Created }))
     }
 
@@ -102,7 +105,10 @@ impl Gateway {
         let directory = self.directory_supporting(Behaviour::THIRD, call).await?;
         let operations = self.resolve_holders(&directory, operations, call).await?;
         let content = CommandContent::Agreements(&operations);
-        self.authorize_and_run(content, call, || self.apply_authorized_agreements(&directory, operations.clone(), call)).await
+        self.authorize_and_run(content, call, || {
+            self.apply_authorized_agreements(&directory, operations.clone(), call)
+        })
+        .await
     }
 
     async fn apply_authorized_agreements(
@@ -119,10 +125,16 @@ impl Gateway {
         rejections.extend(closing.into_iter().map(|index| (index, Status::CustomerHasAReceivable)));
         rejections.extend(self.duplicate_decisions(directory, &operations, call).await?);
         if !rejections.is_empty() {
-            let results = Box::pin(self.apply_authorized_agreements(directory, without_rejected(&rejections, operations), call)).await?;
+            let results = Box::pin(self.apply_authorized_agreements(
+                directory,
+                without_rejected(&rejections, operations),
+                call,
+            ))
+            .await?;
             return Ok(with_rejections(rejections, results));
         }
-        let opens = |operation: &&AgreementOrder| matches!(operation.act, AgreementAction::OpenDeposit { .. });
+        let opens =
+            |operation: &&AgreementOrder| matches!(operation.act, AgreementAction::OpenDeposit { .. });
         let dates = operations.iter().filter(opens).map(|operation| operation.effective_on);
         self.open_first_day(directory, dates.into_iter().find(|on| *on != BusinessDate::default()), call)
             .await?;
@@ -130,13 +142,16 @@ impl Gateway {
         let route = |operation: AgreementOrder| {
             // Route to the shard that already has a receivable with this id, so that it reports the duplicate
             // even if the debtor differs.
-            let existing_account = confirmed_receivable(&operation).and_then(|id| confirmed.get(&id).copied());
+            let existing_account =
+                confirmed_receivable(&operation).and_then(|id| confirmed.get(&id).copied());
             Ok((shard_of(directory, existing_account.unwrap_or(operation.account_id))?, operation))
         };
         let operations = operations.into_iter().map(route).collect::<Result<Vec<_>, ServeError>>()?;
-        let has_claims = operations.iter().any(|(_, operation)| matches!(operation.act, AgreementAction::Receivable(_)));
+        let has_claims =
+            operations.iter().any(|(_, operation)| matches!(operation.act, AgreementAction::Receivable(_)));
         let sales = operations.iter().enumerate().filter(|(_, (_, operation))| is_sale(operation));
-        let sales: Vec<_> = sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
+        let sales: Vec<_> =
+            sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
         let encode = |operations| AgreementCommand::Orders(operations).encode();
         let mut results = self.submit_orders(operations, kind::AGREEMENTS, encode, call).await?;
         // The lookup missed any customer who has since moved to another shard. On retry, each operation
@@ -151,7 +166,11 @@ impl Gateway {
     }
 
     /// Disburses loans together with their credit decisions. A single shard command does both.
-    async fn disburse_decided(&self, loans: Vec<DecidedLoan>, call: &Call) -> Result<Vec<wire::Result>, ServeError> {
+    async fn disburse_decided(
+        &self,
+        loans: Vec<DecidedLoan>,
+        call: &Call,
+    ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting(Behaviour::FOURTH, call).await?;
         let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
         let operations: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
@@ -164,7 +183,8 @@ impl Gateway {
         let rejections = self.duplicate_decisions(&directory, &decisions, call).await?;
         let loans = self.shards_for(&operations, call).await?.into_iter().zip(loans).collect();
         let encode = |loans| AgreementCommand::Lend(loans).encode();
-        let results = self.submit_orders(without_rejected(&rejections, loans), kind::AGREEMENTS, encode, call).await;
+        let results =
+            self.submit_orders(without_rejected(&rejections, loans), kind::AGREEMENTS, encode, call).await;
         let results = results.map(|results| with_rejections(rejections, results));
         self.settle_allowance(&results, call).await;
         results
@@ -178,8 +198,10 @@ impl Gateway {
         operations: &[AgreementOrder],
         call: &Call,
     ) -> Result<Rejections, ServeError> {
-        let decided =
-            operations.iter().enumerate().filter_map(|(position, operation)| Some((position, recorded_decision(operation)?)));
+        let decided = operations
+            .iter()
+            .enumerate()
+            .filter_map(|(position, operation)| Some((position, recorded_decision(operation)?)));
         let (indexes, ids): (Vec<usize>, Vec<u128>) = decided.unzip();
         let mut rejections = Rejections::new();
         if ids.is_empty() || directory.shards.len() < 2 {
@@ -192,7 +214,9 @@ impl Gateway {
                 |part: &wire::LoanDocuments| part.found.get(index).is_some_and(|one| one.json.is_some());
             let holders: Vec<GroupId> =
                 found.iter().filter(|(_, part)| has_decision(part)).map(|(group, _)| *group).collect();
-            if !holders.is_empty() && !holders.contains(&shard_of(directory, operations[position].account_id)?) {
+            if !holders.is_empty()
+                && !holders.contains(&shard_of(directory, operations[position].account_id)?)
+            {
                 rejections.insert(position, Status::ExistsWithDifferentDecision);
             }
         }
@@ -211,13 +235,15 @@ impl Gateway {
         let mut results = Vec::with_capacity(operations.len());
         for operation in operations {
             let per_shard = directory.shards.iter().map(|shard| (GroupId(shard.group), operation.clone()));
-            let shard_result = self.submit_orders(per_shard.collect(), kind::AGREEMENTS, encode, call).await?;
+            let shard_result =
+                self.submit_orders(per_shard.collect(), kind::AGREEMENTS, encode, call).await?;
             // A rejection takes precedence over success, and `created` over `exists`.
-            let worst = shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {
-                "exists" => 0,
-                "created" => 1,
-                _rejection => 2,
-            });
+            let worst =
+                shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {
+                    "exists" => 0,
+                    "created" => 1,
+                    _rejection => 2,
+                });
             results.push(worst.ok_or_else(not_bootstrapped)?);
         }
         Ok(results)

@@ -1,9 +1,9 @@
 //! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
-use super::{Call, Gateway, not_bootstrapped, malformed_response};
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, wire};
@@ -65,7 +65,9 @@ impl Gateway {
     ) -> Result<Vec<(GroupId, M)>, ServeError> {
         let responses = self.query_all(query, call).await?.into_iter();
         responses
-            .map(|(group, response)| Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?)))
+            .map(|(group, response)| {
+                Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
+            })
             .collect()
     }
 
@@ -113,7 +115,9 @@ impl Gateway {
     ) -> Result<wire::Accounts, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
-        for (indexes, part) in self.query_home_shards::<wire::Accounts>(ids, ShardQuestion::Accounts, call).await? {
+        for (indexes, part) in
+            self.query_home_shards::<wire::Accounts>(ids, ShardQuestion::Accounts, call).await?
+        {
             if part.found.len() != indexes.len() {
                 return Err(malformed_response());
             }
@@ -141,7 +145,9 @@ impl Gateway {
     ) -> Result<wire::Positions, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::Position::default(); ids.ids.len()];
-        for (indexes, part) in self.query_home_shards::<wire::Positions>(ids, ShardQuestion::Positions, call).await? {
+        for (indexes, part) in
+            self.query_home_shards::<wire::Positions>(ids, ShardQuestion::Positions, call).await?
+        {
             if part.found.len() != indexes.len() {
                 return Err(malformed_response());
             }
@@ -181,7 +187,10 @@ impl Gateway {
             .zip(found)
             .filter(|(_, position)| !position.pendings.is_empty())
             .collect();
-        if open.is_empty() || directory.shards.len() < 2 || !self.is_behaviour_active(Behaviour::FIFTH, call).await? {
+        if open.is_empty()
+            || directory.shards.len() < 2
+            || !self.is_behaviour_active(Behaviour::FIFTH, call).await?
+        {
             return Ok(());
         }
         let query = ShardQuestion::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
@@ -213,7 +222,10 @@ impl Gateway {
         let mut transfers = transfers?;
         if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
             let is_in_scope = |transfer: &wire::Transfer| scope.allows_transfer(transfer);
-            transfers.found.iter_mut().for_each(|found| found.transfer = found.transfer.take().filter(is_in_scope));
+            transfers
+                .found
+                .iter_mut()
+                .for_each(|found| found.transfer = found.transfer.take().filter(is_in_scope));
         }
         Ok(transfers)
     }
@@ -223,7 +235,8 @@ impl Gateway {
         if !call.allows_replica_reads && directory.shards.len() > 1 {
             let ids: Vec<TransferId> =
                 ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
-            let found = cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
+            let found =
+                cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
             let message = |record: Option<Transfer>| wire::FoundTransfer {
                 transfer: record.as_ref().map(records::transfer_message),
             };
@@ -234,7 +247,10 @@ impl Gateway {
             self.query_all_as::<wire::Transfers>(&ShardQuestion::Transfers(ids), call).await?
         {
             for (merged, shard_result) in found.iter_mut().zip(part.found) {
-                merged.transfer = merged.transfer.take().or(shard_result.transfer.and_then(cross_shard_transfers::payer_view));
+                merged.transfer = merged
+                    .transfer
+                    .take()
+                    .or(shard_result.transfer.and_then(cross_shard_transfers::payer_view));
             }
         }
         Ok(wire::Transfers { found })
@@ -354,13 +370,19 @@ impl Gateway {
         filter: wire::AccountFilter,
         call: &Call,
     ) -> Result<wire::Transfers, ServeError> {
-        Self::set_audit_subject(|| describe_accounts(&wire::Ids { ids: filter.account_id.into_iter().collect() }));
+        Self::set_audit_subject(|| {
+            describe_accounts(&wire::Ids { ids: filter.account_id.into_iter().collect() })
+        });
         let (query, shards) =
             (&ShardQuestion::AccountTransfers(filter), self.home_shards(records::wide(filter.account_id))?);
         let requests = shards.iter().map(|home| self.read_shard(*home, query, call));
         let mut found: Vec<wire::FoundTransfer> = Vec::new();
         for response in join_all(requests).await {
-            found.extend(peer_request::decode_message::<wire::Transfers>(response?).map_err(ServeError::Unavailable)?.found);
+            found.extend(
+                peer_request::decode_message::<wire::Transfers>(response?)
+                    .map_err(ServeError::Unavailable)?
+                    .found,
+            );
         }
         if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
             found.retain(|found| found.transfer.is_none_or(|transfer| scope.allows_transfer(&transfer)));
@@ -408,7 +430,7 @@ impl Gateway {
             _several => Err(ServeError::Rejected(
                 "internal bank accounts have a part on every shard: use a statement to get the \
                  balance after each entry"
-                .to_owned(),
+                    .to_owned(),
             )),
         }
     }
@@ -482,7 +504,8 @@ fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
 pub(super) fn sum(one: &wire::Account, other: &wire::Account) -> Result<wire::Account, ServeError> {
     let add = |one: Option<wire::Uint128>, other: Option<wire::Uint128>| {
         let sum = records::wide(one).checked_add(records::wide(other));
-        let overflow = || ServeError::Rejected("the parts of an account add up to more than 2^128".to_owned());
+        let overflow =
+            || ServeError::Rejected("the parts of an account add up to more than 2^128".to_owned());
         sum.map(records::halves).ok_or_else(overflow)
     };
     Ok(wire::Account {

@@ -2,11 +2,11 @@
 //! returned, the shards' parts are cross-checked (`cut.rs`), and an inconsistent snapshot is retaken.
 
 use super::clearing_check::{self, Cuts, Imbalances};
-use super::{Call, Gateway, not_bootstrapped, malformed_response};
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::DirectoryBackup;
 use crate::error::ServeError;
 use crate::node::router::RoutedResponse;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use fen_api::wire::{self, PictureMove};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -40,7 +40,9 @@ impl Gateway {
             attempts += 1;
             match self.take_checked_snapshot(&mut previous_imbalance, call).await {
                 Ok(reply) => return Ok(reply),
-                Err(error) if attempts >= ATTEMPTS_MAX || Instant::now() >= call.deadline => return Err(error),
+                Err(error) if attempts >= ATTEMPTS_MAX || Instant::now() >= call.deadline => {
+                    return Err(error);
+                }
                 Err(error) => tracing::info!(fault = %error, "retrying the backup snapshot"),
             }
             // Let the cross-shard steps that had to wait run first.
@@ -82,7 +84,10 @@ impl Gateway {
         let findings = clearing_check::describe_imbalances(&imbalance);
         if !findings.is_empty() && previous_imbalance.as_ref() != Some(&imbalance) {
             *previous_imbalance = Some(imbalance);
-            return Err(ServeError::Unavailable(format!("cross-shard balances do not reconcile: {}", findings.join("; "))));
+            return Err(ServeError::Unavailable(format!(
+                "cross-shard balances do not reconcile: {}",
+                findings.join("; ")
+            )));
         }
         Ok(wire::BackupReply { is_checked: true, faults: findings, ..reply })
     }
@@ -103,7 +108,8 @@ impl Gateway {
             run_step(PictureMove::Take, attempt_deadline).await?;
             if self.read_leader_directory(attempt_deadline).await? != before {
                 return Err(ServeError::Unavailable(
-                    "the cluster directory or the state of a payment file in it keeps changing: retry".to_owned(),
+                    "the cluster directory or the state of a payment file in it keeps changing: retry"
+                        .to_owned(),
                 ));
             }
             Ok(before)
@@ -114,9 +120,7 @@ impl Gateway {
         let (directory, _) = (taken?, resumed?);
         let stored = DirectoryBackup::read(&directory).map_err(|_| malformed_response())?;
         if !stored.directory().shards.iter().map(|shard| GroupId(shard.group)).eq(shards.iter().copied()) {
-            return Err(ServeError::Unavailable(
-                "a shard was added during the snapshot: retry".to_owned(),
-            ));
+            return Err(ServeError::Unavailable("a shard was added during the snapshot: retry".to_owned()));
         }
         if let Some(shard_split) = stored.directory().active_split() {
             let shard = shard_split.shard.group;
@@ -127,7 +131,10 @@ impl Gateway {
         let (mut parts, mut cuts) = (Vec::new(), Cuts::new());
         for (group, finished) in shards.iter().zip(run_step(PictureMove::Finish, deadline).await?) {
             parts.push(wire::BackupPart { group: group.0, node: finished.leader.0 });
-            cuts.push((*group, peer_request::decode_message(finished.bytes).map_err(ServeError::Unavailable)?));
+            cuts.push((
+                *group,
+                peer_request::decode_message(finished.bytes).map_err(ServeError::Unavailable)?,
+            ));
         }
         let cluster_id = self.context.cluster_id().to_owned();
         let reply =
@@ -156,8 +163,10 @@ impl Gateway {
         let mut directory = Vec::new();
         loop {
             let request = wire::PictureRequest { offset: directory.len() as u64, ..Default::default() };
-            let response = self.context.router.request_directory(&PeerRequest::Snapshot(request), deadline).await?;
-            let chunk: wire::BackupPiece = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let response =
+                self.context.router.request_directory(&PeerRequest::Snapshot(request), deadline).await?;
+            let chunk: wire::BackupPiece =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             directory.extend_from_slice(&chunk.content);
             if chunk.content.is_empty() || directory.len() as u64 >= chunk.size {
                 return Ok(directory);

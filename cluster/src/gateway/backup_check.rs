@@ -39,7 +39,8 @@ pub async fn open_in_memory(
         let mut pages = Vec::new();
         for batch in contents.pages.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();
-            pages.extend_from_slice(&reader.read_chunk(What::Pages(wire::BackupPages { ids })).await?.content);
+            pages
+                .extend_from_slice(&reader.read_chunk(What::Pages(wire::BackupPages { ids })).await?.content);
         }
         let mut segments = Vec::new();
         for segment in &contents.segments {
@@ -59,7 +60,10 @@ impl SnapshotSource for Gateway {
         response.map(tonic::Response::into_inner).map_err(|status| ClientError::Refused(status.to_string()))
     }
 
-    async fn read_backup(&self, request: &wire::BackupPieceRequest) -> Result<wire::BackupPiece, ClientError> {
+    async fn read_backup(
+        &self,
+        request: &wire::BackupPieceRequest,
+    ) -> Result<wire::BackupPiece, ClientError> {
         let response = Cluster::read_backup(self, Request::new(request.clone())).await;
         response.map(tonic::Response::into_inner).map_err(|status| ClientError::Refused(status.to_string()))
     }

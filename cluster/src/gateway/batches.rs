@@ -2,11 +2,11 @@
 //! texts from those files, which are stored on every node.
 
 use super::reading_scope::ReadingScope;
-use super::{Call, Gateway, not_bootstrapped, status, malformed_response};
-use crate::peer_request::{self, PeerRequest, ShardQuestion, TextsRequest};
-use crate::command_subjects::{is_standing, needs_approval, file_operation};
+use super::{Call, Gateway, malformed_response, not_bootstrapped, status};
+use crate::command_subjects::{file_operation, is_standing, needs_approval};
 use crate::error::ServeError;
 use crate::node::access::{forbidden, record_rejection};
+use crate::peer_request::{self, PeerRequest, ShardQuestion, TextsRequest};
 use crate::shard::books::parse_rejection;
 use crate::shard::caller::Caller;
 use fen_access::{Mode, Operation};
@@ -68,7 +68,10 @@ impl Batches for Gateway {
         if !self.context.router.directory().is_initialised() {
             return Err(status(not_bootstrapped()));
         }
-        let command = self.authorize_batch_command(command).and_then(|command| self.apply_amount_limit(command)).map_err(status)?;
+        let command = self
+            .authorize_batch_command(command)
+            .and_then(|command| self.apply_amount_limit(command))
+            .map_err(status)?;
         self.check_ledger_scope(&command, &call).await.map_err(status)?;
         let query = PeerRequest::Batch(command.encode().into());
         let response = self.context.router.request_directory(&query, call.deadline).await.map_err(status)?;
@@ -147,7 +150,9 @@ impl Gateway {
         let (directory, caller) = (self.context.router.directory(), Caller::current());
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
         let permissions = principal.and_then(|principal| directory.access.holders().get(principal));
-        let (Some(principal), Some(permissions), Mode::Closed) = (principal, permissions, directory.access.mode()) else {
+        let (Some(principal), Some(permissions), Mode::Closed) =
+            (principal, permissions, directory.access.mode())
+        else {
             return Ok(command);
         };
         let exceeds_limit = |ledger: LedgerCode, amount: Amount| {
@@ -161,7 +166,9 @@ impl Gateway {
                 let sum = if file.ledger.is_zero() { Amount::MAX } else { file.sum };
                 file.needs_release |= exceeds_limit(file.ledger, sum);
             }
-            BatchOrder::Instruct(instruction) if exceeds_limit(instruction.ledger, instruction.amount.unwrap_or_default()) => {
+            BatchOrder::Instruct(instruction)
+                if exceeds_limit(instruction.ledger, instruction.amount.unwrap_or_default()) =>
+            {
                 return Err(forbidden(format!(
                     "{}: the amount exceeds the limit of {principal}: submit it each time as a \
                      payment file, for maker-checker approval",
@@ -228,8 +235,10 @@ impl Gateway {
     ) -> Result<Option<wire::BatchFile>, ServeError> {
         let after = records::halves(records::wide(key).saturating_sub(1));
         let query = wire::BatchQuery { after, message_id: String::new(), limit: 1 };
-        let response = self.context.router.request_directory(&PeerRequest::Batches(query), call.deadline).await?;
-        let list: wire::BatchList = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        let response =
+            self.context.router.request_directory(&PeerRequest::Batches(query), call.deadline).await?;
+        let list: wire::BatchList =
+            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
         let file = list.entries.into_iter().next().and_then(|entry| entry.file);
         Ok(file.filter(|file| file.key == key))
     }
@@ -244,7 +253,8 @@ impl Gateway {
     fn has_role_for(&self, operation: Operation) -> bool {
         let directory = self.context.router.directory();
         let principal = Caller::current().and_then(|caller| caller.principal.clone());
-        directory.access.mode() != Mode::Closed || directory.access.authorize(principal.as_ref(), operation).is_ok()
+        directory.access.mode() != Mode::Closed
+            || directory.access.authorize(principal.as_ref(), operation).is_ok()
     }
 
     /// Returns how much of the payment files the caller may see. A caller who closes days sees which files
@@ -275,9 +285,13 @@ impl Gateway {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let mut list = wire::BatchList::default();
         loop {
-            let response =
-                self.context.router.request_directory(&PeerRequest::Batches(query.clone()), call.deadline).await?;
-            let page: wire::BatchList = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let response = self
+                .context
+                .router
+                .request_directory(&PeerRequest::Batches(query.clone()), call.deadline)
+                .await?;
+            let page: wire::BatchList =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             let is_last = page.entries.len() < limit;
             query.after = page.entries.last().and_then(|entry| entry.file.as_ref()?.key);
             list.entries.extend(page.entries.into_iter().filter_map(|entry| visibility.filter(entry)));
@@ -311,7 +325,8 @@ impl Gateway {
         loop {
             let directory_query = PeerRequest::StandingInstructions(query.clone());
             let response = self.context.router.request_directory(&directory_query, call.deadline).await?;
-            let mut page: wire::StandingList = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let mut page: wire::StandingList =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             let is_last = page.instructions.len() < limit;
             query.after = page.instructions.last().map(|last| last.name.clone()).unwrap_or_default();
             match &visibility {
@@ -370,7 +385,8 @@ impl Gateway {
                 return Ok(found);
             }
         }
-        for (_group, part) in self.query_all_as::<wire::MovedReply>(&ShardQuestion::Moved(query), call).await?
+        for (_group, part) in
+            self.query_all_as::<wire::MovedReply>(&ShardQuestion::Moved(query), call).await?
         {
             if part.account_id.is_some() && part.amounts.len() == found.amounts.len() {
                 found = part;

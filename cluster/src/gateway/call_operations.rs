@@ -8,14 +8,21 @@ use fen_json::report::Report;
 pub(crate) use super::rest::routes::CallAccess;
 
 /// Returns a call's operation and its display name: `Ledger/CreateTransfers`, or the route.
-pub(crate) fn classify<'a>(method: &Method, path: &'a str, matched: Option<&'a str>) -> (CallAccess, &'a str) {
+pub(crate) fn classify<'a>(
+    method: &Method,
+    path: &'a str,
+    matched: Option<&'a str>,
+) -> (CallAccess, &'a str) {
     // Health checks and reflection are open to every authenticated caller.
     if path.starts_with("/grpc.health.") || path.starts_with("/grpc.reflection.") {
         return (CallAccess::Unrestricted, path);
     }
     match path.strip_prefix("/fen.v1.") {
         Some(call) => (classify_grpc(call), call),
-        None => (matched.map_or(CallAccess::Unknown, |route| classify_rest(method, route)), matched.unwrap_or(path)),
+        None => (
+            matched.map_or(CallAccess::Unknown, |route| classify_rest(method, route)),
+            matched.unwrap_or(path),
+        ),
     }
 }
 

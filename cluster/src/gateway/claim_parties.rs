@@ -49,7 +49,8 @@ impl Parties {
         if self.restriction(assignment.from).is_some() {
             return Some(Status::CustomerMayNotPay);
         }
-        let holds = self.agreements.get(&assignment.from).map_or(&[][..], |agreement| agreement.holds.as_slice());
+        let holds =
+            self.agreements.get(&assignment.from).map_or(&[][..], |agreement| agreement.holds.as_slice());
         let is_held = holds.iter().any(|hold| assignment.with_recourse || hold.minor().is_none());
         is_held.then_some(Status::ExceedsHolds)
     }
@@ -101,12 +102,15 @@ impl Gateway {
         };
         let claims = || {
             let claims = operations.iter().enumerate();
-            claims.filter_map(|(index, operation)| Some((index, operation.account_id, receivable_of(operation)?)))
+            claims.filter_map(|(index, operation)| {
+                Some((index, operation.account_id, receivable_of(operation)?))
+            })
         };
         let remote_holders = claims().flat_map(|(_, debtor, operation)| {
             let holders = operation.act.holders().into_iter();
-            holders
-                .filter(move |holder| shard(*holder).is_some_and(|holder_shard| shard(debtor) != Some(holder_shard)))
+            holders.filter(move |holder| {
+                shard(*holder).is_some_and(|holder_shard| shard(debtor) != Some(holder_shard))
+            })
         });
         let remote_holders: BTreeSet<AccountId> = remote_holders.collect();
         if remote_holders.is_empty() || !self.is_behaviour_active(Behaviour::FIFTH, call).await? {

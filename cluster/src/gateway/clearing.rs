@@ -8,10 +8,10 @@
 //! If a shard's leader runs an earlier release, the shards are read twice instead. The posted sums of a
 //! clearing account never decrease, so a value that is equal in both reads was constant in between.
 
-use super::clearing_check::{Cuts, AppliedSteps};
+use super::clearing_check::{AppliedSteps, Cuts};
 use super::{Call, Gateway};
-use crate::peer_request::{self, ShardQuestion};
 use crate::error::ServeError;
+use crate::peer_request::{self, ShardQuestion};
 use crate::shard::tally::{SettledSum, shard_pair};
 use fen_api::wire::PictureMove;
 use fen_api::{records, wire};
@@ -54,14 +54,18 @@ impl Gateway {
             attempts += 1;
             match self.consistent_cut(call).await {
                 Ok(cut) => break cut,
-                Err(error) if attempts >= CUT_ATTEMPTS_MAX || Instant::now() + RETRY_DELAY >= call.deadline => {
+                Err(error)
+                    if attempts >= CUT_ATTEMPTS_MAX || Instant::now() + RETRY_DELAY >= call.deadline =>
+                {
                     return sum_failed(&error);
                 }
                 Err(_retryable) => tokio::time::sleep(RETRY_DELAY).await,
             }
         };
         let (count, imbalances) = reconcile(&parts, &applied_steps);
-        let descriptions = self.describe_one_sided(&parts, imbalances.iter().map(|(account, _)| *account).collect(), call).await;
+        let descriptions = self
+            .describe_one_sided(&parts, imbalances.iter().map(|(account, _)| *account).collect(), call)
+            .await;
         (count, imbalances.into_iter().map(|(_, error)| error).chain(descriptions).collect())
     }
 
@@ -70,14 +74,16 @@ impl Gateway {
     async fn consistent_cut(&self, call: &Call) -> Result<(Parts, AppliedSteps), ServeError> {
         let cut_id = crate::node::identity::random_id();
         let cut_deadline = call.deadline.min(Instant::now() + CUT_TIMEOUT);
-        let cut_call = Call::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
+        let cut_call =
+            Call::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
         let result = async {
             self.step_all_shards(cut_id, PictureMove::StandStill, cut_deadline).await?;
             let parts = self.clearing_parts(&cut_call).await?;
             let cut = |(group, part): &(GroupId, wire::ClearingPart)| {
                 (*group, part.cut.clone().unwrap_or_default())
             };
-            let applied_steps = self.applied_steps(&parts.iter().map(cut).collect::<Cuts>(), &cut_call).await?;
+            let applied_steps =
+                self.applied_steps(&parts.iter().map(cut).collect::<Cuts>(), &cut_call).await?;
             Ok::<_, ServeError>((parts, applied_steps))
         };
         let result = result.await;
@@ -139,19 +145,30 @@ impl Gateway {
             let Ok(responses) = self.query_all(&ShardQuestion::AccountTransfers(filter), call).await else {
                 continue;
             };
-            let pages =
-                responses.into_iter().filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
+            let pages = responses
+                .into_iter()
+                .filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
             let candidates = find_one_sided(account, &pages.collect::<Vec<_>>(), parts);
             // The two sides record a transfer at different times, so its counterpart may be older than the
             // scanned records.
-            let ids = candidates.iter().take(EVENTS_MAX).filter_map(|candidate| records::halves(candidate.leg)).collect();
+            let ids = candidates
+                .iter()
+                .take(EVENTS_MAX)
+                .filter_map(|candidate| records::halves(candidate.leg))
+                .collect();
             let query = ShardQuestion::Transfers(wire::Ids { ids });
             let Ok(responses) = self.query_all(&query, call).await else { continue };
-            let found =
-                responses.into_iter().filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
+            let found = responses
+                .into_iter()
+                .filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
             let found: Vec<wire::Transfer> =
                 found.flat_map(|page| page.found).filter_map(|found| found.transfer).collect();
-            descriptions.extend(candidates.into_iter().filter(|candidate| !candidate.has_counterpart_in(account, &found)).map(|candidate| candidate.message));
+            descriptions.extend(
+                candidates
+                    .into_iter()
+                    .filter(|candidate| !candidate.has_counterpart_in(account, &found))
+                    .map(|candidate| candidate.message),
+            );
         }
         descriptions.truncate(REPORTED_MAX);
         descriptions
@@ -206,8 +223,9 @@ fn find_one_sided(account: u128, pages: &[wire::Transfers], parts: &Parts) -> Ve
     let steps = parts.iter().filter_map(|(_, part)| part.cut.as_ref()).flat_map(|cut| &cut.steps);
     let pending_legs: BTreeSet<u128> = steps.map(|step| records::wide(step.leg)).collect();
     let is_conclusive = |leg: &u128, timestamp: u64| timestamp > oldest && !pending_legs.contains(leg);
-    let credits =
-        arrived.iter().filter(|(leg, record)| !sent.contains_key(leg) && is_conclusive(leg, record.timestamp));
+    let credits = arrived
+        .iter()
+        .filter(|(leg, record)| !sent.contains_key(leg) && is_conclusive(leg, record.timestamp));
     let credits = credits.map(|(leg, record)| {
         let message = format!(
             "shard {target} has credited {} to account {} at {}, and shard {source} has no debit for it",
@@ -324,8 +342,9 @@ mod tests {
             }],
             ..wire::ClearingPart::default()
         };
-        let check =
-            |source, target| reconcile(&vec![(GroupId(1), source), (GroupId(2), target)], &AppliedSteps::new());
+        let check = |source, target| {
+            reconcile(&vec![(GroupId(1), source), (GroupId(2), target)], &AppliedSteps::new())
+        };
         let (none, sent) = ((0, 0), part(0, 9, (2, 7), (0, 0)));
         assert_eq!(check(sent.clone(), part(9, 0, none, (2, 7))), (2, Vec::new()));
         assert!(check(sent.clone(), part(8, 0, none, (2, 7))).1[0].1.contains("debited 8 and credited 9"));
@@ -374,6 +393,9 @@ mod tests {
         assert_eq!(found.iter().map(|candidate| &*candidate.message).collect::<Vec<_>>(), [message]);
         let debit = transfer(leg(7), 0, (1122, account), TransferFlags::TO_ELSEWHERE).transfer.unwrap();
         let credit = transfer(leg(7), 0, (account, 1124), TransferFlags::NONE).transfer.unwrap();
-        assert!(!found[0].has_counterpart_in(account, &[credit]) && found[0].has_counterpart_in(account, &[debit]));
+        assert!(
+            !found[0].has_counterpart_in(account, &[credit])
+                && found[0].has_counterpart_in(account, &[debit])
+        );
     }
 }

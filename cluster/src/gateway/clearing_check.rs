@@ -6,8 +6,8 @@
 //! has not yet learned of. Those are looked up on the other side, as of that side's cut.
 
 use super::{Call, Gateway};
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::error::ServeError;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::shard::tally::shard_pair;
 use fen_api::{records, wire};
 use fen_book::clearing::is_clearing;
@@ -28,7 +28,11 @@ pub(super) type Cuts = Vec<(GroupId, wire::PictureCut)>;
 impl Gateway {
     /// Returns the clearing accounts that do not balance, or `None` if a shard's leader runs a release that
     /// does not report cuts.
-    pub(super) async fn compare_cuts(&self, cuts: &Cuts, call: &Call) -> Result<Option<Imbalances>, ServeError> {
+    pub(super) async fn compare_cuts(
+        &self,
+        cuts: &Cuts,
+        call: &Call,
+    ) -> Result<Option<Imbalances>, ServeError> {
         if cuts.iter().any(|(_, cut)| cut.clock == 0) {
             return Ok(None);
         }
@@ -44,7 +48,8 @@ impl Gateway {
             for ids in record_ids.chunks(EVENTS_MAX) {
                 let request = PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: ids.to_vec() }));
                 let response = self.context.router.request(*group, &request, call.deadline).await?;
-                let found: wire::Transfers = peer_request::decode_message(response.bytes).map_err(ServeError::Unavailable)?;
+                let found: wire::Transfers =
+                    peer_request::decode_message(response.bytes).map_err(ServeError::Unavailable)?;
                 // A payment has the same id on both sides. The payee's record is the applied step.
                 let is_leg = |record: &wire::Transfer| {
                     is_clearing(AccountId::new(records::wide(record.debit_account_id)))

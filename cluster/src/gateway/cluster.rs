@@ -1,13 +1,13 @@
 //! The `Cluster` gRPC service: cluster status and administration.
 
 use super::{Call, Gateway, TIMEOUT_MAX, status};
-use crate::peer_request::ShardQuestion;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{DirectoryChange, NodeEntry};
 use crate::error::ServeError;
+use crate::peer_request::ShardQuestion;
 use crate::shard::caller::Caller;
-use fen_api::report::EventKind;
 use fen_api::problems::name;
+use fen_api::report::EventKind;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_net::NodeId;
@@ -207,7 +207,8 @@ impl Gateway {
     pub(super) fn record_operator_action(&self, action: &str) {
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
-        let text = principal.map_or_else(|| action.to_owned(), |principal| format!("{action} (by {principal})"));
+        let text =
+            principal.map_or_else(|| action.to_owned(), |principal| format!("{action} (by {principal})"));
         self.context.router.recent().record(EventKind::Order, text);
     }
 

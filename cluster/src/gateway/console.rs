@@ -12,10 +12,10 @@ use axum::Router;
 use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
 use fen_access::token::TokenError;
 use fen_access::{Mode, Principal};
-use fen_api::report::{ClusterReport, NodeReport};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
+use fen_api::report::{ClusterReport, NodeReport};
 use fen_api::{Client, ClientOptions, Network, wire};
-use fen_console::{Host, Login, User, Credential, all_permissions};
+use fen_console::{Credential, Host, Login, User, all_permissions};
 use fen_net::CertificateId;
 use futures_util::future::{BoxFuture, join_all};
 use hyper::body::Incoming;
@@ -71,7 +71,11 @@ impl NodeHost {
     }
 
     /// Builds the peer identity and headers that authenticate a connection to the services.
-    fn credentials_for(&self, connection: &Extensions, proof: Credential<'_>) -> Result<(Peer, HeaderMap), String> {
+    fn credentials_for(
+        &self,
+        connection: &Extensions,
+        proof: Credential<'_>,
+    ) -> Result<(Peer, HeaderMap), String> {
         let peer = connection.get::<Peer>();
         let from = peer.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |peer| peer.from);
         let mut headers = HeaderMap::new();
@@ -86,7 +90,8 @@ impl NodeHost {
                 PresentedCredential::NoCertificate
             }
             (Credential::Link { principal, certificate }, _) => {
-                let principal = (!principal.is_empty()).then(|| principal.parse::<Principal>()).transpose()?;
+                let principal =
+                    (!principal.is_empty()).then(|| principal.parse::<Principal>()).transpose()?;
                 PresentedCredential::Link(principal, certificate.map(CertificateId::from_text))
             }
         };
@@ -105,7 +110,10 @@ impl NodeHost {
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES);
         let channel: Channel = endpoint.connect_with_connector_lazy(connect);
-        Client::over(channel, ClientOptions { patience: REQUEST_TIMEOUT, attempt: REQUEST_TIMEOUT, security: None })
+        Client::over(
+            channel,
+            ClientOptions { patience: REQUEST_TIMEOUT, attempt: REQUEST_TIMEOUT, security: None },
+        )
     }
 
     async fn collect_reports(&self) -> ClusterReport {
@@ -136,7 +144,10 @@ impl NodeHost {
 }
 
 /// Extracts a node's status from its report. A node of an earlier release responds without a report.
-fn status_from_report(node: u64, report: &Result<Option<NodeReport>, ServeError>) -> Result<NodeStatusResponse, String> {
+fn status_from_report(
+    node: u64,
+    report: &Result<Option<NodeReport>, ServeError>,
+) -> Result<NodeStatusResponse, String> {
     match report {
         Ok(Some(report)) => Ok((report.status.clone().unwrap_or_default(), report.health.clone())),
         Ok(None) => Ok((wire::StatusReply { node, ..wire::StatusReply::default() }, None)),
@@ -163,21 +174,30 @@ async fn serve(stream: DuplexStream, services: Router, peer: Peer, headers: Head
 impl Host for NodeHost {
     fn authenticate(&self, connection: &Extensions, proof: Credential<'_>) -> Result<User, String> {
         let (peer, headers) = self.credentials_for(connection, proof)?;
-        let caller = authenticate(&self.context, Some(&peer), &headers).map_err(|rejection| rejection.reason)?;
+        let caller =
+            authenticate(&self.context, Some(&peer), &headers).map_err(|rejection| rejection.reason)?;
         let directory = self.context.router.directory();
         let permissions = match (directory.access.mode(), &caller.principal) {
             // Watched mode does not block any action, so the console offers all of them.
             (Mode::Open | Mode::Watched, _) => all_permissions(),
             (Mode::Closed, Some(principal)) => directory.access.permissions(principal),
             (Mode::Closed, None) => {
-                return Err("not authenticated: use a certificate from `fen access issue`, a token or a login link"
-                    .to_owned());
+                return Err(
+                    "not authenticated: use a certificate from `fen access issue`, a token or a login link"
+                        .to_owned(),
+                );
             }
         };
         let principal = caller.principal.as_ref().map(Principal::to_string).unwrap_or_default();
         let client = self.client(peer, headers);
         let ledger = Arc::new(Network::on(Handle::current(), client.clone()));
-        Ok(User { principal, permissions, customers: Some(ledger.clone()), books: ledger, cluster: Some(client) })
+        Ok(User {
+            principal,
+            permissions,
+            customers: Some(ledger.clone()),
+            books: ledger,
+            cluster: Some(client),
+        })
     }
 
     fn is_secure(&self) -> bool {

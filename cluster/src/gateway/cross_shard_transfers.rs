@@ -1,10 +1,10 @@
 //! Presents cross-shard transfers as clients see them: from payer to payee. A payment's record is sufficient
 //! by itself; for a reserved transfer, the reservation on the source is merged with the leg on the target.
 
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::error::ServeError;
 use crate::node::router::Router;
-use crate::shard::cross_shard_transfer::steps::{self, LegDecision, Disposition};
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
 use crate::shard::cross_shard_transfer::submit::status_on_retry;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
@@ -17,7 +17,8 @@ use std::collections::BTreeMap;
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
-const POST_OR_VOID: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+const POST_OR_VOID: TransferFlags =
+    TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 fn malformed_response() -> ServeError {
     ServeError::Unavailable("malformed response from a shard".to_owned())
@@ -65,9 +66,11 @@ async fn lookup_records(
     }
     let wire_ids = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
     for (_group, response) in
-        broadcast(router, &PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: wire_ids })), deadline).await?
+        broadcast(router, &PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: wire_ids })), deadline)
+            .await?
     {
-        let part: wire::Transfers = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        let part: wire::Transfers =
+            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
         if part.found.len() != ids.len() {
             return Err(malformed_response());
         }
@@ -133,34 +136,45 @@ pub(super) async fn submit_cross_shard(
     batch: Bytes,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    let response_bytes = router.request(source, &PeerRequest::CrossShard(batch.clone()), deadline).await?.bytes;
+    let response_bytes =
+        router.request(source, &PeerRequest::CrossShard(batch.clone()), deadline).await?.bytes;
     let mut results = steps::results(&response_bytes).ok_or_else(malformed_response)?;
     if results.iter().all(|(_, finality)| *finality == Disposition::Final) {
         // The response is already in the client format.
         return Ok(response_bytes);
     }
     let mut events = steps::copy::<Transfer>(&batch).ok_or_else(malformed_response)?;
-    let needing_code = results.iter().enumerate().filter(|(_, (_, finality))| *finality == Disposition::NeedsCode);
+    let needing_code =
+        results.iter().enumerate().filter(|(_, (_, finality))| *finality == Disposition::NeedsCode);
     let needing_code: Vec<usize> = needing_code.map(|(index, _)| index).collect();
     if !needing_code.is_empty() {
-        let payees: Vec<AccountId> = needing_code.iter().map(|index| events[*index].credit_account_id).collect();
+        let payees: Vec<AccountId> =
+            needing_code.iter().map(|index| events[*index].credit_account_id).collect();
         for (index, code) in needing_code.iter().zip(account_codes(router, &payees, deadline).await?) {
             events[*index] = steps::with_payee_code(&events[*index], code);
         }
         let resubmitted: Vec<Transfer> = needing_code.iter().map(|index| events[*index]).collect();
         let resubmitted = Bytes::copy_from_slice(resubmitted.as_bytes());
-        let response_bytes = router.request(source, &PeerRequest::CrossShard(resubmitted), deadline).await?.bytes;
-        for (index, result) in needing_code.into_iter().zip(steps::results(&response_bytes).ok_or_else(malformed_response)?) {
+        let response_bytes =
+            router.request(source, &PeerRequest::CrossShard(resubmitted), deadline).await?.bytes;
+        for (index, result) in
+            needing_code.into_iter().zip(steps::results(&response_bytes).ok_or_else(malformed_response)?)
+        {
             results[index] = result;
         }
     }
     let duplicates = results.iter().zip(&events).filter(|((_, finality), _)| *finality == Disposition::Known);
     let requested = duplicates.filter_map(|(_, event)| steps::unmark_cross_shard(event));
-    let requested: Vec<(Transfer, u32)> = requested.map(|(requested, target)| (steps::plain(&requested), target)).collect();
+    let requested: Vec<(Transfer, u32)> =
+        requested.map(|(requested, target)| (steps::plain(&requested), target)).collect();
     let mut duplicate_results = results_of_duplicates(router, &requested, deadline).await?.into_iter();
     let mut packed = BytesMut::with_capacity(response_bytes.len());
     for (result, finality) in results {
-        let result = if finality == Disposition::Known { duplicate_results.next().ok_or_else(malformed_response)? } else { result };
+        let result = if finality == Disposition::Known {
+            duplicate_results.next().ok_or_else(malformed_response)?
+        } else {
+            result
+        };
         records::pack_result(&mut packed, result);
     }
     Ok(packed.freeze())
@@ -187,8 +201,9 @@ async fn account_codes(
         let ids =
             indices.iter().map(|index| records::halves(accounts[*index].get()).unwrap_or_default()).collect();
         let request = PeerRequest::Read(ShardQuestion::Accounts(wire::Ids { ids }));
-        let part: wire::Accounts = peer_request::decode_message(router.request(group, &request, deadline).await?.bytes)
-            .map_err(ServeError::Unavailable)?;
+        let part: wire::Accounts =
+            peer_request::decode_message(router.request(group, &request, deadline).await?.bytes)
+                .map_err(ServeError::Unavailable)?;
         for (index, entry) in indices.into_iter().zip(part.found) {
             let found = entry.account.and_then(|account| u16::try_from(account.code).ok());
             codes[index] = found.map_or(Code::ZERO, Code::new);
@@ -225,7 +240,8 @@ async fn rejection_result(
     deadline: Instant,
 ) -> Result<PackedResult, ServeError> {
     let ids = wire::Ids { ids: vec![records::halves(transfer.id.get()).unwrap_or_default()] };
-    let response = router.request(GroupId(target), &PeerRequest::Read(ShardQuestion::Verdicts(ids)), deadline).await?;
+    let response =
+        router.request(GroupId(target), &PeerRequest::Read(ShardQuestion::Verdicts(ids)), deadline).await?;
     let verdicts = steps::copy::<LegDecision>(&response.bytes).ok_or_else(malformed_response)?;
     let verdict = verdicts.first().ok_or_else(malformed_response)?;
     // The transfer never reached this target: the first attempt named a customer of another shard, which

@@ -35,11 +35,14 @@ impl Gateway {
         for (index, account) in
             orders.iter().enumerate().filter_map(|(index, order)| Some((index, closed_account(order)?)))
         {
-            let receivables = self.documents(&Report::AccountReceivables(account), &call.leaders_only()).await?;
+            let receivables =
+                self.documents(&Report::AccountReceivables(account), &call.leaders_only()).await?;
             let name = account.to_string();
             let is_holder = |json: &String| {
                 let receivable = serde_json::from_str::<ReceivableResponse>(json);
-                receivable.is_ok_and(|receivable| receivable.holdings.iter().any(|holding| holding.account_id == name))
+                receivable.is_ok_and(|receivable| {
+                    receivable.holdings.iter().any(|holding| holding.account_id == name)
+                })
             };
             if receivables.iter().flatten().flatten().any(is_holder) {
                 indices.push(index);

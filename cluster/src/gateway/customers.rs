@@ -6,9 +6,9 @@
 use super::all_shards::describe_ids;
 use super::reading_scope::ReadingScope;
 use super::{Call, Gateway};
-use crate::peer_request::{self, ShardQuestion};
 use crate::clock::ProposalClock as _;
 use crate::error::ServeError;
+use crate::peer_request::{self, ShardQuestion};
 use fen_access::Operation;
 use fen_access::request::AccessReply;
 use fen_api::wire;
@@ -28,7 +28,9 @@ fn subject(request: &CustomerRequest) -> String {
         CustomerRequest::Change(changes) => {
             describe_customers(&changes.iter().map(|(customer, _)| *customer).collect::<Vec<_>>())
         }
-        CustomerRequest::Read(customer) | CustomerRequest::Erase(customer) => describe_customers(&[*customer]),
+        CustomerRequest::Read(customer) | CustomerRequest::Erase(customer) => {
+            describe_customers(&[*customer])
+        }
         CustomerRequest::Purposes(_) => "what payments are for".to_owned(),
         CustomerRequest::Explain { payer, .. } => format!("what a payment of customer {payer} is for"),
         // The search text is a personal name, so omit it.
@@ -95,8 +97,10 @@ impl Gateway {
                 | CustomerRequest::Copy(_) => Vec::new(),
             };
             let lookup_ids = customer_ids.clone();
-            let entries =
-                self.context.with_customer_store(move |store| store.sealed(EntryKind::Customer, &lookup_ids)).await?;
+            let entries = self
+                .context
+                .with_customer_store(move |store| store.sealed(EntryKind::Customer, &lookup_ids))
+                .await?;
             let accounts = self.account_visibility(&customer_ids, &scope, call).await?;
             // A customer with neither an account nor an entry is new, and any caller may create them.
             let is_in_scope = |customer: &u64| match accounts.get(customer) {
@@ -127,7 +131,8 @@ impl Gateway {
                 let visible_customers = self.visible_customers(customers, call).await?;
                 let all = customers.iter().zip(names);
                 CustomerReply::Names(
-                    all.map(|(customer, name)| name.filter(|_| visible_customers.contains(customer))).collect(),
+                    all.map(|(customer, name)| name.filter(|_| visible_customers.contains(customer)))
+                        .collect(),
                 )
             }
             (_, CustomerReply::Found(mut found)) => {
@@ -168,7 +173,8 @@ impl Gateway {
             // All accounts of a customer are on one shard.
             for home in self.home_shards(u128::from(*customer) << 64)? {
                 let response = self.read_shard(home, &query, call).await?;
-                let part: wire::AccountsPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+                let part: wire::AccountsPart =
+                    peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
                 for account in part.accounts {
                     found = Some(found.unwrap_or(false) || scope.allows(account.ledger, 0));
                 }

@@ -9,13 +9,13 @@
 //! **Invariant.** Two concurrent calls, on any nodes, never consume the same remaining allowance.
 
 use super::{Call, Gateway, malformed_response};
-use crate::peer_request::{PeerRequest, ShardQuestion};
 use crate::command_subjects::{self, MovedAmount, OrderDetails, ReservationDetails};
 use crate::directory::Directory;
 use crate::directory::command_content::{CommandContent, GatewayFacts};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::shard::caller::{DailyAllowance, Caller};
+use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::shard::caller::{Caller, DailyAllowance};
 use crate::shard::cross_shard_transfer::steps::kind;
 use bytes::Bytes;
 use fen_access::allowed_sums::{self, SumCommand, SumOutcome, SumReply};
@@ -47,7 +47,10 @@ impl EventOutcomes for (Bytes, Option<NodeId>) {
     fn applied(&self, include_existing: bool) -> Vec<bool> {
         let exists = CreateTransferStatus::Exists.number();
         let results = records::unpack_results(&self.0).unwrap_or_default();
-        results.iter().map(|result| result.status == 0 || (include_existing && result.status == exists)).collect()
+        results
+            .iter()
+            .map(|result| result.status == 0 || (include_existing && result.status == exists))
+            .collect()
     }
 }
 
@@ -110,7 +113,8 @@ impl Gateway {
     ) -> Result<(Result<(), Rejection>, Option<DailyAllowance>), ServeError> {
         let mut facts = GatewayFacts::of(directory);
         let has_daily_limits = directory.behaviour >= Behaviour::FIFTH.get();
-        let has_limit = has_daily_limits && directory.access.holders().get(principal).is_some_and(EffectivePermissions::has_daily_limit);
+        let has_limit = has_daily_limits
+            && directory.access.holders().get(principal).is_some_and(EffectivePermissions::has_daily_limit);
         let first = directory.shards.first().map(|shard| GroupId(shard.group));
         // A single shard enforces the limit by itself.
         let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
@@ -123,7 +127,9 @@ impl Gateway {
         if let Some(only) = first.filter(|_| is_approval && has_limit && totals_shard.is_none()) {
             facts.moved = self.allowed_today(only, directory.access.person_of(principal), call).await?;
         }
-        let Some(totals_shard) = totals_shard else { return Ok((content.authorise(&facts.authoriser(Some(principal), approval)), None)) };
+        let Some(totals_shard) = totals_shard else {
+            return Ok((content.authorise(&facts.authoriser(Some(principal), approval)), None));
+        };
         let moved = content.moved(&facts);
         if moved.iter().flatten().all(|(_, _, amount)| *amount == 0) {
             return Ok((content.authorise(&facts.authoriser(Some(principal), approval)), None));
@@ -138,7 +144,8 @@ impl Gateway {
             let decision = content.authorise(&facts.authoriser(Some(principal), approval));
             if let Err(rejection) = decision {
                 if is_fresh {
-                    let is_retry = self.was_already_applied(content, &facts, (principal, approval), call).await?;
+                    let is_retry =
+                        self.was_already_applied(content, &facts, (principal, approval), call).await?;
                     return Ok((if is_retry { Ok(()) } else { Err(rejection) }, None));
                 }
                 // This node's cached totals may be from yesterday, or include amounts that were never
@@ -154,14 +161,18 @@ impl Gateway {
                 known: cached_totals.clone(),
                 amounts: sum_events(events.iter().flatten()),
             };
-            let SumReply { outcome, sums } = self.submit_sum_command(totals_shard, &reserve_command, call).await?;
+            let SumReply { outcome, sums } =
+                self.submit_sum_command(totals_shard, &reserve_command, call).await?;
             *cached_totals = sums;
             if outcome != SumOutcome::Changed {
                 let is_repeated = outcome == SumOutcome::Before;
                 if is_repeated {
                     keep_posted(&mut events, &moved);
                 }
-                return Ok((Ok(()), Some(DailyAllowance { person: user, command, events, is_retry: is_repeated })));
+                return Ok((
+                    Ok(()),
+                    Some(DailyAllowance { person: user, command, events, is_retry: is_repeated }),
+                ));
             }
             is_fresh = true;
         }
@@ -169,7 +180,11 @@ impl Gateway {
 
     /// Releases the amounts that were reserved for the caller's command but not moved, once its response
     /// arrives. Without a response the outcome is unknown, so they stay reserved.
-    pub(super) async fn settle_allowance<T: EventOutcomes>(&self, result: &Result<T, ServeError>, call: &Call) {
+    pub(super) async fn settle_allowance<T: EventOutcomes>(
+        &self,
+        result: &Result<T, ServeError>,
+        call: &Call,
+    ) {
         let Some(allowed) = Caller::current().and_then(|caller| caller.take_allowance()) else { return };
         let outcomes = match result {
             Ok(response) => response.applied(allowed.is_retry),
@@ -188,7 +203,8 @@ impl Gateway {
 
     async fn release_unapplied(&self, allowed: DailyAllowance, outcomes: &[bool], call: &Call) {
         let DailyAllowance { person: user, command, events, .. } = allowed;
-        let unapplied = events.iter().enumerate().filter(|(index, _)| !outcomes.get(*index).unwrap_or(&false));
+        let unapplied =
+            events.iter().enumerate().filter(|(index, _)| !outcomes.get(*index).unwrap_or(&false));
         let amounts = sum_events(unapplied.flat_map(|(_, event)| event));
         let totals_shard = self.context.router.directory().shards.first().map(|shard| GroupId(shard.group));
         if let Some(totals_shard) = totals_shard.filter(|_| !amounts.is_empty()) {
@@ -200,7 +216,12 @@ impl Gateway {
         }
     }
 
-    async fn submit_sum_command(&self, totals_shard: GroupId, command: &SumCommand, call: &Call) -> Result<SumReply, ServeError> {
+    async fn submit_sum_command(
+        &self,
+        totals_shard: GroupId,
+        command: &SumCommand,
+        call: &Call,
+    ) -> Result<SumReply, ServeError> {
         let body = Bytes::from(serde_json::to_vec(command).map_err(|_| malformed_response())?);
         let request = PeerRequest::Submit(PackedCommand { kind: kind::DAY_SUM, body });
         // The totals are updated as the cluster itself, which needs no role.
@@ -264,7 +285,9 @@ impl Gateway {
             return Ok(());
         }
         let ids = super::execute::ids(posted.iter().map(|pending| pending.get()));
-        for (_group, response) in self.query_all(&ShardQuestion::Reservations(ids), &call.leaders_only()).await? {
+        for (_group, response) in
+            self.query_all(&ShardQuestion::Reservations(ids), &call.leaders_only()).await?
+        {
             let part: Vec<Option<ReservationDetails>> =
                 serde_json::from_slice(&response).map_err(|_| malformed_response())?;
             let open = posted.iter().zip(part).filter_map(|(pending, details)| Some((*pending, details?)));
@@ -282,7 +305,8 @@ impl Gateway {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
         let request = ShardQuestion::Details(wire::LoanBatch { command });
         for (_group, response) in self.query_all(&request, &call.leaders_only()).await? {
-            let part: Vec<OrderDetails> = serde_json::from_slice(&response).map_err(|_| malformed_response())?;
+            let part: Vec<OrderDetails> =
+                serde_json::from_slice(&response).map_err(|_| malformed_response())?;
             for (order, details) in orders.iter().zip(part).filter(|(_, details)| details.ledger != 0) {
                 facts.loans.insert(order.id, details);
             }
@@ -314,7 +338,9 @@ impl Gateway {
                 let ids: BTreeSet<u128> = orders.iter().map(|order| order.id).collect();
                 let request = ShardQuestion::LoansHere(super::execute::ids(ids.iter().copied()));
                 let mut found = BTreeSet::new();
-                for (_group, local_ids) in self.query_all_as::<wire::Ids>(&request, &call.leaders_only()).await? {
+                for (_group, local_ids) in
+                    self.query_all_as::<wire::Ids>(&request, &call.leaders_only()).await?
+                {
                     found.extend(local_ids.ids.into_iter().map(|id| records::wide(Some(id))));
                 }
                 Ok(found == ids)

@@ -16,7 +16,7 @@ use crate::error::ServeError;
 use crate::gateway::reading_scope::loan_ledger_and_product;
 use crate::gateway::receivables::{accounts_of, receivable_of};
 use crate::shard::kind;
-use fen_access::check::{EffectivePermissions, Coverage, EventAttributes};
+use fen_access::check::{Coverage, EffectivePermissions, EventAttributes};
 use fen_access::request::ProposalEffect;
 use fen_api::{records as packed, wire};
 use fen_book::agreement::command::AgreementAction;
@@ -154,8 +154,11 @@ impl VisibleState {
     /// Returns the account named by a loan operation, or else the loan's own repayment account.
     fn account_of(&self, describe_loan_operation: &LoanOrder) -> u128 {
         let specified = describe_loan_operation.act.account().map_or(0, AccountId::get);
-        let loan_account =
-            || self.loans.get(&describe_loan_operation.loan_id).and_then(|loan| loan["account_id"].as_str()?.parse().ok());
+        let loan_account = || {
+            self.loans
+                .get(&describe_loan_operation.loan_id)
+                .and_then(|loan| loan["account_id"].as_str()?.parse().ok())
+        };
         if specified == 0 { loan_account().unwrap_or(0) } else { specified }
     }
 
@@ -204,12 +207,16 @@ impl VisibleState {
                 }
                 self.balances(&changes)
             }
-            CommandContent::Orders(orders) => {
-                orders.iter().take(DESCRIBED_EVENTS_MAX).flat_map(|describe_loan_operation| self.loan_effects(describe_loan_operation)).collect()
-            }
-            CommandContent::Agreements(orders) => {
-                orders.iter().take(DESCRIBED_EVENTS_MAX).flat_map(|describe_loan_operation| self.agreement_effects(describe_loan_operation)).collect()
-            }
+            CommandContent::Orders(orders) => orders
+                .iter()
+                .take(DESCRIBED_EVENTS_MAX)
+                .flat_map(|describe_loan_operation| self.loan_effects(describe_loan_operation))
+                .collect(),
+            CommandContent::Agreements(orders) => orders
+                .iter()
+                .take(DESCRIBED_EVENTS_MAX)
+                .flat_map(|describe_loan_operation| self.agreement_effects(describe_loan_operation))
+                .collect(),
             CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
                 let opened = records::<Account>(bytes).take(DESCRIBED_EVENTS_MAX);
                 opened.map(|account| opening_effect(&account, 0)).collect()
@@ -238,7 +245,9 @@ impl VisibleState {
 
     fn limit_effect(&self, change: &LimitChange) -> Option<ProposalEffect> {
         let (account, limit_effect) = self.accounts.get(&change.account_id.get())?;
-        let format_limit = |limit_effect| format!("{} {}", unsigned_money(account.ledger, limit_effect), currency(account.ledger));
+        let format_limit = |limit_effect| {
+            format!("{} {}", unsigned_money(account.ledger, limit_effect), currency(account.ledger))
+        };
         Some(ProposalEffect {
             what: format!("overdraft of {}", account_label(change.account_id.get())),
             before: format_limit(*limit_effect),
@@ -247,7 +256,8 @@ impl VisibleState {
     }
 
     fn loan_effects(&self, describe_loan_operation: &LoanOrder) -> Vec<ProposalEffect> {
-        let (loan, account) = (self.loans.get(&describe_loan_operation.loan_id), self.account_of(describe_loan_operation));
+        let (loan, account) =
+            (self.loans.get(&describe_loan_operation.loan_id), self.account_of(describe_loan_operation));
         let amount = classify_loan_event(&describe_loan_operation.act).2;
         if amount == DUE {
             return Vec::new();
@@ -269,7 +279,10 @@ impl VisibleState {
                 } else {
                     amount.saturating_neg()
                 };
-                let (subject, after) = (format!("amount owed on loan {}", describe_loan_operation.loan_id), owed.saturating_add(change));
+                let (subject, after) = (
+                    format!("amount owed on loan {}", describe_loan_operation.loan_id),
+                    owed.saturating_add(change),
+                );
                 vec![ProposalEffect {
                     what: subject,
                     before: format_amount(ledger, owed),
@@ -277,17 +290,25 @@ impl VisibleState {
                 }]
             }
             LoanAction::OpenLine(_) => {
-                let (subject, zero) = (format!("credit line of {}", account_label(account)), format_amount(ledger, 0));
+                let (subject, zero) =
+                    (format!("credit line of {}", account_label(account)), format_amount(ledger, 0));
                 vec![ProposalEffect { what: subject, before: zero, after: format_amount(ledger, amount) }]
             }
             LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. } => {
                 let Some(owed) = owed else { return Vec::new() };
-                let (subject, zero) = (format!("amount owed on loan {}", describe_loan_operation.loan_id), format_amount(ledger, 0));
+                let (subject, zero) = (
+                    format!("amount owed on loan {}", describe_loan_operation.loan_id),
+                    format_amount(ledger, 0),
+                );
                 vec![ProposalEffect { what: subject, before: format_amount(ledger, owed), after: zero }]
             }
             LoanAction::Reverse { event_id, .. } => {
                 let subject = format!("event {event_id} of loan {}", describe_loan_operation.loan_id);
-                vec![ProposalEffect { what: subject, before: "booked".to_owned(), after: "reversed".to_owned() }]
+                vec![ProposalEffect {
+                    what: subject,
+                    before: "booked".to_owned(),
+                    after: "reversed".to_owned(),
+                }]
             }
             LoanAction::Reschedule(_) => Vec::new(),
         }
@@ -326,9 +347,12 @@ impl Gateway {
         let accounts: BTreeMap<u128, _> = account_ids.into_iter().zip(found).filter_map(to_entry).collect();
         let mut agreement_accounts = all(|subjects| &subjects.agreement_accounts);
         agreement_accounts.retain(|account| accounts.contains_key(account));
-        let rules = self.report_by_id(agreement_accounts, |ids| Report::Rules(ids.map(AccountId::new).collect()), call).await;
+        let rules = self
+            .report_by_id(agreement_accounts, |ids| Report::Rules(ids.map(AccountId::new).collect()), call)
+            .await;
         let receivables = all(|subjects| &subjects.receivables);
-        let receivables = self.report_by_id(receivables, |ids| Report::Receivables(ids.collect()), call).await;
+        let receivables =
+            self.report_by_id(receivables, |ids| Report::Receivables(ids.collect()), call).await;
         VisibleState { accounts, loans, rules, receivables }
     }
 
@@ -348,7 +372,11 @@ impl Gateway {
     }
 
     /// Returns the changes that a proposal would make to the current state.
-    pub(super) fn effects_of(&self, content: &CommandContent<'_>, state: &VisibleState) -> Vec<ProposalEffect> {
+    pub(super) fn effects_of(
+        &self,
+        content: &CommandContent<'_>,
+        state: &VisibleState,
+    ) -> Vec<ProposalEffect> {
         match content {
             CommandContent::Product(product) => self.product_effects(product),
             CommandContent::DepositProduct(product) => {
@@ -394,11 +422,13 @@ impl Gateway {
             let directory = self.context.router.directory();
             let is_out_of_scope = |document: &String| {
                 let (ledger, product) = loan_ledger_and_product(&directory, document);
-                let coverage = permissions.covers(permission, &EventAttributes { ledger, product, ..EventAttributes::default() });
+                let coverage = permissions
+                    .covers(permission, &EventAttributes { ledger, product, ..EventAttributes::default() });
                 matches!(coverage, Coverage::LedgerOutOfScope | Coverage::ProductOutOfScope)
             };
             let mut loans = subjects.loans.iter().zip(&found.found);
-            if let Some((loan, _)) = loans.find(|(_, found)| found.json.as_ref().is_none_or(is_out_of_scope)) {
+            if let Some((loan, _)) = loans.find(|(_, found)| found.json.as_ref().is_none_or(is_out_of_scope))
+            {
                 return Ok(Some(format!("loan {loan}")));
             }
         }
@@ -441,7 +471,9 @@ impl Gateway {
                 };
                 records::<LimitChange>(bytes).filter_map(change).collect()
             }
-            CommandContent::Orders(orders) => orders.iter().map(|order| state.describe_loan_operation(order)).collect(),
+            CommandContent::Orders(orders) => {
+                orders.iter().map(|order| state.describe_loan_operation(order)).collect()
+            }
             CommandContent::Agreements(orders) => {
                 let mut descriptions = Vec::new();
                 for order in *orders {
@@ -458,7 +490,12 @@ impl Gateway {
     }
 
     /// Describes the changes to a customer's state and limits.
-    async fn describe_customer_change(&self, account: AccountId, record: &CustomerRecord, call: &Call) -> String {
+    async fn describe_customer_change(
+        &self,
+        account: AccountId,
+        record: &CustomerRecord,
+        call: &Call,
+    ) -> String {
         let current = self.documents(&Report::Rules(vec![account]), call).await.unwrap_or_default();
         let current = current.into_iter().flatten().flatten().next();
         let current: Value = current.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
@@ -488,7 +525,8 @@ impl Gateway {
             .into_iter()
             .map(|(subject, before, after)| format!("{subject} from {before} to {after}"))
             .collect();
-        let descriptions = if descriptions.is_empty() { "no limit changes".to_owned() } else { descriptions.join(", ") };
+        let descriptions =
+            if descriptions.is_empty() { "no limit changes".to_owned() } else { descriptions.join(", ") };
         format!("customer of account {account}: {descriptions}")
     }
 }
@@ -507,10 +545,18 @@ impl VisibleState {
             format!(" of {} {}", unsigned_money(ledger, amount.get()), currency(ledger))
         };
         let owed = self.loans.get(&describe_loan_operation.loan_id).map(owed_today);
-        let is_disposal = matches!(describe_loan_operation.act, LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. });
-        let owed =
-            owed.filter(|_| is_disposal).map(|owed| format!(", of which {} is owed", format_amount(ledger, owed)));
+        let is_disposal = matches!(
+            describe_loan_operation.act,
+            LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. }
+        );
+        let owed = owed
+            .filter(|_| is_disposal)
+            .map(|owed| format!(", of which {} is owed", format_amount(ledger, owed)));
         let account_text = if account == 0 { String::new() } else { format!(", {}", account_label(account)) };
-        format!("{name}{amount_text}, loan {}{}{account_text}", describe_loan_operation.loan_id, owed.unwrap_or_default())
+        format!(
+            "{name}{amount_text}, loan {}{}{account_text}",
+            describe_loan_operation.loan_id,
+            owed.unwrap_or_default()
+        )
     }
 }

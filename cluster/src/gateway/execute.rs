@@ -5,13 +5,13 @@ use crate::directory::command_content::lookup_operation;
 use crate::error::ServeError;
 use crate::shard::kind;
 use bytes::Bytes;
-use fen_api::{replies, records, wire};
+use fen_api::{records, replies, wire};
 use fen_book::loan::command::ORDERS_MAX;
 use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Position, Timestamp, Transfer};
-use fen_json::loans::LoanEvent;
 use fen_json::command::{ExecCommand, parse_command};
+use fen_json::loans::LoanEvent;
 use fen_json::reply::{JsonResponse, reply};
-use fen_json::{Path, FieldError, parse};
+use fen_json::{FieldError, Path, parse};
 use fen_terms::Day;
 use std::fmt::Write as _;
 use zerocopy::{Immutable, IntoBytes};
@@ -44,7 +44,8 @@ struct DayEnd(wire::DayEnd);
 impl JsonResponse for NamedResult {
     fn write(&self, out: &mut String) {
         let wire::Result { timestamp, name, .. } = &self.0;
-        write!(out, "{{\"timestamp\":{timestamp},\"status\":\"{name}\"}}").expect("writing to a string cannot fail");
+        write!(out, "{{\"timestamp\":{timestamp},\"status\":\"{name}\"}}")
+            .expect("writing to a string cannot fail");
     }
 }
 
@@ -111,7 +112,8 @@ impl Gateway {
                 reply(op, &outcomes(&response, CreateAccountStatus::from_number)?)
             }
             ExecCommand::CreateTransfers(events) => {
-                let (response, _) = self.submit_records(kind::CREATE_TRANSFERS, packed(&events), call).await?;
+                let (response, _) =
+                    self.submit_records(kind::CREATE_TRANSFERS, packed(&events), call).await?;
                 reply(op, &outcomes(&response, CreateTransferStatus::from_number)?)
             }
             ExecCommand::CreateTransfersWithBalances(events) => {
@@ -144,9 +146,10 @@ impl Gateway {
                 }
                 reply(op, &results)
             }
-            ExecCommand::Agreements(_, orders) => {
-                reply(op, &self.apply_agreements(orders, call).await?.into_iter().map(NamedResult).collect::<Vec<_>>())
-            }
+            ExecCommand::Agreements(_, orders) => reply(
+                op,
+                &self.apply_agreements(orders, call).await?.into_iter().map(NamedResult).collect::<Vec<_>>(),
+            ),
             ExecCommand::Report(report) => reply(op, &self.report(&report, call).await?),
             ExecCommand::Loans(_, events) => self.loan_events(op, events, call).await?,
             ExecCommand::DayEnd(through) => reply(op, &[DayEnd(self.day_end(through, call).await?)]),

@@ -10,9 +10,9 @@
 //! delivered before anything else. An idle stream sends empty pages as keep-alives.
 
 use super::{Call, Gateway, not_bootstrapped};
-use crate::peer_request::{self, ShardQuestion};
 use crate::directory::Directory;
 use crate::error::ServeError;
+use crate::peer_request::{self, ShardQuestion};
 use fen_access::Operation;
 use fen_api::wire;
 use fen_ledger::FeedPosition;
@@ -50,7 +50,9 @@ impl fmt::Display for FeedCursor {
 
 impl FeedCursor {
     fn parse(text: &str) -> Result<Self, String> {
-        let invalid = |reason: &str| format!("invalid feed position: {reason}: pass the position exactly as it was returned");
+        let invalid = |reason: &str| {
+            format!("invalid feed position: {reason}: pass the position exactly as it was returned")
+        };
         let mut cursor = BTreeMap::new();
         for entry in text.split(',').filter(|entry| !entry.is_empty()) {
             let (shard, position) = entry.split_once(':').ok_or_else(|| invalid("missing shard number"))?;
@@ -128,7 +130,8 @@ impl Gateway {
                 page = self.read_shard(GroupId(shard), &query, &call) => page,
                 () = pages.closed() => return,
             };
-            let page = page.and_then(|page| peer_request::decode_message(page).map_err(ServeError::Unavailable));
+            let page =
+                page.and_then(|page| peer_request::decode_message(page).map_err(ServeError::Unavailable));
             let page: wire::FeedPage = match page {
                 Ok(page) => page,
                 Err(ServeError::Busy) => {
@@ -198,7 +201,9 @@ impl MergedFeed {
         let deadline = Instant::now() + KEEP_ALIVE_INTERVAL;
         let (mut awaited, mut pages) = (self.shards.clone(), Vec::new());
         while !awaited.is_empty() && pages.len() < 2 * self.shards.len() {
-            let Ok(Some((shard, page))) = tokio::time::timeout_at(deadline, parts.recv()).await else { break };
+            let Ok(Some((shard, page))) = tokio::time::timeout_at(deadline, parts.recv()).await else {
+                break;
+            };
             awaited.remove(&shard);
             match page.and_then(|page| self.page(shard, page)) {
                 Err(error) => return vec![Err(error)],

@@ -7,11 +7,11 @@
 //! **Invariants.** Consecutive pages return every record exactly once. Each shard's part of an export
 //! reflects a single point in time: when the first page was requested.
 
-use super::{Call, Gateway, status, malformed_response};
-use crate::peer_request::{self, ShardQuestion};
+use super::{Call, Gateway, malformed_response, status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum;
 use crate::node::access::forbidden;
+use crate::peer_request::{self, ShardQuestion};
 use fen_access::Operation;
 use fen_api::wire::history_server::History;
 use fen_api::{records, search, wire};
@@ -80,7 +80,9 @@ impl SearchCursor {
             // This shard's records with the same timestamp sort after the last record returned.
             (false, Ordering::Greater) => timestamp - 1,
             (true, Ordering::Less) => timestamp.saturating_add(1),
-            (false, Ordering::Less | Ordering::Equal) | (true, Ordering::Greater | Ordering::Equal) => timestamp,
+            (false, Ordering::Less | Ordering::Equal) | (true, Ordering::Greater | Ordering::Equal) => {
+                timestamp
+            }
         };
         timestamp.to_string()
     }
@@ -174,9 +176,11 @@ impl Gateway {
         };
         let (mut found, mut errors) = (Vec::new(), Vec::new());
         for (shard, response) in self.query_each_shard(query_for_shard, call).await? {
-            let part: wire::FoundTransfers = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let part: wire::FoundTransfers =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             errors.extend(part.faults.iter().map(|error| format!("shard {shard}: {error}")));
-            let with_position = |transfer: wire::Transfer| (SearchCursor { timestamp: transfer.timestamp, shard }, transfer);
+            let with_position =
+                |transfer: wire::Transfer| (SearchCursor { timestamp: transfer.timestamp, shard }, transfer);
             found.extend(part.transfers.into_iter().map(with_position));
         }
         let (mut transfers, next) = page(found, request.newest_first, request.limit);
@@ -205,13 +209,19 @@ impl Gateway {
         let mut found = Vec::new();
         let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
         for (shard, response) in self.query_each_shard(query_for_shard, call).await? {
-            let part: wire::AccountsPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
-            let with_position = |account: wire::Account| (SearchCursor { timestamp: account.timestamp, shard }, account);
+            let part: wire::AccountsPart =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let with_position =
+                |account: wire::Account| (SearchCursor { timestamp: account.timestamp, shard }, account);
             found.extend(part.accounts.into_iter().map(with_position));
             for part in part.own {
                 let account = part.account.ok_or_else(malformed_response)?;
                 let position = SearchCursor { timestamp: account.timestamp, shard };
-                bank_accounts.entry(records::wide(account.id)).or_default().push((position, account, part.is_within));
+                bank_accounts.entry(records::wide(account.id)).or_default().push((
+                    position,
+                    account,
+                    part.is_within,
+                ));
             }
         }
         for mut parts in bank_accounts.into_values() {
@@ -300,19 +310,20 @@ impl Gateway {
             // A request that starts after the last record returns only the end position.
             let mut ends = BTreeMap::new();
             for (shard, response) in self.query_each_shard(|_| part(u64::MAX, None), call).await? {
-                let exported: wire::ExportPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+                let exported: wire::ExportPart =
+                    peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
                 ends.insert(shard, exported.below_record);
             }
             let shard = ends.keys().next().copied().ok_or_else(super::not_bootstrapped)?;
             ExportCursor { shard, record: 0, ends }
         } else {
-            ExportCursor::parse(&request.after)
-                .ok_or_else(|| invalid_cursor("it is not an export cursor"))?
+            ExportCursor::parse(&request.after).ok_or_else(|| invalid_cursor("it is not an export cursor"))?
         };
         let below = cursor.ends.get(&cursor.shard).copied();
         let group = self.known_shard(cursor.shard)?;
         let response = self.read_shard(group, &part(cursor.record, below), call).await?;
-        let exported: wire::ExportPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        let exported: wire::ExportPart =
+            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
         if below.is_some_and(|below| exported.below_record < below) {
             return Err(invalid_cursor("it belongs to another cluster with a longer history"));
         }
@@ -356,7 +367,8 @@ impl Gateway {
         let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));
         let (mut heads, scope) = (Vec::new(), self.read_scope(Operation::ReadHeads));
         for response in join_all(queries).await {
-            let mut head: wire::Head = peer_request::decode_message(response?).map_err(ServeError::Unavailable)?;
+            let mut head: wire::Head =
+                peer_request::decode_message(response?).map_err(ServeError::Unavailable)?;
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
             // read them.
             head.ledgers.retain(|totals| scope.as_ref().is_none_or(|scope| scope.allows(totals.ledger, 0)));
@@ -394,8 +406,10 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::ConsistencyReply, ServeError> {
         let group = self.known_shard(request.shard)?;
-        peer_request::decode_message(self.read_shard(group, &ShardQuestion::Consistency(request), call).await?)
-            .map_err(ServeError::Unavailable)
+        peer_request::decode_message(
+            self.read_shard(group, &ShardQuestion::Consistency(request), call).await?,
+        )
+        .map_err(ServeError::Unavailable)
     }
 
     /// Has every replica of every shard archive its old segments.
@@ -407,7 +421,8 @@ impl Gateway {
         let queries = replicas.map(|(group, node)| async move {
             let response = self.context().router.query_replica(node, group, query, call.deadline).await;
             let archived = response.and_then(|response| {
-                peer_request::decode_message::<wire::MemberArchived>(response).map_err(ServeError::Unavailable)
+                peer_request::decode_message::<wire::MemberArchived>(response)
+                    .map_err(ServeError::Unavailable)
             });
             let error = |error: ServeError| wire::MemberArchived {
                 fault: error.to_string(),
@@ -442,14 +457,17 @@ mod tests {
             let last = SearchCursor::parse(&after).unwrap();
             let mut found = Vec::new();
             for (shard, timestamps) in (1..).zip(shards) {
-                let start_after: u64 = SearchCursor::start_for_shard(last, shard, newest_first).parse().unwrap_or(0);
+                let start_after: u64 =
+                    SearchCursor::start_for_shard(last, shard, newest_first).parse().unwrap_or(0);
                 let mut timestamps: Vec<u64> = timestamps.clone();
                 timestamps.sort_unstable();
                 if newest_first {
                     timestamps.reverse();
                 }
-                let is_included =
-                    |timestamp: &u64| start_after == 0 || if newest_first { *timestamp < start_after } else { *timestamp > start_after };
+                let is_included = |timestamp: &u64| {
+                    start_after == 0
+                        || if newest_first { *timestamp < start_after } else { *timestamp > start_after }
+                };
                 let page = timestamps.into_iter().filter(is_included).take(usize::try_from(limit).unwrap());
                 found.extend(page.map(|timestamp| (SearchCursor { timestamp, shard }, (timestamp, shard))));
             }
@@ -465,8 +483,10 @@ mod tests {
     #[test]
     fn pages_return_every_record_once_despite_equal_timestamps() {
         let shards = [vec![1, 5, 6, 9], vec![5, 6, 7], vec![], vec![1, 5, 9, 10]];
-        let mut expected: Vec<(u64, u32)> =
-            (1..).zip(&shards).flat_map(|(shard, timestamps)| timestamps.iter().map(move |s| (*s, shard))).collect();
+        let mut expected: Vec<(u64, u32)> = (1..)
+            .zip(&shards)
+            .flat_map(|(shard, timestamps)| timestamps.iter().map(move |s| (*s, shard)))
+            .collect();
         expected.sort_unstable();
         for limit in 1..13 {
             assert_eq!(collect_pages(&shards, false, limit), expected);

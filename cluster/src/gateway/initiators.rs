@@ -3,8 +3,8 @@
 
 use super::all_shards::{AUDITED_IDS_MAX, describe_accounts};
 use super::{Call, Gateway, malformed_response};
-use crate::peer_request::ShardQuestion;
 use crate::error::ServeError;
+use crate::peer_request::ShardQuestion;
 use fen_access::Operation;
 use fen_api::wire;
 use fen_book::EVENTS_MAX;
@@ -22,9 +22,14 @@ fn wire_ids(ids: &[u128]) -> Result<wire::Ids, ServeError> {
 
 impl Gateway {
     /// Returns the initiators of transfers. For a cross-shard transfer, the payer's shard has the name.
-    pub(crate) async fn transfer_initiators(&self, ids: &[u128], call: &Call) -> Result<InitiatorNames, ServeError> {
+    pub(crate) async fn transfer_initiators(
+        &self,
+        ids: &[u128],
+        call: &Call,
+    ) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
-        let mut names = self.query_initiators(&ShardQuestion::AskedBy(ids.clone()), ids.ids.len(), call).await?;
+        let mut names =
+            self.query_initiators(&ShardQuestion::AskedBy(ids.clone()), ids.ids.len(), call).await?;
         let is_scoped = self.read_scope(Operation::ReadTransfers).is_some();
         // The audit stream names the customers that the caller learns about, or the first ones of a long
         // page. A statement request is already recorded with its account, so it needs no lookup.
@@ -42,10 +47,15 @@ impl Gateway {
     }
 
     /// Returns the principals that opened accounts. For an internal bank account, uses the first part found.
-    pub(super) async fn account_initiators(&self, ids: &[u128], call: &Call) -> Result<InitiatorNames, ServeError> {
+    pub(super) async fn account_initiators(
+        &self,
+        ids: &[u128],
+        call: &Call,
+    ) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
         Self::set_audit_subject(|| describe_accounts(&ids));
-        let mut names = self.query_initiators(&ShardQuestion::OpenedBy(ids.clone()), ids.ids.len(), call).await?;
+        let mut names =
+            self.query_initiators(&ShardQuestion::OpenedBy(ids.clone()), ids.ids.len(), call).await?;
         if self.read_scope(Operation::ReadAccounts).is_some() {
             let found = self.lookup_accounts(&ids, call).await?.found;
             let hidden = names.iter_mut().zip(found).filter(|(_, found)| found.account.is_none());

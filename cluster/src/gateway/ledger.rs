@@ -1,6 +1,6 @@
 //! The `Ledger` gRPC service. It only converts messages; the logic is implemented in other modules.
 
-use super::{Call, ExecuteError, Gateway, status, malformed_response};
+use super::{Call, ExecuteError, Gateway, malformed_response, status};
 use crate::shard::kind;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};

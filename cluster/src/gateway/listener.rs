@@ -3,9 +3,9 @@
 //!
 //! With certificates, connections use mutual TLS. Without them, the listener binds to loopback only.
 
-mod cross_site;
 mod client_limits;
 mod connections;
+mod cross_site;
 mod grpc_health;
 
 use crate::config::{ClientLimits, Config};
@@ -20,15 +20,15 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use cross_site::HostNames;
 use client_limits::ClientLimiter;
 use connections::{ClientListener, ClientTimeouts};
+use cross_site::HostNames;
 use fen_api::MESSAGE_BYTES_MAX;
 use fen_api::wire::batches_server::BatchesServer;
 use fen_api::wire::cluster_server::ClusterServer;
 use fen_api::wire::history_server::HistoryServer;
 use fen_api::wire::ledger_server::LedgerServer;
-use fen_net::{Credentials, ClientAcceptor};
+use fen_net::{ClientAcceptor, Credentials};
 use grpc_health::HealthService;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -71,12 +71,10 @@ impl GatewayListener {
         // If tokens can identify the caller, a certificate is optional. `access` rejects callers that present
         // neither.
         let accepts_tokens = config.security.tokens.is_some();
-        let client_auth = if accepts_tokens {
-            fen_net::ClientAuth::Optional
-        } else {
-            fen_net::ClientAuth::Required
-        };
-        let tls_acceptor = credentials.map(|credentials| ClientAcceptor::with_credentials(credentials, client_auth));
+        let client_auth =
+            if accepts_tokens { fen_net::ClientAuth::Optional } else { fen_net::ClientAuth::Required };
+        let tls_acceptor =
+            credentials.map(|credentials| ClientAcceptor::with_credentials(credentials, client_auth));
         let names = HostNames::of(config);
         let ledger = LedgerServer::new(gateway.clone())
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -99,7 +97,8 @@ impl GatewayListener {
         let origin_check = middleware::from_fn_with_state(names.clone(), cross_site::check);
         let router = router.layer(origin_check).layer(middleware::from_fn(record_call_metrics));
         let (limiter, timeouts) = (ClientLimiter::new(&config.clients), ClientTimeouts::default());
-        let acceptor = ClientListener { listener, acceptor: tls_acceptor, router, timeouts, limits: limiter.clone() };
+        let acceptor =
+            ClientListener { listener, acceptor: tls_acceptor, router, timeouts, limits: limiter.clone() };
         let retained_limiter = limiter.clone();
         let mut tasks = vec![tokio::spawn(acceptor.serve(shutdown.clone()))];
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
@@ -107,8 +106,13 @@ impl GatewayListener {
         if let Some(address) = config.clients.console_address {
             let listener = fen_net::listen_on(address).await?;
             console = format!("http://{}", listener.local_addr()?);
-            let acceptor =
-                ClientListener { listener, acceptor: None, router: console_routes.for_browsers(), timeouts, limits: limiter };
+            let acceptor = ClientListener {
+                listener,
+                acceptor: None,
+                router: console_routes.for_browsers(),
+                timeouts,
+                limits: limiter,
+            };
             tasks.push(tokio::spawn(acceptor.serve(shutdown.clone())));
         }
         // A node opens its listeners only once.
@@ -159,7 +163,9 @@ impl ConsoleRoutes {
     /// Returns routes for the console only, for a listener whose connections carry no identity.
     fn for_browsers(&self) -> Router {
         let origin_check = middleware::from_fn_with_state(self.names.clone(), cross_site::check);
-        self.for_listener(ListenerKind::Browsers).layer(origin_check).layer(middleware::from_fn(record_call_metrics))
+        self.for_listener(ListenerKind::Browsers)
+            .layer(origin_check)
+            .layer(middleware::from_fn(record_call_metrics))
     }
 }
 
@@ -180,14 +186,16 @@ fn add_reflection(grpc: Routes) -> Routes {
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     let expect_message = "the generated descriptors are valid";
-    grpc.add_service(builder().build_v1().expect(expect_message)).add_service(builder().build_v1alpha().expect(expect_message))
+    grpc.add_service(builder().build_v1().expect(expect_message))
+        .add_service(builder().build_v1alpha().expect(expect_message))
 }
 
 /// Counts each call by name and outcome. Names come from the served routes, so their cardinality is bounded.
 async fn record_call_metrics(request: Request, next: Next) -> Response {
     let started = Instant::now();
     let path = request.uri().path();
-    let grpc_method = path.strip_prefix("/fen.v1.").and_then(|rest| rest.split_once('/')).map(|(_, call)| call);
+    let grpc_method =
+        path.strip_prefix("/fen.v1.").and_then(|rest| rest.split_once('/')).map(|(_, call)| call);
     let rest_route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     let call = grpc_method.or(rest_route).unwrap_or("other").to_owned();
     let span = traces::call_span(&call, request.headers());

@@ -1,11 +1,11 @@
 //! Loans across all shards. Loan commands are routed to the loan's shard. Products and closed days go through
 //! the cluster directory, so that shards added later receive them too.
 
-use super::{Call, Gateway, not_bootstrapped, malformed_response};
-use crate::peer_request::{self, ShardQuestion};
+use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
+use crate::peer_request::{self, ShardQuestion};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::opened_loan;
@@ -122,7 +122,11 @@ impl Gateway {
 
     /// Returns whether this behaviour version is active. A node that just joined may have to query the
     /// directory's leader.
-    pub(super) async fn is_behaviour_active(&self, behaviour: Behaviour, call: &Call) -> Result<bool, ServeError> {
+    pub(super) async fn is_behaviour_active(
+        &self,
+        behaviour: Behaviour,
+        call: &Call,
+    ) -> Result<bool, ServeError> {
         let router = &self.context.router;
         Ok(router.directory().behaviour >= behaviour.get()
             || router.latest_directory(call.deadline).await?.behaviour >= behaviour.get())
@@ -200,7 +204,8 @@ impl Gateway {
         orders: &[LoanOrder],
         call: &Call,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped)?;
+        let first =
+            directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped)?;
         let ids = |ids: BTreeSet<u128>| wire::Ids {
             ids: ids.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect(),
         };
@@ -261,22 +266,27 @@ impl Gateway {
                 async move {
                     let (response, _leader) =
                         self.submit_to(GroupId(shard.group), kind::LOANS, body, call).await?;
-                    let reply: wire::LoanReply = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+                    let reply: wire::LoanReply =
+                        peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
                     reply.day_end.ok_or_else(malformed_response)
                 }
             });
-            let outcome: Result<Vec<wire::DayEnd>, ServeError> = join_all(requests).await.into_iter().collect();
+            let outcome: Result<Vec<wire::DayEnd>, ServeError> =
+                join_all(requests).await.into_iter().collect();
             steps.extend(outcome?);
             directory = self.context.router.latest_directory(call.deadline).await?;
         }
         if steps.iter().all(|step| step.is_done) {
             self.pay_for_receivables(call).await?;
         }
-        let is_created = |step: &&wire::DayEnd| step.result.as_ref().is_some_and(|outcome| outcome.status == 0);
+        let is_created =
+            |step: &&wire::DayEnd| step.result.as_ref().is_some_and(|outcome| outcome.status == 0);
         // One shard finishing before the others does not mean that the day was already closed.
         let outcome = steps.iter().find(is_created).or(steps.first()).ok_or_else(malformed_response)?;
         let mut result = outcome.result.clone();
-        if let Some(outcome) = result.as_mut().filter(|outcome| is_new && outcome.name == CLOSED_ALREADY.name()) {
+        if let Some(outcome) =
+            result.as_mut().filter(|outcome| is_new && outcome.name == CLOSED_ALREADY.name())
+        {
             // This call closed the day, even if other callers did part of the work.
             outcome.status = u32::from(LoanStatus::Created.number());
             LoanStatus::Created.name().clone_into(&mut outcome.name);
@@ -388,8 +398,17 @@ mod tests {
         let moved = product_rejection(&directory, &product(156, &[2, 1], 5));
         assert_eq!(moved, Some(ProductStatus::FundersMustKeepTheirPlace));
         // The book's order of checks: a missing currency, then a changed currency, then other contradictions.
-        assert_eq!(product_rejection(&directory, &product(978, &[1], 0)), Some(ProductStatus::LedgerMustNotChange));
-        assert_eq!(product_rejection(&directory, &product(0, &[1], 0)), Some(ProductStatus::LedgerMustNotBeZero));
-        assert_eq!(product_rejection(&directory, &product(156, &[2], 0)), Some(ProductStatus::PeriodsOutOfRange));
+        assert_eq!(
+            product_rejection(&directory, &product(978, &[1], 0)),
+            Some(ProductStatus::LedgerMustNotChange)
+        );
+        assert_eq!(
+            product_rejection(&directory, &product(0, &[1], 0)),
+            Some(ProductStatus::LedgerMustNotBeZero)
+        );
+        assert_eq!(
+            product_rejection(&directory, &product(156, &[2], 0)),
+            Some(ProductStatus::PeriodsOutOfRange)
+        );
     }
 }

@@ -165,9 +165,10 @@ pub(super) fn merge_page(
         let next = if newest_first { timestamps.max() } else { timestamps.min() };
         let Some((_, _, index)) = next else { break };
         let balances = |parts: &mut Vec<ShardPage>| {
-            sum_parts(parts.iter_mut().map(|part| part.current_balances(newest_first)))
-                .ok_or("cannot read history: the balance of one shard's part of the account is unknown, or \
-                     the total overflows")
+            sum_parts(parts.iter_mut().map(|part| part.current_balances(newest_first))).ok_or(
+                "cannot read history: the balance of one shard's part of the account is unknown, or \
+                     the total overflows",
+            )
         };
         // Newest first, sum the parts before the line is consumed. Oldest first, sum them afterwards.
         let before = if newest_first { Some(balances(&mut parts)?) } else { None };
@@ -290,7 +291,8 @@ mod tests {
                         let Some(wire::period::Of::Stamps(timestamps)) = query.period.unwrap().of else {
                             panic!("expected a timestamp period")
                         };
-                        let entry_count = shard.timestamps.iter().filter(|timestamp| **timestamp <= timestamps.max).count();
+                        let entry_count =
+                            shard.timestamps.iter().filter(|timestamp| **timestamp <= timestamps.max).count();
                         Some(balances(entry_count as u128))
                     }
                 };

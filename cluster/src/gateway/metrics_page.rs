@@ -17,7 +17,8 @@ use tokio::time::Instant;
 static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 
 /// Histogram buckets in seconds, from a fast write to a stalled disk.
-const LATENCY_BUCKETS_SECONDS: [f64; 12] = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2.0];
+const LATENCY_BUCKETS_SECONDS: [f64; 12] =
+    [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2.0];
 
 /// A shard that stays busy for longer than this is omitted from the scrape.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -53,7 +54,10 @@ fn describe() {
     metrics::describe_counter!("fen_calls_total", "Client calls, by call and outcome");
     metrics::describe_histogram!("fen_call_seconds", "Latency of a call, from arrival to response");
     metrics::describe_histogram!("fen_log_write_seconds", "Latency of one durable write to the node's log");
-    metrics::describe_histogram!("fen_apply_seconds", "Time for a group's state machine to apply one entry batch");
+    metrics::describe_histogram!(
+        "fen_apply_seconds",
+        "Time for a group's state machine to apply one entry batch"
+    );
     metrics::describe_counter!("fen_archive_bytes_total", "Bytes of log that this node has archived");
     metrics::describe_counter!("fen_archive_faults_total", "Archiving rounds that failed");
     metrics::describe_counter!(
@@ -101,7 +105,8 @@ impl Gauges {
     fn put<V: Display>(&mut self, name: &str, help: &str, values: impl IntoIterator<Item = (String, V)>) {
         let mut lines = String::new();
         for (labels, value) in values {
-            writeln!(lines, "{name}{{node=\"{}\"{labels}}} {value}", self.node).expect("writing to a String cannot fail");
+            writeln!(lines, "{name}{{node=\"{}\"{labels}}} {value}", self.node)
+                .expect("writing to a String cannot fail");
         }
         if !lines.is_empty() {
             write!(self.text, "# HELP {name} {help}\n# TYPE {name} gauge\n{lines}")
@@ -161,11 +166,15 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&wire::GroupStatus) -> u64| {
         gauges.put(name, help, groups.iter().map(|status| (group(status.group), value(status))));
     };
-    put_each("fen_group_leads", "1 if this node is the group's leader", &|group| u64::from(group.leader == node));
+    put_each("fen_group_leads", "1 if this node is the group's leader", &|group| {
+        u64::from(group.leader == node)
+    });
     put_each("fen_group_has_leader", "1 if this node knows a leader of the group", &|group| {
         u64::from(group.leader != 0)
     });
-    put_each("fen_group_term", "The group's Raft term, which increases with every election", &|group| group.term);
+    put_each("fen_group_term", "The group's Raft term, which increases with every election", &|group| {
+        group.term
+    });
     put_each("fen_group_last_index", "Index of the last entry in this node's log", &|group| group.last_index);
     put_each("fen_group_applied_index", "Index of the last entry that this node has applied", &|group| {
         group.applied_index
@@ -182,7 +191,8 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let led_groups = groups.iter().filter(|group| group.leader == node && group.voters.len() > 1);
     let spare = led_groups.map(|status| {
         let is_unreachable = |voter: u64| {
-            context.router.last_error(NodeId(voter)).is_some() || context.router.clocks().is_unresponsive(voter)
+            context.router.last_error(NodeId(voter)).is_some()
+                || context.router.clocks().is_unresponsive(voter)
         };
         let is_reachable = |voter: &&u64| **voter == node || !is_unreachable(**voter);
         let reachable = status.voters.iter().filter(is_reachable).count();
@@ -198,7 +208,11 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
         let known_lags = status.lags.iter().filter(|lag| !lag.is_unheard);
         known_lags.map(|lag| (group(status.group) + &label("member", lag.node), lag.entries))
     });
-    gauges.put("fen_member_lag_entries", "On the leader: the number of entries by which a replica lags", lags);
+    gauges.put(
+        "fen_member_lag_entries",
+        "On the leader: the number of entries by which a replica lags",
+        lags,
+    );
 }
 
 /// Writes the gauges for the shards' queues and skipped commands.
@@ -224,9 +238,11 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
         "Same as fen_shard_waiting_bytes, in KiB; kept for dashboards of the first release",
         &|proposer| proposer.waiting_kib(),
     );
-    put_each("fen_shard_waiting_commands", "Commands queued for an entry batch; the limit is 1024", &|proposer| {
-        proposer.waiting_commands()
-    });
+    put_each(
+        "fen_shard_waiting_commands",
+        "Commands queued for an entry batch; the limit is 1024",
+        &|proposer| proposer.waiting_commands(),
+    );
 }
 
 /// Writes the gauges for group availability and host health.
@@ -244,7 +260,11 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
         shards.map(|health| (group(health.group), seconds(health.time_ahead_ms))),
     );
     if health.disk_bytes > 0 {
-        gauges.put_single("fen_disk_free_bytes", "Free space on the node's data disk", health.disk_free_bytes);
+        gauges.put_single(
+            "fen_disk_free_bytes",
+            "Free space on the node's data disk",
+            health.disk_free_bytes,
+        );
         gauges.put_single("fen_disk_bytes", "Total size of the node's data disk", health.disk_bytes);
     }
     gauges.put_single(
@@ -322,5 +342,9 @@ async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
         "On the leader: transfers to other shards that are in flight or pending",
         counts,
     );
-    gauges.put("fen_in_flight_minor_units", "On the leader: the amount of open transfers to other shards, by ledger", sums);
+    gauges.put(
+        "fen_in_flight_minor_units",
+        "On the leader: the amount of open transfers to other shards, by ledger",
+        sums,
+    );
 }

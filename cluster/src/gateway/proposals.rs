@@ -5,9 +5,9 @@
 //! the caller may approve or withdraw it, so that no action is offered that would be rejected. Its effects
 //! are looked up for each reader.
 
-use super::effects::{VisibleState, Subjects, effects_of_grant};
+use super::effects::{Subjects, VisibleState, effects_of_grant};
 use super::{Call, Gateway};
-use crate::directory::command_content::{CommandContent, GatewayFacts, DecodedProposal};
+use crate::directory::command_content::{CommandContent, DecodedProposal, GatewayFacts};
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
 use crate::node::access::{forbidden, known_grants};
@@ -75,7 +75,9 @@ impl ProposalReader<'_> {
             return true;
         }
         let permissions = self.principal.and_then(|principal| self.directory.access.holders().get(principal));
-        let Some(permissions) = permissions.filter(|permissions| permissions.has_permission(Permission::ReadCustomers)) else {
+        let Some(permissions) =
+            permissions.filter(|permissions| permissions.has_permission(Permission::ReadCustomers))
+        else {
             return false;
         };
         if permissions.is_unrestricted(Permission::ReadCustomers) {
@@ -97,15 +99,19 @@ impl ProposalReader<'_> {
         if self.is_maker(proposal) {
             return false;
         }
-        let (Some(principal), true) = (self.principal, self.is_enforced()) else { return !self.is_enforced() };
+        let (Some(principal), true) = (self.principal, self.is_enforced()) else {
+            return !self.is_enforced();
+        };
         let facts = GatewayFacts::of(self.directory);
-        let is_authorized =
-            content.is_none_or(|content| content.authorise(&facts.authoriser(Some(principal), ApprovalRole::Checker)).is_ok());
+        let is_authorized = content.is_none_or(|content| {
+            content.authorise(&facts.authoriser(Some(principal), ApprovalRole::Checker)).is_ok()
+        });
         self.directory.access.may_decide(proposal, principal).is_ok() && is_authorized
     }
 
     fn may_withdraw(&self, proposal: &Proposal, content: Option<&CommandContent<'_>>) -> bool {
-        self.principal.is_some_and(|principal| *principal == proposal.by) || self.may_approve(proposal, content)
+        self.principal.is_some_and(|principal| *principal == proposal.by)
+            || self.may_approve(proposal, content)
     }
 
     fn view(
@@ -146,8 +152,10 @@ impl Gateway {
         self.authorize_current(Operation::ReadProposals)?;
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let caller = Caller::current();
-        let reader =
-            ProposalReader { directory: &directory, principal: caller.as_ref().and_then(|one| one.principal.as_ref()) };
+        let reader = ProposalReader {
+            directory: &directory,
+            principal: caller.as_ref().and_then(|one| one.principal.as_ref()),
+        };
         let decoded: Vec<(&Proposal, Option<DecodedProposal>)> = directory
             .access
             .proposals()
@@ -157,11 +165,13 @@ impl Gateway {
         let permissions = reader.principal.and_then(|principal| directory.access.holders().get(principal));
         let is_scoped = reader.is_enforced()
             && permissions.is_some_and(|permissions| !permissions.is_unrestricted(Permission::ReadCustomers));
-        let can_read = !reader.is_enforced() || permissions.is_some_and(|permissions| permissions.has_permission(Permission::ReadCustomers));
+        let can_read = !reader.is_enforced()
+            || permissions.is_some_and(|permissions| permissions.has_permission(Permission::ReadCustomers));
         let now = self.now_ms();
         // The subjects of finished proposals need to be looked up only for callers with a limited customer
         // scope.
-        let needs_lookup = |proposal: &Proposal| can_read && (is_scoped || proposal.status_at(now) == "waiting");
+        let needs_lookup =
+            |proposal: &Proposal| can_read && (is_scoped || proposal.status_at(now) == "waiting");
         let subjects = decoded.iter().filter(|(proposal, _)| needs_lookup(proposal));
         let subjects: Vec<Subjects> =
             subjects.filter_map(|(_, decoded)| Some(Subjects::of(&decoded.as_ref()?.content()?))).collect();
@@ -177,16 +187,24 @@ impl Gateway {
     }
 
     /// Checks that the caller may withdraw a proposal: they must be its maker or be able to approve it.
-    pub(super) async fn may_withdraw(&self, id: u64, principal: &Principal, call: &Call) -> Result<(), ServeError> {
+    pub(super) async fn may_withdraw(
+        &self,
+        id: u64,
+        principal: &Principal,
+        call: &Call,
+    ) -> Result<(), ServeError> {
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let Some(proposal) = directory.access.proposals().get(id) else { return Ok(()) };
         if directory.access.mode() != Mode::Closed || proposal.by == *principal {
             return Ok(());
         }
-        let (decoded, facts) = (DecodedProposal::decode(&proposal.content).ok(), GatewayFacts::of(&directory));
+        let (decoded, facts) =
+            (DecodedProposal::decode(&proposal.content).ok(), GatewayFacts::of(&directory));
         let content = decoded.as_ref().and_then(DecodedProposal::content);
         content
-            .map_or(Ok(()), |content| content.authorise(&facts.authoriser(Some(principal), ApprovalRole::Checker)))
+            .map_or(Ok(()), |content| {
+                content.authorise(&facts.authoriser(Some(principal), ApprovalRole::Checker))
+            })
             .map_err(forbidden)
     }
 
@@ -215,7 +233,12 @@ impl Gateway {
         if let Some(content) = decoded.as_ref().and_then(DecodedProposal::content)
             && directory.access.mode() == Mode::Closed
         {
-            let authorization = Box::pin(self.authorise_daily_limit(&directory, &content, (&approver, ApprovalRole::Checker), call));
+            let authorization = Box::pin(self.authorise_daily_limit(
+                &directory,
+                &content,
+                (&approver, ApprovalRole::Checker),
+                call,
+            ));
             let (decision, daily_allowance) = authorization.await?;
             decision.map_err(forbidden)?;
             allowed = daily_allowance;
@@ -230,7 +253,9 @@ impl Gateway {
         if directory.access.proposals().is_done(id) {
             self.release_allowance(allowed, call).await;
             self.wait_for_grants(call).await?;
-            return Ok(AccessReply::Done { text: format!("proposal {id} was already approved and executed") });
+            return Ok(AccessReply::Done {
+                text: format!("proposal {id} was already approved and executed"),
+            });
         }
         tracing::info!(proposal = id, operation = proposal.operation, made_by = %proposal.by, released_by = %approver, "proposal approved");
         let Some(decoded) = decoded else {
@@ -245,7 +270,9 @@ impl Gateway {
         let maker = Arc::new(Caller::from_proposal(&proposal.by, &approver, known_grants(&directory)));
         maker.set_allowance(allowed);
         let outcome = match Box::pin(maker.scope(self.execute_approved(decoded, call))).await {
-            Err(ServeError::Rejected(text) | ServeError::Forbidden(text)) => ProposalOutcome { text, is_done: false },
+            Err(ServeError::Rejected(text) | ServeError::Forbidden(text)) => {
+                ProposalOutcome { text, is_done: false }
+            }
             outcome => outcome?,
         };
         // Nodes of earlier releases cannot record a proposal as rejected.
@@ -264,9 +291,14 @@ impl Gateway {
     }
 
     /// Executes an approved proposal and returns its outcome.
-    async fn execute_approved(&self, decoded: DecodedProposal, call: &Call) -> Result<ProposalOutcome, ServeError> {
-        let summarize =
-            |results: Vec<fen_api::wire::Result>| summarize_statuses(results.into_iter().map(|result| result.name));
+    async fn execute_approved(
+        &self,
+        decoded: DecodedProposal,
+        call: &Call,
+    ) -> Result<ProposalOutcome, ServeError> {
+        let summarize = |results: Vec<fen_api::wire::Result>| {
+            summarize_statuses(results.into_iter().map(|result| result.name))
+        };
         Ok(match decoded {
             DecodedProposal::Change(change) => {
                 self.check_change(&change, call).await?;
@@ -274,7 +306,9 @@ impl Gateway {
                 self.context.change(&change, call.deadline).await?;
                 ProposalOutcome { text: "in progress".to_owned(), is_done: true }
             }
-            DecodedProposal::Agreements(command) => summarize(self.agreements(&command.encode(), call).await?),
+            DecodedProposal::Agreements(command) => {
+                summarize(self.agreements(&command.encode(), call).await?)
+            }
             DecodedProposal::Loans(command) => summarize(self.loans(&command.encode(), call).await?.results),
             DecodedProposal::Records(kind::OPEN_ACCOUNTS, records) => {
                 let openings = self.submit_openings(records, call).await?.openings;
@@ -295,7 +329,12 @@ impl Gateway {
         })
     }
 
-    async fn submit_approved(&self, number: u16, records: Bytes, call: &Call) -> Result<ProposalOutcome, ServeError> {
+    async fn submit_approved(
+        &self,
+        number: u16,
+        records: Bytes,
+        call: &Call,
+    ) -> Result<ProposalOutcome, ServeError> {
         let (response, _leader) = self.submit_records(number, records, call).await?;
         let results = records::unpack_results(&response).ok_or_else(super::malformed_response)?;
         let name = |status: u16| {

@@ -16,7 +16,7 @@ use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
 use crate::node::access::forbidden;
 use crate::shard::caller::Caller;
-use fen_access::check::{EffectivePermissions, Coverage, EventAttributes};
+use fen_access::check::{Coverage, EffectivePermissions, EventAttributes};
 use fen_access::{Mode, Operation, Principal, Rejection};
 use fen_api::{records, wire};
 use fen_book::AccountId;
@@ -54,14 +54,16 @@ impl Gateway {
         let directory = self.context.router.directory();
         let permissions = directory.access.holders().get(&principal)?;
         let (permission, is_enforced) = (operation.permission(), directory.access.mode() == Mode::Closed);
-        let is_limited = is_enforced && permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
+        let is_limited =
+            is_enforced && permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
         if !is_limited {
             return None;
         }
         let mut scope = ReadingScope { directory, principal, operation, products: None };
         let all =
             scope.directory.products.iter().filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
-        let hidden = |(ledger, product): &(u32, u128)| scope.allows(*ledger, 0) && !scope.allows(*ledger, *product);
+        let hidden =
+            |(ledger, product): &(u32, u128)| scope.allows(*ledger, 0) && !scope.allows(*ledger, *product);
         if all.clone().any(|product| hidden(&product)) {
             let visible = all.filter(|(ledger, product)| scope.allows(*ledger, *product));
             scope.products = Some(visible.map(|(_, product)| product_bits(product)).collect());
@@ -90,14 +92,16 @@ impl ReadingScope {
     /// Returns whether data of this ledger and product may be read. Zero means none.
     pub(super) fn allows(&self, ledger: u32, product: u128) -> bool {
         let touched = EventAttributes { ledger, product, ..EventAttributes::default() };
-        let coverage = self.permissions().map(|permissions| permissions.covers(self.operation.permission(), &touched));
+        let coverage =
+            self.permissions().map(|permissions| permissions.covers(self.operation.permission(), &touched));
         matches!(coverage, Some(Coverage::Covered | Coverage::AboveLimit(_)))
     }
 
     /// Returns whether a payment file may be read. A multi-currency file has no ledger and requires access to
     /// all ledgers.
     pub(super) fn allows_file(&self, ledger: u32) -> bool {
-        let covers_all_ledgers = |permissions: &EffectivePermissions| permissions.ledgers(self.operation.permission()).is_none();
+        let covers_all_ledgers =
+            |permissions: &EffectivePermissions| permissions.ledgers(self.operation.permission()).is_none();
         if ledger == 0 { self.permissions().is_some_and(covers_all_ledgers) } else { self.allows(ledger, 0) }
     }
 
@@ -136,15 +140,22 @@ impl ReadingScope {
     /// Resolves the ledger to which a query over all customers is restricted.
     pub(super) fn ledger(&self, requested: Option<u32>) -> Result<Option<u32>, ServeError> {
         let scope_error = |target: String| {
-            forbidden(Rejection::OutOfScope { principal: self.principal.clone(), operation: self.operation, subject: target })
+            forbidden(Rejection::OutOfScope {
+                principal: self.principal.clone(),
+                operation: self.operation,
+                subject: target,
+            })
         };
-        let granted_ledgers = self.permissions().and_then(|permissions| permissions.ledgers(self.operation.permission()));
+        let granted_ledgers =
+            self.permissions().and_then(|permissions| permissions.ledgers(self.operation.permission()));
         match (requested.filter(|ledger| *ledger != 0), granted_ledgers.as_deref()) {
             (Some(ledger), _) if self.allows(ledger, 0) => Ok(Some(ledger)),
             (Some(ledger), _) => Err(scope_error(format!("ledger {ledger}"))),
             (None, None) => Ok(None),
             (None, Some([only])) => Ok(Some(*only)),
-            (None, Some(several)) => Err(scope_error(format!("all ledgers, only {several:?}: specify one of them"))),
+            (None, Some(several)) => {
+                Err(scope_error(format!("all ledgers, only {several:?}: specify one of them")))
+            }
         }
     }
 
@@ -153,7 +164,8 @@ impl ReadingScope {
     pub(super) fn range(&self, requested: Option<wire::Range>) -> Result<Option<wire::Range>, ServeError> {
         let one =
             requested.filter(|range| range.min == range.max).and_then(|range| u32::try_from(range.min).ok());
-        let granted_ledgers = self.permissions().and_then(|permissions| permissions.ledgers(self.operation.permission()));
+        let granted_ledgers =
+            self.permissions().and_then(|permissions| permissions.ledgers(self.operation.permission()));
         if one.is_none() && granted_ledgers.is_some_and(|ledgers| ledgers.len() > 1) {
             return Ok(requested);
         }

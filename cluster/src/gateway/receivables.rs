@@ -10,10 +10,10 @@
 //! day-end.
 
 use super::{Call, Gateway, cross_shard_transfers, malformed_response};
-use crate::peer_request::ShardQuestion;
 use crate::command_subjects;
 use crate::directory::{Directory, batch_split};
 use crate::error::ServeError;
+use crate::peer_request::ShardQuestion;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::confirmed_receivable;
@@ -72,7 +72,9 @@ pub(super) fn accounts_of(order: &AgreementOrder) -> Vec<AccountId> {
 pub(super) fn new_holder(order: &ReceivableOrder) -> Option<AccountId> {
     match &order.act {
         ReceivableAction::Confirm { supplier, .. } => Some(*supplier),
-        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => Some(assignment.to),
+        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
+            Some(assignment.to)
+        }
         ReceivableAction::Settle { .. } => None,
     }
 }
@@ -111,7 +113,9 @@ fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder)
 fn mark_remote_holder(order: &mut ReceivableOrder, is_found: bool) {
     match &mut order.act {
         ReceivableAction::Confirm { is_elsewhere, .. } => *is_elsewhere = is_found,
-        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => assignment.is_elsewhere = is_found,
+        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
+            assignment.is_elsewhere = is_found
+        }
         ReceivableAction::Settle { .. } => {}
     }
 }
@@ -144,8 +148,9 @@ impl Gateway {
             }
             return Ok(orders);
         }
-        let unknown =
-            receivables().filter(|(order, _)| order.account_id.is_zero()).map(|(_, order)| order.receivable_id);
+        let unknown = receivables()
+            .filter(|(order, _)| order.account_id.is_zero())
+            .map(|(_, order)| order.receivable_id);
         let unknown: BTreeSet<u128> = unknown.collect();
         let debtors = self.debtors(unknown.into_iter().collect(), call).await?;
         for order in &mut orders {
@@ -199,7 +204,11 @@ impl Gateway {
     }
 
     /// Returns a claim's current state from its debtor's shard.
-    pub(super) async fn claim(&self, id: u128, call: &Call) -> Result<Option<ReceivableResponse>, ServeError> {
+    pub(super) async fn claim(
+        &self,
+        id: u128,
+        call: &Call,
+    ) -> Result<Option<ReceivableResponse>, ServeError> {
         let found = self.documents(&Report::Receivables(vec![id]), &call.leaders_only()).await?;
         let claim = found.into_iter().flatten().flatten().next();
         claim.map(|json| serde_json::from_str(&json).map_err(|_| malformed_response())).transpose()
@@ -278,8 +287,10 @@ impl Gateway {
         if reversals.is_empty() || !self.is_behaviour_active(Behaviour::FIFTH, call).await? {
             return Ok(indexes);
         }
-        let ids: Vec<TransferId> = reversals.iter().flat_map(|(_, reversal_id, paid)| [*reversal_id, *paid]).collect();
-        let found = cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
+        let ids: Vec<TransferId> =
+            reversals.iter().flat_map(|(_, reversal_id, paid)| [*reversal_id, *paid]).collect();
+        let found =
+            cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
         for ((index, reversal_id, _), found) in reversals.into_iter().zip(found.chunks_exact(2)) {
             if let [None, Some(paid)] = found
                 && paid.code.get() == SALE_CODE
@@ -301,7 +312,9 @@ impl Gateway {
         // The reversal of a sale refers to that sale's payment, and the first payment refers to the claim.
         let mut first = *paid;
         while let Some(before) = takes_back(&first) {
-            let found = cross_shard_transfers::lookup_transfers(&self.context.router, &[before], call.deadline).await?;
+            let found =
+                cross_shard_transfers::lookup_transfers(&self.context.router, &[before], call.deadline)
+                    .await?;
             let Some(sale) = found.into_iter().flatten().next() else { return Ok(false) };
             first = sale;
         }
@@ -363,7 +376,8 @@ impl Gateway {
             for account_id in [payment.debit_account_id, payment.credit_account_id] {
                 let Home::Slot(slot) = home(account_id) else { continue };
                 let Some(group) = directory.shard_of(slot) else { continue };
-                let action = AgreementAction::ValueTransfer { transfer_id: payment.id, value_on, correction: None };
+                let action =
+                    AgreementAction::ValueTransfer { transfer_id: payment.id, value_on, correction: None };
                 let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
                 orders.push((group, order));
             }
@@ -378,10 +392,11 @@ impl Gateway {
         due: &[Transfer],
         call: &Call,
     ) -> Result<Payments, ServeError> {
-        let parts = batch_split::ordered_payments(&self.context.router.directory(), due).map_err(ServeError::Rejected)?;
+        let parts = batch_split::ordered_payments(&self.context.router.directory(), due)
+            .map_err(ServeError::Rejected)?;
         let responses = self.submit_parts(kind::CREATE_TRANSFERS, parts, call).await?;
-        let results =
-            batch_split::merge_results(due.len(), &responses).and_then(|response| records::unpack_results(&response));
+        let results = batch_split::merge_results(due.len(), &responses)
+            .and_then(|response| records::unpack_results(&response));
         let mut payments = Payments::new();
         let mut orders = Vec::with_capacity(due.len());
         for (payment, result) in due.iter().zip(results.ok_or_else(malformed_response)?) {
@@ -394,7 +409,10 @@ impl Gateway {
             orders.push(AgreementOrder {
                 account_id: AccountId::ZERO,
                 effective_on: BusinessDate::default(),
-                act: AgreementAction::Receivable(ReceivableOrder { receivable_id: payment.user_data_128, act: action }),
+                act: AgreementAction::Receivable(ReceivableOrder {
+                    receivable_id: payment.user_data_128,
+                    act: action,
+                }),
             });
         }
         if orders.is_empty() {

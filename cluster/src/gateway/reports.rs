@@ -4,16 +4,16 @@ use super::all_shards::{describe_ids, sum};
 use super::merged_statement::{self, ShardCursors, ShardPage};
 use super::reading_scope::ReadingScope;
 use super::{Call, Gateway, malformed_response};
-use crate::peer_request::{self, ShardQuestion};
 use crate::directory::command_content::report_operation;
 use crate::error::ServeError;
+use crate::peer_request::{self, ShardQuestion};
 use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, reports, wire};
 use fen_json::agreement_reply::AgreementsResponse;
-use fen_json::responses::Minor;
 use fen_json::reply::Document;
 use fen_json::report::{Report, ReportSubject};
+use fen_json::responses::Minor;
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalance};
 use fen_ledger::statement::LINES_MAX;
 use fen_raft::GroupId;
@@ -53,7 +53,8 @@ fn audit_subject(report: &Report) -> String {
 /// currency. A customer spans all currencies, but the limits are in one.
 fn hide_limits(scope: &ReadingScope, json: &mut String) {
     let Ok(mut agreements) = serde_json::from_str::<AgreementsResponse>(json) else { return };
-    let Some(customer) = agreements.customer.as_mut().filter(|customer| !scope.allows(customer.ledger, 0)) else {
+    let Some(customer) = agreements.customer.as_mut().filter(|customer| !scope.allows(customer.ledger, 0))
+    else {
         return;
     };
     customer.ledger = 0;
@@ -87,7 +88,11 @@ impl Gateway {
             Some(scope) => {
                 self.filter_by_scope(&scope, &mut fetch_shard_pages, call).await?;
                 if matches!(report, Report::Rules(_)) {
-                    fetch_shard_pages.iter_mut().flatten().flatten().for_each(|json| hide_limits(&scope, json));
+                    fetch_shard_pages
+                        .iter_mut()
+                        .flatten()
+                        .flatten()
+                        .for_each(|json| hide_limits(&scope, json));
                 }
             }
         }
@@ -173,7 +178,12 @@ impl Gateway {
         let (mut lines, mut errors) = (Vec::new(), Vec::new());
         loop {
             let fetch_shard_pages = self.fetch_shard_pages(shards, &request, call).await?;
-            let page = merged_statement::merge_page(fetch_shard_pages, &request, valued_on.as_ref(), limit - lines.len());
+            let page = merged_statement::merge_page(
+                fetch_shard_pages,
+                &request,
+                valued_on.as_ref(),
+                limit - lines.len(),
+            );
             let mut page = page.map_err(ServeError::Rejected)?;
             lines.append(&mut page.lines);
             page.faults.retain(|error| !errors.contains(error));
@@ -230,7 +240,8 @@ impl Gateway {
         }
         for (group, located) in self.query_all_as::<wire::Ids>(&ShardQuestion::LoansHere(ids), call).await? {
             if !located.ids.is_empty() {
-                return read(self.read_shard(group, &ShardQuestion::LoanStatement(request), call).await?).map(Some);
+                return read(self.read_shard(group, &ShardQuestion::LoanStatement(request), call).await?)
+                    .map(Some);
             }
         }
         Ok(None)
@@ -271,7 +282,8 @@ impl Gateway {
     pub(crate) async fn portfolio(&self, call: &Call) -> Result<Portfolio, ServeError> {
         let mut total: Option<Portfolio> = None;
         let scope = self.read_scope(Operation::ReadSums);
-        for (_group, mut part) in self.query_all_as::<wire::Portfolio>(&ShardQuestion::Portfolio, call).await?
+        for (_group, mut part) in
+            self.query_all_as::<wire::Portfolio>(&ShardQuestion::Portfolio, call).await?
         {
             if let Some(scope) = &scope {
                 part.products.retain(|product| scope.allows_product(product.product_id, product.ledger));

@@ -9,8 +9,8 @@
 //! carries `Fen-Age-Ms`. `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
 mod body;
-mod openapi;
 mod history;
+mod openapi;
 mod records;
 mod reports;
 pub(super) mod routes;
@@ -27,8 +27,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use body::FullBody;
 use fen_api::{AGE_KEY, READ_KEY};
-use fen_json::report::{Report, ReportRoute, ReportParameters};
-use fen_json::{Json, Path as Place, FieldError, quote_large_numbers, parse, write_text};
+use fen_json::report::{Report, ReportParameters, ReportRoute};
+use fen_json::{FieldError, Json, Path as Place, parse, quote_large_numbers, write_text};
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use reports::ReportQuery;
@@ -81,7 +81,11 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
         .layer(from_fn(exact_numbers))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .method_not_allowed_fallback(async || {
-            error(StatusCode::METHOD_NOT_ALLOWED, "", "method not allowed for this path: see /v1/openapi.json")
+            error(
+                StatusCode::METHOD_NOT_ALLOWED,
+                "",
+                "method not allowed for this path: see /v1/openapi.json",
+            )
         })
         .with_state(gateway)
 }
@@ -91,7 +95,9 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
     match request.headers().get(NUMBERS_KEY).map(HeaderValue::as_bytes) {
         None => return next.run(request).await,
         Some(b"text") => {}
-        Some(_) => return error(StatusCode::BAD_REQUEST, "Fen-Numbers", "the only supported value is `text`"),
+        Some(_) => {
+            return error(StatusCode::BAD_REQUEST, "Fen-Numbers", "the only supported value is `text`");
+        }
     }
     let (mut parts, body) = next.run(request).await.into_parts();
     match parts.headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes) {
@@ -99,12 +105,14 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
         // A feed is unbounded, so convert it as a stream. Each chunk consists of complete lines.
         Some(b"application/x-ndjson") => {
             let lines = body.into_data_stream();
-            let lines = lines.map_ok(|lines| Bytes::from(quote_large_numbers(&String::from_utf8_lossy(&lines))));
+            let lines =
+                lines.map_ok(|lines| Bytes::from(quote_large_numbers(&String::from_utf8_lossy(&lines))));
             return Response::from_parts(parts, Body::from_stream(lines));
         }
         _ => return Response::from_parts(parts, body),
     }
-    let body_text = to_bytes(body, usize::MAX).await.ok().and_then(|bytes| String::from_utf8(bytes.into()).ok());
+    let body_text =
+        to_bytes(body, usize::MAX).await.ok().and_then(|bytes| String::from_utf8(bytes.into()).ok());
     let Some(text) = body_text else {
         return error(StatusCode::SERVICE_UNAVAILABLE, "", "the response was interrupted: retry the request");
     };
@@ -194,7 +202,8 @@ fn ok_json(reply: String) -> Response {
 
 /// Responds with the single result of a reply, or 404 if there is none.
 fn single_result(reply: &str) -> Response {
-    let results = reply.find("\"results\":[").and_then(|offset| reply.get(offset + 11..reply.len().checked_sub(2)?));
+    let results =
+        reply.find("\"results\":[").and_then(|offset| reply.get(offset + 11..reply.len().checked_sub(2)?));
     match results {
         Some(result) if result != "null" => json(StatusCode::OK, result.to_owned()),
         _nothing => error(StatusCode::NOT_FOUND, "id", "no record has this id"),
@@ -249,7 +258,10 @@ struct PageRequest<'a> {
 type PageResponse<'a> = BoxFuture<'a, Result<Option<String>, ExecuteError>>;
 
 /// Creates a GET handler that returns JSON and accepts the given query parameters.
-fn json_route(parameters: &'static [Parameter], handler: fn(PageRequest<'_>) -> PageResponse<'_>) -> MethodRouter<Gateway> {
+fn json_route(
+    parameters: &'static [Parameter],
+    handler: fn(PageRequest<'_>) -> PageResponse<'_>,
+) -> MethodRouter<Gateway> {
     get(
         async move |State(gateway): State<Gateway>,
                     path: RawPathParams,
@@ -274,7 +286,11 @@ async fn loan_event(
 ) -> Response {
     if !fen_json::loans::LOAN_OPS.contains(&op.as_str()) {
         let known_ops = fen_json::loans::LOAN_OPS.join(", ");
-        return error(StatusCode::NOT_FOUND, "op", &format!("unknown loan event; expected one of {known_ops}"));
+        return error(
+            StatusCode::NOT_FOUND,
+            "op",
+            &format!("unknown loan event; expected one of {known_ops}"),
+        );
     }
     post_as(&op, &gateway, &headers, &body).await
 }
@@ -322,13 +338,15 @@ async fn report(
         ReportParameters::Nothing => {
             execute_command(&gateway, &headers, &format!("{{\"op\":\"{}\"}}", route.op), ok_json).await
         }
-        ReportParameters::Account => match fen_json::id(&Json::Text(path_id.into()), &Place::Root.field("id")) {
-            Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
-            Ok(account) => {
-                let command = format!("{{\"op\":\"{}\",\"account_id\":\"{account}\"}}", route.op);
-                execute_command(&gateway, &headers, &command, ok_json).await
+        ReportParameters::Account => {
+            match fen_json::id(&Json::Text(path_id.into()), &Place::Root.field("id")) {
+                Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
+                Ok(account) => {
+                    let command = format!("{{\"op\":\"{}\",\"account_id\":\"{account}\"}}", route.op);
+                    execute_command(&gateway, &headers, &command, ok_json).await
+                }
             }
-        },
+        }
     }
 }
 
@@ -414,7 +432,10 @@ mod tests {
             "{\"op\":\"x\",\"filter\":{\"account_id\":\"7\",\"limit\":\"5\",\"reversed\":true,\"debits\":true,\
              \"credits\":true}}"
         );
-        assert!(fen_json::parse(&filter_command("x", "\"", "a=\"&b")).is_ok(), "any query string yields valid JSON");
+        assert!(
+            fen_json::parse(&filter_command("x", "\"", "a=\"&b")).is_ok(),
+            "any query string yields valid JSON"
+        );
     }
 
     #[test]

@@ -36,7 +36,8 @@ pub(super) fn rejection_reason(context: &NodeContext, call: &str) -> Option<Stri
 /// Adds a standby site's replication lag to the staleness header of a response.
 pub(super) fn add_staleness(context: &NodeContext, response: &mut Response) {
     let Some(standby) = context.standby_status(&context.router.directory()) else { return };
-    let replica_age_ms = response.headers().get(AGE_KEY).and_then(|age| age.to_str().ok()?.parse::<u64>().ok());
+    let replica_age_ms =
+        response.headers().get(AGE_KEY).and_then(|age| age.to_str().ok()?.parse::<u64>().ok());
     let age = standby.behind_ms.saturating_add(replica_age_ms.unwrap_or(0));
     if let Ok(age) = HeaderValue::from_str(&age.to_string()) {
         response.headers_mut().insert(AGE_KEY, age);
@@ -51,7 +52,11 @@ pub(super) fn add_metrics(context: &NodeContext, gauges: &mut Gauges) {
         gauges.put_labelled("fen_standby_behind_seconds", help, site, seconds(standby.behind_ms));
     }
     if context.router.fence().is_some() {
-        gauges.put_single("fen_site_fenced", "1 if this site is fenced because another site has taken over", 1);
+        gauges.put_single(
+            "fen_site_fenced",
+            "1 if this site is fenced because another site has taken over",
+            1,
+        );
     }
 }
 
@@ -84,7 +89,8 @@ impl Gateway {
             .await
             .map_err(status)?;
         let directory = self.context.router.directory();
-        let awaits_approval = directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
+        let awaits_approval =
+            directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
         if awaits_approval && directory.access.mode() == Mode::Closed {
             return Err(Status::permission_denied(
                 "awaiting approval: a second operator must run the same command within an hour",
@@ -97,9 +103,11 @@ impl Gateway {
     /// Fences this site, so that it stops serving clients.
     pub(super) async fn fence(&self, request: wire::FenceRequest, call: &Call) -> Result<(), Status> {
         let cluster_id = self.context.cluster_id();
-        let is_own = u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
+        let is_own =
+            u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
         if !is_own {
-            let reason = format!("this is cluster {cluster_id}, not {}: nothing was changed", request.cluster);
+            let reason =
+                format!("this is cluster {cluster_id}, not {}: nothing was changed", request.cluster);
             return Err(Status::invalid_argument(reason));
         }
         let fence = SiteFence { site: request.site, term: request.term };
@@ -142,9 +150,11 @@ impl Gateway {
             }
         }
         let ids: Vec<TransferId> = records.keys().copied().collect();
-        let resolved = cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
+        let resolved =
+            cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
         // An undecided payment is returned as stored.
-        let payments = records.into_values().zip(resolved).map(|(record, resolved)| resolved.unwrap_or(record));
+        let payments =
+            records.into_values().zip(resolved).map(|(record, resolved)| resolved.unwrap_or(record));
         reply.transfers = payments.map(|payment| records::transfer_message(&payment)).collect();
         Ok(reply)
     }

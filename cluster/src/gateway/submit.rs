@@ -1,13 +1,13 @@
 //! Command submission: splits a command by shard, forwards each part to its leader and merges the responses.
 
-use super::{Call, Gateway, not_bootstrapped, malformed_response};
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
-use crate::directory::batch_split::{self, Unrouted, Parts, Split};
+use super::{Call, Gateway, malformed_response, not_bootstrapped};
+use crate::directory::batch_split::{self, Parts, Split, Unrouted};
 use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
 use crate::node::access::record_rejection;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -41,7 +41,8 @@ impl Gateway {
         }
         batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::Rejected)?;
         let content = CommandContent::Records(kind_number, &records);
-        self.authorize_and_run(content, call, || self.submit_admitted(kind_number, records.clone(), call)).await
+        self.authorize_and_run(content, call, || self.submit_admitted(kind_number, records.clone(), call))
+            .await
     }
 
     async fn submit_admitted(&self, kind_number: u16, records: Bytes, call: &Call) -> SubmitReply {
@@ -67,11 +68,16 @@ impl Gateway {
                 if split.parts.is_empty() && !split.unrouted.is_empty() {
                     self.check_grants_unchanged(call).await?;
                 }
-                let first_ids: Vec<TransferId> = split.unrouted.iter().map(|unroutable| unroutable.first.id).collect();
-                let existing = cross_shard_transfers::lookup_transfers(&self.context.router, &first_ids, call.deadline).await?;
+                let first_ids: Vec<TransferId> =
+                    split.unrouted.iter().map(|unroutable| unroutable.first.id).collect();
+                let existing =
+                    cross_shard_transfers::lookup_transfers(&self.context.router, &first_ids, call.deadline)
+                        .await?;
                 let mut responses = self.submit_parts(kind_number, split.parts, call).await?;
                 responses.push(batch_split::unrouted_results(&split.unrouted, &existing));
-                batch_split::merge_results(events, &responses).map(|results| (results, None)).ok_or_else(malformed_response)
+                batch_split::merge_results(events, &responses)
+                    .map(|results| (results, None))
+                    .ok_or_else(malformed_response)
             }
         }
     }
@@ -85,8 +91,12 @@ impl Gateway {
         call: &Call,
     ) -> Result<(Bytes, NodeId), ServeError> {
         let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body });
-        let response =
-            self.context.router.request(group, &request, call.deadline).await.inspect_err(record_rejection)?;
+        let response = self
+            .context
+            .router
+            .request(group, &request, call.deadline)
+            .await
+            .inspect_err(record_rejection)?;
         call.record_leader(response.leader);
         Ok((response.bytes, response.leader))
     }
@@ -104,7 +114,8 @@ impl Gateway {
             let caller = Caller::current();
             let work = async move {
                 if part.is_cross_shard && kind_number == kind::CREATE_TRANSFERS {
-                    return cross_shard_transfers::submit_cross_shard(&router, group, records, deadline).await;
+                    return cross_shard_transfers::submit_cross_shard(&router, group, records, deadline)
+                        .await;
                 }
                 let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body: records });
                 Ok(router.request(group, &request, deadline).await?.bytes)
@@ -142,7 +153,8 @@ impl Gateway {
         for (group, response) in
             self.query_all(&ShardQuestion::Transfers(wire::Ids { ids }), &call.leaders_only()).await?
         {
-            let transfers: wire::Transfers = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let transfers: wire::Transfers =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             for (pending, entry) in pending_ids.iter().zip(&transfers.found) {
                 let Some(message) = &entry.transfer else { continue };
                 // After a split both shards have the record, but only one of them may post or void it.
@@ -157,7 +169,11 @@ impl Gateway {
     }
 
     /// Submits transfers and returns their receipts.
-    pub(super) async fn submit_with_receipts(&self, records: Bytes, call: &Call) -> Result<wire::Receipts, ServeError> {
+    pub(super) async fn submit_with_receipts(
+        &self,
+        records: Bytes,
+        call: &Call,
+    ) -> Result<wire::Receipts, ServeError> {
         let content = CommandContent::Records(kind::CREATE_TRANSFERS_WITH_BALANCES, &records);
         self.authorize_and_run(content, call, || self.receipts_admitted(&records, call)).await
     }
@@ -166,19 +182,28 @@ impl Gateway {
         let directory = self.context.router.directory();
         let events = records.len() / RECORD_BYTES;
         let found = self.locate_pending_transfers(&batch_split::pendings_to_find(records), call).await?;
-        batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records).map_err(ServeError::Rejected)?;
+        batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)
+            .map_err(ServeError::Rejected)?;
         let rejected = self.unmatched_price_reversals(&directory, records, call).await?;
         let split =
             batch_split::transfers(&directory, records, &found, &rejected).map_err(ServeError::Rejected)?;
         let (parts, unroutable) = split.require_local().map_err(ServeError::Rejected)?;
         let mut responses = self.submit_parts(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
-        responses.extend(unroutable.iter().map(|unroutable| (unroutable.events.clone().collect(), receipts_of(unroutable))));
+        responses.extend(
+            unroutable
+                .iter()
+                .map(|unroutable| (unroutable.events.clone().collect(), receipts_of(unroutable))),
+        );
         let submit_with_receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
         Ok(wire::Receipts { receipts: submit_with_receipts })
     }
 
     /// Opens accounts with limits and opening balances.
-    pub(super) async fn submit_openings(&self, records: Bytes, call: &Call) -> Result<wire::Openings, ServeError> {
+    pub(super) async fn submit_openings(
+        &self,
+        records: Bytes,
+        call: &Call,
+    ) -> Result<wire::Openings, ServeError> {
         let content = CommandContent::Records(kind::OPEN_ACCOUNTS, &records);
         self.authorize_and_run(content, call, || self.openings_admitted(&records, call)).await
     }
@@ -192,7 +217,11 @@ impl Gateway {
     }
 
     /// Submits limit changes.
-    pub(super) async fn submit_limits(&self, records: Bytes, call: &Call) -> Result<wire::Results, ServeError> {
+    pub(super) async fn submit_limits(
+        &self,
+        records: Bytes,
+        call: &Call,
+    ) -> Result<wire::Results, ServeError> {
         let content = CommandContent::Records(kind::SET_LIMITS, &records);
         self.authorize_and_run(content, call, || self.limits_admitted(&records, call)).await
     }
@@ -276,7 +305,8 @@ pub(super) fn merge_responses<M: Message + Default, T>(
 ) -> Result<Vec<T>, ServeError> {
     let mut merge_responses: Vec<Option<T>> = std::iter::repeat_with(|| None).take(events).collect();
     for (indices, response) in parts {
-        let responses = extract(peer_request::decode_message(response.clone()).map_err(ServeError::Unavailable)?);
+        let responses =
+            extract(peer_request::decode_message(response.clone()).map_err(ServeError::Unavailable)?);
         if responses.len() != indices.len() {
             return Err(malformed_response());
         }

@@ -3,9 +3,9 @@
 //! folding their events is slow and payments must continue in between.
 
 use super::{Call, Gateway, not_bootstrapped};
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::directory::SkippedCommand;
 use crate::error::ServeError;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
 use fen_api::batches::{self, ENTRIES_MAX};
@@ -95,8 +95,10 @@ impl Gateway {
         let mut after = None;
         loop {
             let query = wire::BatchQuery { after, limit: ENTRIES_MAX, ..wire::BatchQuery::default() };
-            let response = self.context.router.request_directory(&PeerRequest::Batches(query), deadline).await?;
-            let list: wire::BatchList = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let response =
+                self.context.router.request_directory(&PeerRequest::Batches(query), deadline).await?;
+            let list: wire::BatchList =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             if list.entries.is_empty() {
                 break;
             }
@@ -112,8 +114,13 @@ impl Gateway {
         let mut after = String::new();
         loop {
             let query = wire::StandingQuery { after: after.clone(), of_day: false, limit: ENTRIES_MAX };
-            let response = self.context.router.request_directory(&PeerRequest::StandingInstructions(query), deadline).await?;
-            let list: wire::StandingList = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let response = self
+                .context
+                .router
+                .request_directory(&PeerRequest::StandingInstructions(query), deadline)
+                .await?;
+            let list: wire::StandingList =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             let Some(last) = list.instructions.last() else { return Ok(errors) };
             after.clone_from(&last.name);
             for message in list.instructions {
@@ -130,7 +137,8 @@ impl Gateway {
     /// idle.
     async fn future_log_index(&self, group: GroupId, round: u32, deadline: Instant) -> Option<u64> {
         let index = async || {
-            let response = self.context.router.request(group, &PeerRequest::ReadIndex, deadline).await.ok()?;
+            let response =
+                self.context.router.request(group, &PeerRequest::ReadIndex, deadline).await.ok()?;
             <[u8; 8]>::try_from(&response.bytes[..]).ok().map(u64::from_le_bytes)
         };
         let before = index().await?;
@@ -145,13 +153,18 @@ impl Gateway {
     /// replica that does not support this query does the work during the audit query instead.
     async fn recalculate_history(&self, (node, group): (NodeId, GroupId), deadline: Instant) -> bool {
         let started_at = Instant::now();
-        let result = self.context.router.query_replica(node, group, &ShardQuestion::AuditHistory, deadline).await;
+        let result =
+            self.context.router.query_replica(node, group, &ShardQuestion::AuditHistory, deadline).await;
         if result.is_ok() || started_at.elapsed() < BUSY_THRESHOLD {
             return true;
         }
         // A hung replica fails this query too, and is reported when the replicas are compared.
         let probe_deadline = Instant::now() + PROBE_TIMEOUT;
-        self.context.router.query_replica(node, group, &ShardQuestion::BusinessDate, probe_deadline).await.is_err()
+        self.context
+            .router
+            .query_replica(node, group, &ShardQuestion::BusinessDate, probe_deadline)
+            .await
+            .is_err()
     }
 
     /// Returns a replica's audit of its own ledger, retrying failed requests until `until`.
@@ -184,9 +197,12 @@ impl Gateway {
             let shard_query = &after_index.map_or(ShardQuestion::Audit, ShardQuestion::AuditBehind);
             let requests = holders.iter().map(|node| async move {
                 let replica = (NodeId(*node), group);
-                let audit =
-                    self.audit_replica(replica, shard_query, (caught_up_by, deadline)).await.and_then(|response| {
-                        peer_request::decode_message::<wire::MemberAudit>(response).map_err(ServeError::Unavailable)
+                let audit = self
+                    .audit_replica(replica, shard_query, (caught_up_by, deadline))
+                    .await
+                    .and_then(|response| {
+                        peer_request::decode_message::<wire::MemberAudit>(response)
+                            .map_err(ServeError::Unavailable)
                     });
                 audit
                     .map(|audit| wire::MemberAudit { group: group.0, node: *node, ..audit })

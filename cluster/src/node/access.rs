@@ -9,11 +9,11 @@
 
 mod keys;
 
-use crate::peer_request::{PeerRequest, CallerContext};
 use crate::config::TokensConfig;
 use crate::directory::command_content::{CommandContent, GatewayFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
+use crate::peer_request::{CallerContext, PeerRequest};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
@@ -70,7 +70,13 @@ impl NodeAccess {
 
     /// Creates the state for a node that is not reachable externally.
     pub(crate) fn internal(node: u64) -> Self {
-        Self { node, issuer: None, audit: None, repeats: LogRateLimiter::default(), daily_totals: Mutex::default() }
+        Self {
+            node,
+            issuer: None,
+            audit: None,
+            repeats: LogRateLimiter::default(),
+            daily_totals: Mutex::default(),
+        }
     }
 
     /// Returns whether bearer tokens are also accepted for authentication.
@@ -93,7 +99,8 @@ impl NodeAccess {
     /// Audits a console login with a link.
     pub(crate) fn audit_login(&self, login: &fen_console::Login) {
         let (Some(audit), Some(principal)) = (&self.audit, &login.who) else { return };
-        let certificate = login.certificate.as_deref().map(|id| CertificateId::from_text(id).serial().to_owned());
+        let certificate =
+            login.certificate.as_deref().map(|id| CertificateId::from_text(id).serial().to_owned());
         let certificate = certificate.map_or_else(String::new, |serial| format!(", certificate {serial}"));
         let entry = AuditEntry {
             node: self.node,
@@ -185,10 +192,12 @@ impl NodeAccess {
         let Some(audit) = &self.audit else { return };
         let notes = caller.details();
         let permission = notes.operation.map(Operation::permission);
-        let is_access_operation = matches!(permission, Some(Permission::GrantAccess | Permission::ReadAccess));
+        let is_access_operation =
+            matches!(permission, Some(Permission::GrantAccess | Permission::ReadAccess));
         // Payments by programs are numerous and already in the ledger. Those by human users are audited,
         // because auditors search by user and day.
-        let is_person = caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
+        let is_person =
+            caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
         let is_routine = match permission {
             Some(Permission::Anyone) => notes.operation != Some(Operation::LogIn),
             Some(Permission::Pay) => !is_person || mode == Mode::Open,
@@ -198,7 +207,11 @@ impl NodeAccess {
         if is_routine && outcome == "answered" && notes.rejection_reason.is_empty() {
             return;
         }
-        let outcome = if outcome == "answered" && !notes.rejection_reason.is_empty() { "would_be_refused" } else { outcome };
+        let outcome = if outcome == "answered" && !notes.rejection_reason.is_empty() {
+            "would_be_refused"
+        } else {
+            outcome
+        };
         let entry = AuditEntry {
             node: self.node,
             who: caller.principal.as_ref().map(Principal::to_string).unwrap_or_default(),
@@ -242,7 +255,8 @@ pub(crate) fn record_rejection(error: &ServeError) {
 /// Attaches the caller's name to a request that enters a log on another node. A directory change carries the
 /// name itself.
 pub(crate) fn with_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
-    let enters_a_log = matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_) | PeerRequest::Batch(_));
+    let enters_a_log =
+        matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_) | PeerRequest::Batch(_));
     match Caller::current().filter(|_| enters_a_log).and_then(|caller| caller.logged_identity()) {
         Some(identity) => {
             let behalf = CallerContext { caller: identity.name().clone(), grants_version: identity.grants() };
@@ -253,7 +267,10 @@ pub(crate) fn with_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
 }
 
 /// Wraps a change with its requester, if there is one. Grant changes carry the requester themselves.
-pub(crate) fn with_requester<'a>(change: &'a DirectoryChange, directory: &Directory) -> Cow<'a, DirectoryChange> {
+pub(crate) fn with_requester<'a>(
+    change: &'a DirectoryChange,
+    directory: &Directory,
+) -> Cow<'a, DirectoryChange> {
     let authorises_itself = matches!(
         change,
         DirectoryChange::Access(_) | DirectoryChange::Found { .. } | DirectoryChange::Site(_)
@@ -261,25 +278,33 @@ pub(crate) fn with_requester<'a>(change: &'a DirectoryChange, directory: &Direct
     let needs_authorisation = !authorises_itself;
     let caller = Caller::current().filter(|_| needs_authorisation && directory.behaviour >= GRANTS_SINCE);
     match caller.and_then(|caller| caller.logged_identity()) {
-        Some(caller) => {
-            Cow::Owned(DirectoryChange::Asked { by: caller.name().to_string(), change: Box::new(change.clone()) })
-        }
+        Some(caller) => Cow::Owned(DirectoryChange::Asked {
+            by: caller.name().to_string(),
+            change: Box::new(change.clone()),
+        }),
         None => Cow::Borrowed(change),
     }
 }
 
 /// Authorises a peer's caller again if this node has newer grants, so that a revoked role is revoked on every
 /// path.
-pub(crate) fn reauthorise(directory: &Directory, behalf: &CallerContext, request: &PeerRequest) -> Result<(), ServeError> {
+pub(crate) fn reauthorise(
+    directory: &Directory,
+    behalf: &CallerContext,
+    request: &PeerRequest,
+) -> Result<(), ServeError> {
     let access = &directory.access;
     // A string that names two users is not a principal: an approved proposal was already authorised for both.
     let principal = behalf.caller.parse::<Principal>().ok();
-    let has_newer_grants = access.grants_version() > behalf.grants_version && directory.behaviour < GRANTS_SINCE;
+    let has_newer_grants =
+        access.grants_version() > behalf.grants_version && directory.behaviour < GRANTS_SINCE;
     if access.mode() != Mode::Closed || !has_newer_grants || principal.is_none() {
         return Ok(());
     }
     let facts = GatewayFacts::of(directory);
-    let authorise = |content: CommandContent<'_>| content.authorise(&facts.authoriser(principal.as_ref(), ApprovalRole::Maker));
+    let authorise = |content: CommandContent<'_>| {
+        content.authorise(&facts.authoriser(principal.as_ref(), ApprovalRole::Maker))
+    };
     let decision = if let PeerRequest::Submit(command) = request
         && command.kind == kind::LOANS
     {

@@ -18,25 +18,25 @@
 //! `ops/runbooks/Backup.md`. With a key, everything except the `.json` is encrypted; see `keys.rs`. The tests
 //! are in `tests/backup.rs`.
 
-mod scrub;
 mod fetch;
+mod point_in_time;
 mod restore;
+mod scrub;
 mod span;
 #[cfg(test)]
 mod tests;
-mod point_in_time;
 
 pub use fen_encryption::Keys;
 use fen_encryption::keys;
-pub use fetch::{SnapshotSource, BackupOutcome, take, take_checked};
-pub use restore::{Restored, restore_standby, is_partially_restored, restore, restore_until};
-pub use span::{RestorableSpan, span};
+pub use fetch::{BackupOutcome, SnapshotSource, take, take_checked};
 pub use point_in_time::RestorePoint;
+pub use restore::{Restored, is_partially_restored, restore, restore_standby, restore_until};
+pub use span::{RestorableSpan, span};
 
 use crate::config::Config;
-use scrub::VerificationScope;
 use data_encoding::HEXLOWER;
 use fen_api::ClientError;
+use scrub::VerificationScope;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
@@ -190,7 +190,8 @@ impl BackupDirectory {
     fn has_key_of(&self, path: &Path) -> bool {
         let Some(keys) = &self.keys else { return true };
         let mut header = Vec::new();
-        let read = File::open(path).and_then(|file| file.take(keys::SEAL_OVERHEAD_BYTES).read_to_end(&mut header));
+        let read =
+            File::open(path).and_then(|file| file.take(keys::SEAL_OVERHEAD_BYTES).read_to_end(&mut header));
         read.is_ok() && keys.open(&Self::name(path), header).err().as_deref() != Some(keys::UNKNOWN_KEY_ERROR)
     }
 
@@ -291,7 +292,8 @@ impl BackupDirectory {
         let manifest: Manifest = serde_json::from_slice(&text)
             .map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
         if manifest.version > VERSION {
-            let reason = format!("{name} has version {}; this release supports up to {VERSION}", manifest.version);
+            let reason =
+                format!("{name} has version {}; this release supports up to {VERSION}", manifest.version);
             return Err(BackupError::Rejected(reason));
         }
         Ok(manifest)

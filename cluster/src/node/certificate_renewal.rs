@@ -59,9 +59,10 @@ fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bo
         && !certificate_names(&pem.certificate).contains(&own_name)
     {
         // Peers would reject the node, at the latest after its next restart.
-        return Err(
-            NetError::Rejected(format!("the certificate was not issued for this node's name, {own_name}")).into()
-        );
+        return Err(NetError::Rejected(format!(
+            "the certificate was not issued for this node's name, {own_name}"
+        ))
+        .into());
     }
     match pem {
         Some(pem) if revoked.is_empty() => Ok(credentials.renew(pem)?),

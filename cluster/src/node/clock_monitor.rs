@@ -1,7 +1,7 @@
 //! Compares this node's clock with its peers' every second, and prevents the node from leading while its
 //! clock is skewed (`clocks.rs`).
 
-use super::clocks::{Clocks, SKEW_MAX_NS, ClockSample, nanoseconds};
+use super::clocks::{ClockSample, Clocks, SKEW_MAX_NS, nanoseconds};
 use super::router::Router;
 use fen_net::NodeId;
 use fen_raft::{ReplicationGroup, StateMachine};
@@ -28,7 +28,8 @@ async fn compare(clocks: &Clocks, router: &Router) {
         // The peer read its clock at some point during the round trip. Assume the midpoint.
         let midpoint = local_time.saturating_add(nanoseconds(sent_at.elapsed()) / 2);
         let ahead_ns = i64::try_from(i128::from(response.clock) - i128::from(midpoint)).unwrap_or(i64::MAX);
-        (response.clock != 0).then_some((*id, ClockSample { ahead_ns, data_dir_id: response.folder, at: Instant::now() }))
+        (response.clock != 0)
+            .then_some((*id, ClockSample { ahead_ns, data_dir_id: response.folder, at: Instant::now() }))
     });
     let samples = join_all(request).await;
     clocks.record_samples(|node| directory.nodes.contains_key(&node), samples.into_iter().flatten());
@@ -80,8 +81,10 @@ async fn step_down_if_skewed<M: StateMachine>(
     if is_skewed && status.is_leader {
         let offsets = clocks.offsets_ms();
         // The voters that are far from this node are the ones that agree with each other.
-        let has_correct_clock = |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);
-        let voters = status.lag.iter().filter(|(node, _)| status.voters.contains(node) && has_correct_clock(node));
+        let has_correct_clock =
+            |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);
+        let voters =
+            status.lag.iter().filter(|(node, _)| status.voters.contains(node) && has_correct_clock(node));
         if let Some((to, _)) = voters.min_by_key(|(_, lag)| **lag) {
             let transferred = group.transfer_leadership(*to).await.is_ok();
             tracing::warn!(

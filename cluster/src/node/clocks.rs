@@ -105,7 +105,8 @@ impl Clocks {
     /// Returns the id of a peer's data directory, if the peer was sampled recently.
     pub(crate) fn data_dir_of(&self, node: u64) -> Option<u64> {
         let samples = lock(&self.samples);
-        samples.get(&node)
+        samples
+            .get(&node)
             .filter(|samples| samples.at.elapsed() < SAMPLE_AGE_MAX && samples.data_dir_id != 0)
             .map(|samples| samples.data_dir_id)
     }
@@ -132,7 +133,11 @@ impl Clocks {
     }
 
     /// Records new samples and drops those of nodes that have left the cluster.
-    pub(super) fn record_samples(&self, is_member: impl Fn(u64) -> bool, new_samples: impl Iterator<Item = (u64, ClockSample)>) {
+    pub(super) fn record_samples(
+        &self,
+        is_member: impl Fn(u64) -> bool,
+        new_samples: impl Iterator<Item = (u64, ClockSample)>,
+    ) {
         let mut samples = lock(&self.samples);
         samples.retain(|node, _| is_member(*node));
         samples.extend(new_samples);

@@ -6,8 +6,8 @@
 
 use super::NodeContext;
 use super::router::Router;
-use crate::peer_request::PeerRequest;
 use crate::error::ServeError;
+use crate::peer_request::PeerRequest;
 use bytes::Bytes;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_console::Login;
@@ -71,7 +71,9 @@ impl NodeContext {
     ) -> Result<ClusterAuditLines, ServeError> {
         let limit = query.limit;
         let (mut lines, mut failed_nodes) = (self.audit_lines(query.clone()).await?, Vec::new());
-        for (node, response) in self.router.query_consoles::<Vec<AuditEntry>>(&ConsoleRequest::Audit(query)).await {
+        for (node, response) in
+            self.router.query_consoles::<Vec<AuditEntry>>(&ConsoleRequest::Audit(query)).await
+        {
             match response {
                 Ok(response) => lines.extend(response),
                 Err(error) => failed_nodes.push((node, error.to_string())),
@@ -152,10 +154,12 @@ impl Router {
         let request = &PeerRequest::Console(request);
         let others = directory.nodes.iter().filter(|(node, _)| **node != self.node().0);
         let requests = others.map(|(node, entry)| async move {
-            let pending = self.request_directory_node(NodeId(*node), &entry.peer_address, self.encode_request(request));
+            let pending =
+                self.request_directory_node(NodeId(*node), &entry.peer_address, self.encode_request(request));
             let timed_out = |_elapsed| Err(ServeError::Unavailable("timed out".to_owned()));
             let response = tokio::time::timeout(PEER_TIMEOUT, pending).await.unwrap_or_else(timed_out);
-            let decode = |response: Bytes| serde_json::from_slice(&response).map_err(|error| malformed(&error));
+            let decode =
+                |response: Bytes| serde_json::from_slice(&response).map_err(|error| malformed(&error));
             (*node, response.and_then(decode))
         });
         join_all(requests).await

@@ -14,13 +14,13 @@
 //! payer's funds are returned, and the payer receives a status saying that the id is used up. A payment that
 //! has been credited but cannot be recorded on the payer's shard stays open, without blocking other payments.
 
-use crate::peer_request::PeerRequest;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::router::Router;
-use crate::shard::cross_shard_transfer::steps::{self, LegEnd, STEP_MAX, LegDecision, kind};
+use crate::peer_request::PeerRequest;
 use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, STEP_MAX, kind};
 use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
@@ -109,8 +109,10 @@ impl Driver {
                 streams.clear();
             }
             loop {
-                let due =
-                    self.proposer.group().read_local(move |machine| machine.books().due_after(cursor, STEP_MAX));
+                let due = self
+                    .proposer
+                    .group()
+                    .read_local(move |machine| machine.books().due_after(cursor, STEP_MAX));
                 let Ok(due) = due.await else { return };
                 let Some((last, _)) = due.last() else { break };
                 cursor = *last;
@@ -160,8 +162,11 @@ impl Driver {
             }
             let rest = waiting.split_off(waiting.len().min(STEP_MAX));
             let transfers = std::mem::replace(&mut waiting, rest);
-            let result =
-                if is_out { self.deliver(step, &transfers).await } else { self.resolve_legs(step, &transfers).await };
+            let result = if is_out {
+                self.deliver(step, &transfers).await
+            } else {
+                self.resolve_legs(step, &transfers).await
+            };
             if let Err(error) = result {
                 return self.request_rescan(step, &error);
             }
@@ -175,7 +180,12 @@ impl Driver {
 
     /// Retries a command on a shard until it responds, as long as this node is leader and the payees have not
     /// moved. Returns `None` if the command fails deterministically on the shard's replicas.
-    async fn submit_with_retry(&self, group: GroupId, command_kind: u16, body: Bytes) -> Result<Option<Bytes>, ServeError> {
+    async fn submit_with_retry(
+        &self,
+        group: GroupId,
+        command_kind: u16,
+        body: Bytes,
+    ) -> Result<Option<Bytes>, ServeError> {
         let packed = PackedCommand { kind: command_kind, body };
         let request = PeerRequest::Submit(packed.clone());
         let directory = self.router.directory();
@@ -217,9 +227,12 @@ impl Driver {
         };
         let single_body = |step: &T| body(std::slice::from_ref(step));
         let directory = self.router.directory();
-        let fails = |step| directory.fails_at(group, &PackedCommand { kind: command_kind, body: single_body(step) });
+        let fails =
+            |step| directory.fails_at(group, &PackedCommand { kind: command_kind, body: single_body(step) });
         let is_known_to_fail = directory.has_skipped_commands(group) && steps.iter().any(fails);
-        if !is_known_to_fail && let Some(response) = self.submit_with_retry(group, command_kind, body(steps)).await? {
+        if !is_known_to_fail
+            && let Some(response) = self.submit_with_retry(group, command_kind, body(steps)).await?
+        {
             return Ok((response, Vec::new()));
         }
         let (mut responses, mut failing) = (BytesMut::new(), Vec::new());
@@ -235,7 +248,8 @@ impl Driver {
     /// Sends the incoming legs to the target shard and applies its decisions on the source.
     async fn deliver(&self, step: TransferStep, transfers: &[CrossShardTransfer]) -> Result<(), ServeError> {
         let mut requested: Vec<Transfer> = transfers.iter().map(|transfer| transfer.transfer).collect();
-        let (mut decisions, failing) = self.run_step((step.to, kind::IN), Some(step.pair), &requested).await?;
+        let (mut decisions, failing) =
+            self.run_step((step.to, kind::IN), Some(step.pair), &requested).await?;
         if !failing.is_empty() {
             decisions = self.abort_failing(step, &mut requested, (decisions, failing)).await?;
         }
@@ -269,13 +283,11 @@ impl Driver {
         requested: &mut Vec<Transfer>,
         (decisions, failing): (Bytes, Vec<usize>),
     ) -> Result<Bytes, ServeError> {
-        let aborted: Vec<Transfer> = failing.iter().filter_map(|index| requested.get(*index)).copied().collect();
+        let aborted: Vec<Transfer> =
+            failing.iter().filter_map(|index| requested.get(*index)).copied().collect();
         let mut decisions = BytesMut::from(&decisions[..]);
         for transfer in &aborted {
-            tracing::error!(
-                transfer = transfer.id.get(),
-                "payment fails on the payee's shard; aborting it"
-            );
+            tracing::error!(transfer = transfer.id.get(), "payment fails on the payee's shard; aborting it");
             let leg = steps::encode_step(step.pair, std::slice::from_ref(transfer));
             let response = self.submit_with_retry(step.to, kind::ABANDON, leg).await?;
             let fails = || ServeError::Unavailable("aborting the payment also failed".to_owned());
@@ -287,7 +299,11 @@ impl Driver {
     }
 
     /// Posts or voids pending legs.
-    async fn resolve_legs(&self, step: TransferStep, transfers: &[CrossShardTransfer]) -> Result<(), ServeError> {
+    async fn resolve_legs(
+        &self,
+        step: TransferStep,
+        transfers: &[CrossShardTransfer],
+    ) -> Result<(), ServeError> {
         let leg_end = |transfer: &CrossShardTransfer| match transfer.stage() {
             Stage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
             Stage::Out | Stage::Reserved | Stage::Voiding => LegEnd::void(transfer.transfer.id),

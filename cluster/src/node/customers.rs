@@ -8,8 +8,8 @@
 
 use super::NodeContext;
 use super::router::Router;
-use crate::peer_request::PeerRequest;
 use crate::error::ServeError;
+use crate::peer_request::PeerRequest;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_customers::{BUCKETS, CustomerStore, EntryKind, SealedEntry};
 use fen_net::NodeId;

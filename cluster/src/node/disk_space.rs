@@ -37,10 +37,12 @@ pub(crate) async fn watch(router: Router, disk_space: DiskSpace) {
         }
         let (mut has_transferred, mut peer_space) = (false, PeerDiskSpace::new());
         if let Some(group) = router.directory_group() {
-            has_transferred |= transfer_leadership(&group, &router, (&mut transferred_at, &mut peer_space)).await;
+            has_transferred |=
+                transfer_leadership(&group, &router, (&mut transferred_at, &mut peer_space)).await;
         }
         for proposer in router.proposers() {
-            has_transferred |= transfer_leadership(proposer.group(), &router, (&mut transferred_at, &mut peer_space)).await;
+            has_transferred |=
+                transfer_leadership(proposer.group(), &router, (&mut transferred_at, &mut peer_space)).await;
         }
         if has_transferred {
             tokio::time::sleep(TRANSFER_INTERVAL).await;

@@ -64,8 +64,11 @@ pub(crate) async fn watch(context: Arc<NodeContext>) {
                 changed = changes.changed() => changed,
             }
         };
-        let changed =
-            if all_reported { next.await } else { tokio::time::timeout(RETRY_INTERVAL, next).await.unwrap_or(Ok(())) };
+        let changed = if all_reported {
+            next.await
+        } else {
+            tokio::time::timeout(RETRY_INTERVAL, next).await.unwrap_or(Ok(()))
+        };
         if changed.is_err() {
             return;
         }

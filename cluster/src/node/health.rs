@@ -5,12 +5,12 @@
 //! says little: a leader may have lost its majority a moment ago, or wait for room on a disk. So a shard commits an entry that only lets
 //! time pass, and the directory confirms its leader with a majority. Asked by many, it is done once a second.
 
-use crate::peer_request::PeerRequest;
 use crate::certificates::write_private;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::node::log_archive::{ArchiveStatus, Archiver};
+use crate::peer_request::PeerRequest;
 use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::cluster_status::has_stopped;
@@ -57,8 +57,7 @@ impl Health {
     }
 
     pub(crate) fn of(host: Option<Host>) -> Self {
-        let backup =
-            host.as_ref().and_then(|host| std::fs::read_to_string(host.data.join(BACKUP_FILE)).ok());
+        let backup = host.as_ref().and_then(|host| std::fs::read_to_string(host.data.join(BACKUP_FILE)).ok());
         let backup = backup.as_deref().and_then(|text| {
             let (at_ms, is_checked) = text.trim().split_once(' ')?;
             Some(wire::BackupTakenRequest { at_ms: at_ms.parse().ok()?, is_checked: is_checked == "right" })
@@ -74,7 +73,8 @@ impl Health {
         }
         *last = Some(backup);
         let Some(host) = &self.host else { return Ok(()) };
-        let (path, state) = (host.data.join(BACKUP_FILE), if backup.is_checked { "right" } else { "unchecked" });
+        let (path, state) =
+            (host.data.join(BACKUP_FILE), if backup.is_checked { "right" } else { "unchecked" });
         let text = format!("{} {state}\n", backup.at_ms);
         let written = tokio::task::spawn_blocking(move || write_private(&path, &text)).await;
         match written {
@@ -112,7 +112,8 @@ impl NodeContext {
             disk_free_bytes,
             disk_bytes,
             clock_ahead_ms: self.router.clocks().ahead_ms(),
-            certificate_days: expires_at.map(|expires_at| i32::try_from((expires_at - now) / 86_400).unwrap_or(i32::MAX)),
+            certificate_days: expires_at
+                .map(|expires_at| i32::try_from((expires_at - now) / 86_400).unwrap_or(i32::MAX)),
             refusals: self
                 .router
                 .rejections_by_peers()
@@ -192,7 +193,10 @@ impl NodeContext {
             if !directory.is_initialised() {
                 return None;
             }
-            Some(health_of(0, self.router.request_directory(&PeerRequest::ReadIndex, deadline).await.map(|_| ())))
+            Some(health_of(
+                0,
+                self.router.request_directory(&PeerRequest::ReadIndex, deadline).await.map(|_| ()),
+            ))
         };
         let (directory_status, mut groups) = tokio::join!(directory_status, join_all(probes));
         groups.splice(0..0, directory_status);

@@ -8,7 +8,7 @@
 //! releases read, and pages that are overwritten in place, alternating between two per record kind. A torn
 //! write leaves the previous page intact.
 
-use fen_net::{NodeStart, Incarnation};
+use fen_net::{Incarnation, NodeStart};
 use fen_store::disk::{Disk, File};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -76,7 +76,9 @@ impl Identity {
             size if size >= (pages * PAGE_BYTES) as u64 => Ok(()),
             _earlier_release => identity.file.allocate((pages * PAGE_BYTES) as u64),
         };
-        match allocated.and_then(|()| write(&*identity.file, PageKind::Starts, identity.start_number, &starts)) {
+        match allocated
+            .and_then(|()| write(&*identity.file, PageKind::Starts, identity.start_number, &starts))
+        {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                 tracing::warn!(
@@ -92,7 +94,9 @@ impl Identity {
 
     /// Persists the latest starts of peers.
     pub(crate) fn write_peers(&mut self, peers: BTreeMap<u64, NodeStart>) -> io::Result<()> {
-        let fields = peers.iter().rev().flat_map(|(node, peer_start)| [*node, peer_start.data_dir_id, peer_start.number, peer_start.nonce]);
+        let fields = peers.iter().rev().flat_map(|(node, peer_start)| {
+            [*node, peer_start.data_dir_id, peer_start.number, peer_start.nonce]
+        });
         let mut bytes: Vec<u8> = fields.flat_map(u64::to_le_bytes).collect();
         // If not all nodes fit, keep those that joined last.
         bytes.truncate((PAGE_BYTES - HEADER_BYTES) / PEER_BYTES * PEER_BYTES);
@@ -198,7 +202,10 @@ mod tests {
         assert_eq!(first.instance.data_dir_id, second.instance.data_dir_id);
         assert_eq!((first.start_number, second.start_number), (1, 2));
         assert_eq!(second.starts, [second.instance.start_id, first.instance.start_id]);
-        assert_ne!(Identity::open(&MemoryDisk::new()).unwrap().instance.data_dir_id, first.instance.data_dir_id);
+        assert_ne!(
+            Identity::open(&MemoryDisk::new()).unwrap().instance.data_dir_id,
+            first.instance.data_dir_id
+        );
         disk.flip(Path::new(FILE), 3, 2);
         assert!(Identity::open(&disk).err().unwrap().to_string().contains("IDENTITY is damaged"));
     }
@@ -218,7 +225,11 @@ mod tests {
             assert!(identity.write_peers(seen(2)).is_err());
             disk.crash(seed);
             let reopened = Identity::open(&disk).unwrap();
-            assert!(reopened.peers == seen(1) || reopened.peers == seen(2), "seed {seed}: {:?}", reopened.peers);
+            assert!(
+                reopened.peers == seen(1) || reopened.peers == seen(2),
+                "seed {seed}: {:?}",
+                reopened.peers
+            );
             assert_eq!(reopened.start_number, 2, "seed {seed}");
         }
     }

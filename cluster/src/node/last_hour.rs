@@ -116,7 +116,11 @@ pub(crate) async fn sample_loop(context: Arc<NodeContext>) {
         let interval = since.elapsed();
         since = Instant::now();
         if !is_first {
-            push(&context.router.recent().samples, SAMPLES_MAX, sample_of(&context, &before, &current, interval));
+            push(
+                &context.router.recent().samples,
+                SAMPLES_MAX,
+                sample_of(&context, &before, &current, interval),
+            );
         }
         (before, is_first) = (current, false);
         tokio::time::sleep(SAMPLE_INTERVAL).await;
@@ -144,7 +148,12 @@ async fn read_counters(context: &NodeContext) -> WorkCounters {
     current
 }
 
-fn sample_of(context: &NodeContext, before: &WorkCounters, current: &WorkCounters, interval: Duration) -> Sample {
+fn sample_of(
+    context: &NodeContext,
+    before: &WorkCounters,
+    current: &WorkCounters,
+    interval: Duration,
+) -> Sample {
     // Skip shards that this node did not lead before, because another node booked their records.
     let booked = current.records.iter().filter_map(|(group, records)| {
         before.records.get(group).map(|before| records.saturating_sub(*before))

@@ -21,16 +21,16 @@
 //! which files are older than every backup.
 
 mod archiver;
+mod boundaries;
 mod catalogue;
 mod chain;
 mod continuity;
 mod file_ops;
 mod interval;
 mod merging;
-mod boundaries;
 
 pub(crate) use archiver::{ArchiveStatus, Archiver};
-pub(crate) use catalogue::{Catalogue, ArchivePosition, path_of};
+pub(crate) use catalogue::{ArchivePosition, Catalogue, path_of};
 pub(crate) use chain::Chain;
 pub(crate) use continuity::has_diverged;
 pub(crate) use file_ops::{list, read_file};

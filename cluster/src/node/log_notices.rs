@@ -2,8 +2,8 @@
 //! unreachable or recover.
 
 use crate::node::router::Router;
-use fen_api::report::EventKind;
 use fen_api::problems::name;
+use fen_api::report::EventKind;
 use fen_net::NodeId;
 use fen_raft::{GroupId, GroupStatus};
 use std::collections::BTreeMap;
@@ -53,7 +53,8 @@ fn report_leader(
         return;
     }
     let (name, term) = (name(group.0), status.term);
-    let leader_text = status.leader.map_or("no leader".to_owned(), |leader| format!("leader is node {}", leader.0));
+    let leader_text =
+        status.leader.map_or("no leader".to_owned(), |leader| format!("leader is node {}", leader.0));
     router.recent().record(EventKind::Leader, format!("{name}: {leader_text}, term {term}"));
     if let Some(leader) = status.leader {
         tracing::info!(group = group.0, leader = leader.0, term = status.term, "group has a new leader");

@@ -19,14 +19,20 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 impl NodeContext {
     /// Rejects a change that involves a node which is unresponsive or whose binary is too old.
-    pub(crate) async fn check_reachable(&self, node: &wire::Node, deadline: Instant) -> Result<(), ServeError> {
+    pub(crate) async fn check_reachable(
+        &self,
+        node: &wire::Node,
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
         let until = deadline.min(Instant::now() + RESPONSE_TIMEOUT);
         let (id, address) = (NodeId(node.id), &node.peer_address);
         let release_info = loop {
             match self.router.release_at(id, address).await {
                 Ok(release_info) => break release_info,
                 Err(_error) if Instant::now() + RETRY_DELAY < until => tokio::time::sleep(RETRY_DELAY).await,
-                Err(error) => return Err(ServeError::Rejected(self.unreachable_message(id, address, &error))),
+                Err(error) => {
+                    return Err(ServeError::Rejected(self.unreachable_message(id, address, &error)));
+                }
             }
         };
         let active = u32::from(self.router.directory().behaviour);
@@ -41,7 +47,11 @@ impl NodeContext {
     }
 
     /// Performs the same check for a node that is in the cluster directory.
-    pub(crate) async fn check_member_reachable(&self, node: u64, deadline: Instant) -> Result<(), ServeError> {
+    pub(crate) async fn check_member_reachable(
+        &self,
+        node: u64,
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
         let directory = self.router.directory();
         // The cluster directory itself reports an unknown node.
         let Some(entry) = directory.node(NodeId(node)) else { return Ok(()) };

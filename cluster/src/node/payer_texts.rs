@@ -12,9 +12,9 @@
 
 pub(crate) mod catch_up;
 
-use crate::peer_request::{PeerRequest, Digest, TextsRequest};
 use crate::error::ServeError;
 use crate::node::router::Router;
+use crate::peer_request::{Digest, PeerRequest, TextsRequest};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_net::NodeId;
@@ -144,7 +144,9 @@ impl TextStore {
         let key = records::wide(chunk.key);
         let end = chunk.offset + chunk.content.len() as u64;
         if key == 0 || chunk.content.is_empty() || chunk.content.len() > CHUNK_BYTES_MAX || end > chunk.size {
-            return Err(invalid_input("a text chunk needs a key and 1 to 262144 bytes within the total size"));
+            return Err(invalid_input(
+                "a text chunk needs a key and 1 to 262144 bytes within the total size",
+            ));
         }
         self.disk.create_dir(Path::new(DIRECTORY))?;
         if optional(self.disk.open(&path(key, ERASED)))?.is_some() {
@@ -290,15 +292,25 @@ impl Router {
         join_all(requests).await
     }
 
-    async fn request_texts(&self, node: NodeId, address: &str, request: &TextsRequest) -> Result<Bytes, ServeError> {
+    async fn request_texts(
+        &self,
+        node: NodeId,
+        address: &str,
+        request: &TextsRequest,
+    ) -> Result<Bytes, ServeError> {
         if node == self.node() {
             return self.serve_texts(request.clone()).await;
         }
-        self.request_directory_node(node, address, self.encode_request(&PeerRequest::Texts(request.clone()))).await
+        self.request_directory_node(node, address, self.encode_request(&PeerRequest::Texts(request.clone())))
+            .await
     }
 
     /// Runs a command on every node and reports the nodes on which it failed.
-    pub(crate) async fn apply_texts_on_all_nodes(&self, request: &TextsRequest, deadline: Instant) -> wire::TextsNodes {
+    pub(crate) async fn apply_texts_on_all_nodes(
+        &self,
+        request: &TextsRequest,
+        deadline: Instant,
+    ) -> wire::TextsNodes {
         let mut nodes = wire::TextsNodes::default();
         for (node, response) in self.broadcast_texts(request, deadline).await {
             match response {
@@ -337,7 +349,9 @@ impl Router {
     pub(crate) async fn texts_keys(&self, query: wire::TextsQuery, deadline: Instant) -> wire::Ids {
         let mut keys = BTreeSet::new();
         for (_node, response) in self.broadcast_texts(&TextsRequest::List(query), deadline).await {
-            let found = response.ok().and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());
+            let found = response
+                .ok()
+                .and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());
             keys.extend(found.unwrap_or_default().ids.into_iter().map(|id| records::wide(Some(id))));
         }
         ids_message(keys.into_iter().take(KEYS_MAX))

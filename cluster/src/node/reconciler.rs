@@ -8,12 +8,12 @@
 
 mod shard_split;
 
-use crate::peer_request::{self, PeerRequest, MembershipRequest, ShardQuestion};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::plan::Plan;
 use crate::node::router::Router;
+use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuestion};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
@@ -55,7 +55,8 @@ pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>) {
             Vec::new()
         };
         let pause = if steps.is_empty() { IDLE_INTERVAL } else { BUSY_INTERVAL };
-        *plan.lock().unwrap_or_else(PoisonError::into_inner) = Plan { compared: is_leader.then_some(directory), steps };
+        *plan.lock().unwrap_or_else(PoisonError::into_inner) =
+            Plan { compared: is_leader.then_some(directory), steps };
         let changed = tokio::time::timeout(pause, changes.changed()).await;
         if changed.is_ok_and(|result| result.is_err()) {
             return;
@@ -134,7 +135,9 @@ impl Round<'_> {
     /// Takes one membership step for a group. Returns `true` if none is left.
     async fn reconcile_group(&mut self, reconcile_group: GroupId, desired: &[u64], learners: &[u64]) -> bool {
         let status = match self.membership_request(reconcile_group, MembershipRequest::Status).await {
-            Ok(response) => peer_request::decode_message::<wire::GroupStatus>(response).map_err(ServeError::Unavailable),
+            Ok(response) => {
+                peer_request::decode_message::<wire::GroupStatus>(response).map_err(ServeError::Unavailable)
+            }
             Err(error) => Err(error),
         };
         let status = match status {
@@ -162,7 +165,9 @@ impl Round<'_> {
             }),
             MembershipStep::SetVoters(nodes) => Some(MembershipRequest::SetVoters(ids(nodes))),
             MembershipStep::RemoveLearners(nodes) => Some(MembershipRequest::RemoveLearners(ids(nodes))),
-            MembershipStep::TransferLeadership(node) => Some(MembershipRequest::TransferLeadership(ids(vec![node]))),
+            MembershipStep::TransferLeadership(node) => {
+                Some(MembershipRequest::TransferLeadership(ids(vec![node])))
+            }
         };
         let mut description = description;
         if let Some(request) = request {
@@ -189,7 +194,11 @@ impl Round<'_> {
         None
     }
 
-    async fn membership_request(&self, reconcile_group: GroupId, request: MembershipRequest) -> Result<Bytes, ServeError> {
+    async fn membership_request(
+        &self,
+        reconcile_group: GroupId,
+        request: MembershipRequest,
+    ) -> Result<Bytes, ServeError> {
         if reconcile_group == GroupId::DIRECTORY {
             let directory = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
             return membership::serve(&directory, request).await;
@@ -201,10 +210,15 @@ impl Round<'_> {
         Ok(self.router.request(reconcile_group, request, Instant::now() + STEP_TIMEOUT).await?.bytes)
     }
 
-    async fn submit_loan_command(&self, reconcile_group: GroupId, command: Vec<u8>) -> Result<wire::LoanReply, ServeError> {
+    async fn submit_loan_command(
+        &self,
+        reconcile_group: GroupId,
+        command: Vec<u8>,
+    ) -> Result<wire::LoanReply, ServeError> {
         let kind = if AgreementCommand::is_one(&command) { kind::AGREEMENTS } else { kind::LOANS };
         let request = PeerRequest::Submit(PackedCommand { kind, body: Bytes::from(command) });
-        peer_request::decode_message(self.call(reconcile_group, &request).await?).map_err(ServeError::Unavailable)
+        peer_request::decode_message(self.call(reconcile_group, &request).await?)
+            .map_err(ServeError::Unavailable)
     }
 
     /// Activates the cluster's behaviour version on a shard, through an entry in the shard's log.
@@ -233,7 +247,8 @@ impl Round<'_> {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
             let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::GRANTS, body });
             if let Err(error) = self.call(GroupId(reconcile_group), &request).await {
-                self.steps.push(format!("shard {reconcile_group}: the latest grants are not applied yet: {error}"));
+                self.steps
+                    .push(format!("shard {reconcile_group}: the latest grants are not applied yet: {error}"));
                 return;
             }
             since = update.version;

@@ -11,9 +11,9 @@
 //! replica's log. Segments that are intact locally are not fetched. Every detected and every repaired
 //! corruption is logged and counted.
 
-use crate::peer_request::ShardQuestion;
 use crate::error::ServeError;
 use crate::node::router::Router;
+use crate::peer_request::ShardQuestion;
 use crate::shard::proposer::Proposer;
 use crate::shard::reads::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 use crate::shard::shard_dir::ShardDir;
@@ -61,7 +61,8 @@ pub(crate) async fn scrub(router: Router, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
     let mut unthrottled = 0;
     while router.serves(&proposer) {
-        let Ok(journal) = proposer.group().read_local(|machine| machine.shard().journal().clone()).await else {
+        let Ok(journal) = proposer.group().read_local(|machine| machine.shard().journal().clone()).await
+        else {
             return;
         };
         if next >= journal.chunks() {
@@ -108,18 +109,20 @@ pub(crate) fn repairer(
     journal: Arc<Journal>,
 ) -> Option<Repairer> {
     executor.may_block_on_workers().then(|| -> Repairer {
-        let (requests, mut request_receiver) = mpsc::unbounded_channel::<(u32, JournalError, oneshot::Sender<bool>)>();
+        let (requests, mut request_receiver) =
+            mpsc::unbounded_channel::<(u32, JournalError, oneshot::Sender<bool>)>();
         tokio::spawn(async move {
             while let Some((number, error, reply)) = request_receiver.recv().await {
                 // There is no receiver if the state machine has been stopped.
-                let _ignored =
-                    reply.send(try_repair_segment((&router, &executor), group, &journal, (number, &error)).await);
+                let _ignored = reply
+                    .send(try_repair_segment((&router, &executor), group, &journal, (number, &error)).await);
             }
         });
         Arc::new(move |error| {
             let Some(number) = error.corrupt_segment() else { return false };
             let (reply_sender, reply) = oneshot::channel();
-            requests.send((number, error.clone(), reply_sender)).is_ok() && reply.blocking_recv().unwrap_or(false)
+            requests.send((number, error.clone(), reply_sender)).is_ok()
+                && reply.blocking_recv().unwrap_or(false)
         })
     })
 }
@@ -271,7 +274,8 @@ impl SnapshotFetcher<'_> {
             Ok::<_, io::Error>((journal, existing))
         };
         let (journal, existing) = self.executor.run_blocking(existing).await.flatten()?;
-        let (from, state_snapshot) = self.fetch((source, to), &replicas, at_least, Arc::new(existing)).await?;
+        let (from, state_snapshot) =
+            self.fetch((source, to), &replicas, at_least, Arc::new(existing)).await?;
         self.install(to, state_snapshot, (shard_dir, journal), Some(mark)).await?;
         Ok(from)
     }
@@ -301,7 +305,8 @@ impl SnapshotFetcher<'_> {
         at_least: u64,
         local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<Arc<dyn StateSnapshotContent>> {
-        let (remote, mut contents_bytes) = RemoteSnapshot::request(self.router, (source, replica), at_least).await.map_err(io_error)?;
+        let (remote, mut contents_bytes) =
+            RemoteSnapshot::request(self.router, (source, replica), at_least).await.map_err(io_error)?;
         let length = install::contents_length(&contents_bytes)?;
         while contents_bytes.len() < length {
             let rest = (length - contents_bytes.len()) as u64;
@@ -374,9 +379,14 @@ impl<'a> RemoteSnapshot<'a> {
         let request = wire::ImagePieceRequest { at_least, ..wire::ImagePieceRequest::default() };
         let mut first = loop {
             let chunk_deadline = Instant::now() + CHUNK_TIMEOUT;
-            match router.query_replica(replica, group, &ShardQuestion::StateSnapshotPiece(request), chunk_deadline).await {
+            match router
+                .query_replica(replica, group, &ShardQuestion::StateSnapshotPiece(request), chunk_deadline)
+                .await
+            {
                 Ok(first) if first.len() > STATE_SNAPSHOT_HEAD_BYTES => break first,
-                Ok(_short) => return Err(ServeError::Unavailable("the peer sent an empty snapshot".to_owned())),
+                Ok(_short) => {
+                    return Err(ServeError::Unavailable("the peer sent an empty snapshot".to_owned()));
+                }
                 Err(error) if Instant::now() + RETRY_DELAY >= deadline => return Err(error),
                 Err(_not_ready) => tokio::time::sleep(RETRY_DELAY).await,
             }

@@ -7,22 +7,22 @@ mod peers;
 mod sites;
 mod unique_ids;
 
-use super::access::{with_requester, with_caller};
+use super::access::{with_caller, with_requester};
 use super::clocks::Clocks;
 use super::last_hour::RecentActivity;
 use super::payer_texts::TextStore;
 use super::plan::Plan;
 use super::standby::SiteState;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::clock::ProposalClock;
 use crate::directory::{Directory, DirectoryChange, DirectoryMachine};
 use crate::error::ServeError;
-use crate::shard::skipped::FailureRegistry;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::shard::proposer::Proposer;
+use crate::shard::skipped::FailureRegistry;
 use crate::traces;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;
-use fen_net::{StreamKind, Links, NetError, NodeId, Incarnation};
+use fen_net::{Incarnation, Links, NetError, NodeId, StreamKind};
 use fen_raft::{GroupError, GroupId, ReplicationGroup, StateMachine};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -155,7 +155,11 @@ impl Router {
 
     /// Waits until this node's copy of the cluster directory satisfies `predicate`. Returns `false` on
     /// timeout.
-    pub async fn wait_for_directory(&self, predicate: impl Fn(&Directory) -> bool, deadline: Instant) -> bool {
+    pub async fn wait_for_directory(
+        &self,
+        predicate: impl Fn(&Directory) -> bool,
+        deadline: Instant,
+    ) -> bool {
         let mut changes = self.directory.clone();
         let waiting = changes.wait_for(|directory| predicate(directory));
         tokio::time::timeout_at(deadline, waiting).await.is_ok_and(|result| result.is_ok())
@@ -164,9 +168,9 @@ impl Router {
     /// Performs a linearizable read of the cluster directory.
     pub(crate) async fn latest_directory(&self, deadline: Instant) -> Result<Arc<Directory>, ServeError> {
         let response = self.request_directory(&PeerRequest::ReadIndex, deadline).await?;
-        let group = self
-            .directory_group()
-            .ok_or_else(|| ServeError::Unavailable("the cluster directory is not running on this node".to_owned()))?;
+        let group = self.directory_group().ok_or_else(|| {
+            ServeError::Unavailable("the cluster directory is not running on this node".to_owned())
+        })?;
         catch_up(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
         Ok(self.directory())
     }
@@ -247,7 +251,11 @@ impl Router {
         self.request_directory_with_retry(request, deadline).instrument(span).boxed()
     }
 
-    async fn request_directory_with_retry(&self, request: &PeerRequest, deadline: Instant) -> Result<Bytes, ServeError> {
+    async fn request_directory_with_retry(
+        &self,
+        request: &PeerRequest,
+        deadline: Instant,
+    ) -> Result<Bytes, ServeError> {
         let mut attempt = 0_usize;
         loop {
             let error = match self.serve_directory_or_redirect(request, deadline, &mut attempt).await {
@@ -293,11 +301,17 @@ impl Router {
         } else {
             let link = self.links.link(node, address, StreamKind::Forward);
             let result =
-                fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT).await;
-            peer_request::decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?)?
+                fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT)
+                    .await;
+            peer_request::decode_response(
+                result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
+            )?
         };
-        let release: wire::NodeRelease = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
-        self.links.peer_versions().record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
+        let release: wire::NodeRelease =
+            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        self.links
+            .peer_versions()
+            .record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
         Ok(release)
     }
 
@@ -311,8 +325,11 @@ impl Router {
             return self.release_of(node, address).await;
         }
         let link = self.links.link_to_address(node, address, StreamKind::Forward);
-        let result = fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT).await;
-        let response = peer_request::decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?)?;
+        let result =
+            fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT).await;
+        let response = peer_request::decode_response(
+            result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
+        )?;
         peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
@@ -367,7 +384,8 @@ impl Router {
             let delay = match &error {
                 // One full disk must not block payments, so wait for the leader to transfer leadership.
                 ServeError::DiskFull(_)
-                    if Instant::now() < failover_deadline && self.can_commit_without(group, &disk_full_nodes) =>
+                    if Instant::now() < failover_deadline
+                        && self.can_commit_without(group, &disk_full_nodes) =>
                 {
                     RETRY_DELAY
                 }
@@ -386,9 +404,7 @@ impl Router {
             };
             if Instant::now() + delay >= deadline {
                 return Err(match error {
-                    ServeError::NotLeader(_) => {
-                        ServeError::Unavailable("the shard has no leader".to_owned())
-                    }
+                    ServeError::NotLeader(_) => ServeError::Unavailable("the shard has no leader".to_owned()),
                     ServeError::Busy
                     | ServeError::DiskFull(_)
                     | ServeError::Rejected(_)
@@ -514,7 +530,11 @@ impl Router {
     /// Returns an instant and a duration such that this replica has every write acknowledged that long before
     /// the instant. Synchronises with the leader unless it did so recently. Without a leader, it uses the
     /// last synchronisation or else the ledger's latest timestamp.
-    async fn last_synced(&self, group: GroupId, proposer: &Proposer) -> Result<(Instant, Duration), ServeError> {
+    async fn last_synced(
+        &self,
+        group: GroupId,
+        proposer: &Proposer,
+    ) -> Result<(Instant, Duration), ServeError> {
         let cached = || self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
         if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < SYNC_TTL) {
             return Ok((synced_at, Duration::ZERO));
@@ -531,8 +551,12 @@ impl Router {
                 }
                 // Timestamps increase along the log, so every write acknowledged before the latest one is
                 // present.
-                let timestamp = proposer.group().read_local(|machine| machine.shard().book().clock().get()).await?;
-                Ok((Instant::now(), Duration::from_nanos(self.clocks.system_time().saturating_sub(timestamp))))
+                let timestamp =
+                    proposer.group().read_local(|machine| machine.shard().book().clock().get()).await?;
+                Ok((
+                    Instant::now(),
+                    Duration::from_nanos(self.clocks.system_time().saturating_sub(timestamp)),
+                ))
             }
         }
     }
@@ -547,9 +571,9 @@ impl Router {
     fn can_commit_without(&self, group: GroupId, disk_full_nodes: &BTreeSet<u64>) -> bool {
         let directory = self.directory();
         let has_disk_space = |holder: &&u64| !disk_full_nodes.contains(holder);
-        directory
-            .shard(group)
-            .is_some_and(|shard| shard.holders.iter().filter(has_disk_space).count() * 2 > shard.holders.len())
+        directory.shard(group).is_some_and(|shard| {
+            shard.holders.iter().filter(has_disk_space).count() * 2 > shard.holders.len()
+        })
     }
 
     /// Picks the next replica to try: this node first, if it holds the shard and can write, then the others
@@ -561,7 +585,8 @@ impl Router {
         let start_index = holders.iter().position(|holder| *holder == self.node.0).unwrap_or(0);
         // A replica with a full disk does not learn who the leader is. If it is still the leader itself, the
         // others will redirect to it.
-        let start_index = start_index + usize::from(self.proposer(group).is_some_and(|proposer| proposer.is_disk_full()));
+        let start_index =
+            start_index + usize::from(self.proposer(group).is_some_and(|proposer| proposer.is_disk_full()));
         let holder = holders.get((start_index + *attempt) % holders.len().max(1)).copied();
         *attempt += 1;
         holder.map_or(self.node, NodeId)
@@ -569,7 +594,12 @@ impl Router {
 
     /// Sends a request to the presumed leader and waits until this node learns of a newer leader. There is no
     /// retry on a short timeout, which would only add load to a busy leader.
-    async fn request_leader(&self, target: NodeId, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+    async fn request_leader(
+        &self,
+        target: NodeId,
+        group: GroupId,
+        request: &PeerRequest,
+    ) -> Result<Bytes, ServeError> {
         let Some(proposer) = self.proposer(group) else {
             return self.request_node(target, group, request).await;
         };
@@ -590,8 +620,14 @@ impl Router {
         }
     }
 
-    async fn request_node(&self, target: NodeId, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
-        let is_slow = matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.takes_long());
+    async fn request_node(
+        &self,
+        target: NodeId,
+        group: GroupId,
+        request: &PeerRequest,
+    ) -> Result<Bytes, ServeError> {
+        let is_slow =
+            matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.takes_long());
         let timeout = if is_slow { SLOW_QUERY_TIMEOUT } else { PEER_TIMEOUT };
         self.request_node_within(target, group, request, timeout).await
     }

@@ -9,9 +9,9 @@
 
 use super::identity::Identity;
 use super::router::Router;
-use crate::peer_request::PeerRequest;
 use crate::error::NodeError;
-use fen_net::{DiskHistory, StreamKind, Link, Links, NetError, NodeId, NodeStart, ObservedDisk, Incarnation};
+use crate::peer_request::PeerRequest;
+use fen_net::{DiskHistory, Incarnation, Link, Links, NetError, NodeId, NodeStart, ObservedDisk, StreamKind};
 use fen_raft::{Executor, GroupId, LogWitness};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
@@ -104,7 +104,9 @@ impl DiskHistory for DiskRecords {
             return None;
         }
         let starts_ago = self.start_count.checked_sub(seen.start.number);
-        let recorded = starts_ago.map(|starts_ago| usize::try_from(starts_ago).ok().and_then(|starts_ago| self.starts.get(starts_ago)));
+        let recorded = starts_ago.map(|starts_ago| {
+            usize::try_from(starts_ago).ok().and_then(|starts_ago| self.starts.get(starts_ago))
+        });
         let is_missing = match recorded {
             _ if self.start_count == 0 => false,
             None => true,
@@ -155,8 +157,13 @@ async fn contact_peer(links: &Links, node: NodeId, link: Link) {
     let (stale, started) = (links.peer_versions().stale_disk(), Instant::now());
     loop {
         let result = handshake(&link).await;
-        let is_rejected = || links.peer_versions().rejections_by_peers().iter().any(|(peer, _)| *peer == node.0);
-        let timeout = if result == HandshakeResult::NoResponse || is_rejected() { BUSY_HANDSHAKE_TIMEOUT } else { HANDSHAKE_TIMEOUT };
+        let is_rejected =
+            || links.peer_versions().rejections_by_peers().iter().any(|(peer, _)| *peer == node.0);
+        let timeout = if result == HandshakeResult::NoResponse || is_rejected() {
+            BUSY_HANDSHAKE_TIMEOUT
+        } else {
+            HANDSHAKE_TIMEOUT
+        };
         let is_timed_out = started.elapsed() + RETRY_DELAY >= timeout;
         if result == HandshakeResult::Exchanged || is_timed_out || stale.borrow().is_some() {
             return;
@@ -228,7 +235,10 @@ mod tests {
     /// Returns a peer's observation of a start.
     fn seen(records: &DiskRecords) -> ObservedDisk {
         let Incarnation { data_dir_id: folder, start_id: start } = records.incarnation();
-        ObservedDisk { start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start }, logs: Vec::new() }
+        ObservedDisk {
+            start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start },
+            logs: Vec::new(),
+        }
     }
 
     #[test]
@@ -245,9 +255,17 @@ mod tests {
                 copy.missing_state(&seen(&second)).unwrap().contains("a later start of it, number 2"),
                 "start {start}"
             );
-            assert_eq!(copy.missing_state(&seen(&first)), None, "a peer that saw no later start cannot detect the copy");
+            assert_eq!(
+                copy.missing_state(&seen(&first)),
+                None,
+                "a peer that saw no later start cannot detect the copy"
+            );
         }
         let other = records(&MemoryDisk::new());
-        assert_eq!(other.missing_state(&seen(&second)), None, "a different data directory is not a stale copy");
+        assert_eq!(
+            other.missing_state(&seen(&second)),
+            None,
+            "a different data directory is not a stale copy"
+        );
     }
 }

@@ -50,7 +50,10 @@ impl NodeContext {
         let target = to.map_or(newest, u32::from);
         let outdated = releases.iter().filter(|node| node.behaviour < target).map(|node| {
             if node.fault.is_empty() {
-                format!("node {} (release {}) supports at most version {}", node.node, node.release, node.behaviour)
+                format!(
+                    "node {} (release {}) supports at most version {}",
+                    node.node, node.release, node.behaviour
+                )
             } else {
                 format!("node {} did not report its version: {}", node.node, node.fault)
             }
@@ -65,9 +68,7 @@ impl NodeContext {
         }
         let active = u32::from(self.router.directory().behaviour);
         if target < active {
-            return Err(ServeError::Rejected(format!(
-                "version {active} is active and cannot be downgraded"
-            )));
+            return Err(ServeError::Rejected(format!("version {active} is active and cannot be downgraded")));
         }
         if target == active {
             return Ok(());

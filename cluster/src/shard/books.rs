@@ -20,15 +20,15 @@ pub use admission::WRONG_SHARD;
 pub use grants::parse_rejection;
 pub(crate) use time::ClockSlew;
 
-use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::outcome_board::Milestone;
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, CrossShardTable};
+use crate::shard::cross_shard_transfer::steps;
+use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer};
 use crate::shard::slot_ownership::SlotOwnership;
 use bytes::Bytes;
 use fen_access::ShardGrants;
 use fen_access::shard_grants::Requesters;
-use fen_api::replies;
 use fen_api::records::PackedResult;
+use fen_api::replies;
 use fen_book::clearing::{NO_TRANSFER, Step, is_clearing, step_id};
 use fen_book::command::kind;
 use fen_book::purpose::PaymentStep;
@@ -48,9 +48,12 @@ use zerocopy::IntoBytes;
 
 /// The account code of clearing accounts.
 const CLEARING_CODE: Code = Code::new(1);
-const _: () =
-    assert!(Release::CURRENT.behaviour == Behaviour::NEWEST.get(), "the node and the book must support the same behaviour version");
-const RESOLVES_PENDING: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+const _: () = assert!(
+    Release::CURRENT.behaviour == Behaviour::NEWEST.get(),
+    "the node and the book must support the same behaviour version"
+);
+const RESOLVES_PENDING: TransferFlags =
+    TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 /// A shard's ledger. See the module documentation.
 pub struct ShardLedger {
@@ -210,14 +213,16 @@ impl ShardLedger {
     pub(crate) fn accounts(&self) -> impl Iterator<Item = Account> {
         let book = self.shard.book();
         let all = fen_ledger::reports::accounts(book);
-        all.filter(move |account| book.accounts().serves(account.id)).map(move |account| self.account_view(account))
+        all.filter(move |account| book.accounts().serves(account.id))
+            .map(move |account| self.account_view(account))
     }
 
     /// Returns the cross-shard transfers after sequence number `sequence` that are waiting for a step by this
     /// shard, oldest first, with their sequence numbers.
     pub fn due_after(&self, sequence: u64, count_max: usize) -> Vec<(u64, CrossShardTransfer)> {
         let mut all = Vec::with_capacity(self.cross_shard_transfers.due_len().min(count_max));
-        let due = self.cross_shard_transfers.due_after(sequence).filter(|(_, transfer)| self.owns_payer(transfer));
+        let due =
+            self.cross_shard_transfers.due_after(sequence).filter(|(_, transfer)| self.owns_payer(transfer));
         all.extend(due.take(count_max).map(|(sequence, transfer)| (sequence, *transfer)));
         all
     }
@@ -225,9 +230,9 @@ impl ShardLedger {
     /// Returns whether this shard serves a cross-shard transfer's payer and will continue to.
     fn owns_payer(&self, transfer: &CrossShardTransfer) -> bool {
         let payer = transfer.transfer.debit_account_id;
-        self.slot_ownership
-            .as_ref()
-            .is_none_or(|slot_ownership| slot_ownership.shard == self.number && slot_ownership.accepts_writes(payer))
+        self.slot_ownership.as_ref().is_none_or(|slot_ownership| {
+            slot_ownership.shard == self.number && slot_ownership.accepts_writes(payer)
+        })
     }
 
     /// Returns a digest of the entire state. Replicas that have applied the same log have the same digest.
@@ -279,9 +284,11 @@ impl ShardLedger {
         }
         let counts = self.usage_of(number, body);
         let response = match number {
-            steps::kind::OUT => {
-                self.apply_outgoing(proposed_time_ns, steps::read(body).map_err(invalid_entry)?, CrossShardFlags::Trusted)?
-            }
+            steps::kind::OUT => self.apply_outgoing(
+                proposed_time_ns,
+                steps::read(body).map_err(invalid_entry)?,
+                CrossShardFlags::Trusted,
+            )?,
             steps::kind::IN => {
                 let (pair, legs) = steps::decode_step(body).map_err(invalid_entry)?;
                 self.apply_incoming(proposed_time_ns, pair, legs)?
@@ -290,29 +297,40 @@ impl ShardLedger {
                 let (_pair, legs) = steps::decode_step(body).map_err(invalid_entry)?;
                 self.abort_legs(proposed_time_ns, legs)?
             }
-            steps::kind::DECIDE => self.decide(proposed_time_ns, steps::read(body).map_err(invalid_entry)?)?,
+            steps::kind::DECIDE => {
+                self.decide(proposed_time_ns, steps::read(body).map_err(invalid_entry)?)?
+            }
             steps::kind::END => {
                 let (_pair, ends) = steps::decode_step(body).map_err(invalid_entry)?;
                 self.resolve_legs(proposed_time_ns, ends)?
             }
             steps::kind::BEHAVE => {
-                let version = <[u8; 2]>::try_from(body).map_err(|_| invalid_entry("a behaviour version must be two bytes"))?;
+                let version = <[u8; 2]>::try_from(body)
+                    .map_err(|_| invalid_entry("a behaviour version must be two bytes"))?;
                 self.set_behaviour(u16::from_le_bytes(version))?;
                 Bytes::new()
             }
             steps::kind::GRANTS => self.apply_grants(proposed_time_ns, body)?,
             steps::kind::DAY_SUM => self.apply_daily_total(proposed_time_ns, body)?,
             steps::kind::ENDED => self.remove_completed(steps::read(body).map_err(invalid_entry)?),
-            kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => {
-                self.apply_outgoing(proposed_time_ns, steps::read(body).map_err(invalid_entry)?, CrossShardFlags::Untrusted)?
-            }
+            kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => self.apply_outgoing(
+                proposed_time_ns,
+                steps::read(body).map_err(invalid_entry)?,
+                CrossShardFlags::Untrusted,
+            )?,
             kind::CREATE_TRANSFERS_WITH_BALANCES | kind::END_CHAINS
                 if !self.cross_shard_transfers.is_empty() || self.resolves_payee_leg(number, body)? =>
             {
                 self.apply_hiding_cross_shard(proposed_time_ns, number, body)?
             }
-            kind::BEHAVE => return Err(invalid_entry("only the cluster directory may change a shard's behaviour version")),
-            _book => replies::pack(&self.post(proposed_time_ns, &Command::of_log(number, body).map_err(invalid_entry)?)?),
+            kind::BEHAVE => {
+                return Err(invalid_entry(
+                    "only the cluster directory may change a shard's behaviour version",
+                ));
+            }
+            _book => replies::pack(
+                &self.post(proposed_time_ns, &Command::of_log(number, body).map_err(invalid_entry)?)?,
+            ),
         };
         self.record_usage(counts, number, &response);
         self.cross_shard_transfers.void_expired(self.shard.book());
@@ -325,14 +343,22 @@ impl ShardLedger {
         let timestamps = u64::try_from(command.stamp_count()).map_err(io::Error::other)?;
         let clock = self.shard.book().clock().get();
         let proposed_time_ns = proposed_time_ns.min(TIMESTAMP_MAX.get());
-        let time = if self.behaviour() >= time::SINCE { self.pace.next(clock, proposed_time_ns) } else { proposed_time_ns };
+        let time = if self.behaviour() >= time::SINCE {
+            self.pace.next(clock, proposed_time_ns)
+        } else {
+            proposed_time_ns
+        };
         let timestamp = time.min(TIMESTAMP_MAX.get()).max(clock.saturating_add(timestamps));
         // The shard has its own index, which counts commands; one log entry may hold several.
         let next = LogIndex::new(self.shard.applied().get() + 1);
         self.shard.apply(next, command, Timestamp::new(timestamp)).map_err(io::Error::other)
     }
 
-    fn post_transfers(&mut self, proposed_time_ns: u64, events: &[Transfer]) -> io::Result<Vec<Outcome<Status>>> {
+    fn post_transfers(
+        &mut self,
+        proposed_time_ns: u64,
+        events: &[Transfer],
+    ) -> io::Result<Vec<Outcome<Status>>> {
         if events.is_empty() {
             return Ok(Vec::new());
         }
@@ -408,7 +434,8 @@ impl ShardLedger {
             }
             let mut retry_outcomes = self.post_transfers(proposed_time_ns, &retries)?.into_iter();
             for (outcome, _) in outcomes.iter_mut().zip(&taken).filter(|(_, is_taken)| **is_taken) {
-                *outcome = retry_outcomes.next().ok_or_else(|| invalid_entry("a post or void has no outcome"))?;
+                *outcome =
+                    retry_outcomes.next().ok_or_else(|| invalid_entry("a post or void has no outcome"))?;
             }
         }
     }
@@ -449,7 +476,9 @@ impl ShardLedger {
             return Ok(ends.iter().any(|end| self.is_payee_leg(end.pending_id)));
         }
         let events: &[Transfer] = steps::read(body).map_err(invalid_entry)?;
-        Ok(events.iter().any(|event| event.flags.intersects(RESOLVES_PENDING) && self.is_payee_leg(event.pending_id)))
+        Ok(events
+            .iter()
+            .any(|event| event.flags.intersects(RESOLVES_PENDING) && self.is_payee_leg(event.pending_id)))
     }
 
     fn may_resolve_cross_shard(&self, body: &[u8]) -> io::Result<bool> {

@@ -102,7 +102,17 @@ pub(crate) struct AuditDetails {
 impl Caller {
     pub(crate) fn new(principal: Option<Principal>, auth_method: &'static str, from: Option<IpAddr>) -> Self {
         let (reason, allowance, logged_identity, details) = Default::default();
-        Self { principal, auth_method, from, is_approved: false, certificate: None, reason, allowance, logged_identity, details }
+        Self {
+            principal,
+            auth_method,
+            from,
+            is_approved: false,
+            certificate: None,
+            reason,
+            allowance,
+            logged_identity,
+            details,
+        }
     }
 
     /// Marks the caller to be recorded in the ledger's log. `grants` is the grants version, or `None` if the
@@ -110,7 +120,9 @@ impl Caller {
     /// certificates.
     pub(crate) fn named_in_log(self, grants: Option<u32>) -> Self {
         let principal = self.principal.as_ref().filter(|principal| principal.kind() != PrincipalKind::Node);
-        let logged_identity = principal.zip(grants).map(|(principal, grants)| LoggedIdentity::new(Arc::from(principal.to_string()), grants));
+        let logged_identity = principal
+            .zip(grants)
+            .map(|(principal, grants)| LoggedIdentity::new(Arc::from(principal.to_string()), grants));
         Self { logged_identity: Mutex::new(logged_identity), ..self }
     }
 
@@ -147,15 +159,19 @@ impl Caller {
 
     /// Creates the caller for an approved proposal, acting as its proposer.
     pub(crate) fn from_proposal(principal: &Principal, approved_by: &Principal, grants: Option<u32>) -> Self {
-        let caller =
-            Self { is_approved: true, ..Self::new(Some(principal.clone()), "proposal", None) }.named_in_log(grants);
+        let caller = Self { is_approved: true, ..Self::new(Some(principal.clone()), "proposal", None) }
+            .named_in_log(grants);
         caller.record_authorisation(grants.unwrap_or_default(), Some(approved_by));
         caller
     }
 
     /// Creates a caller forwarded by a peer, which has already authorised the request.
     pub(crate) fn from_peer(logged_identity: LoggedIdentity) -> Self {
-        Self { is_approved: true, logged_identity: Mutex::new(Some(logged_identity)), ..Self::new(None, "peer", None) }
+        Self {
+            is_approved: true,
+            logged_identity: Mutex::new(Some(logged_identity)),
+            ..Self::new(None, "peer", None)
+        }
     }
 
     /// Records the grants version that authorised the caller's next request, and its approver if one was
@@ -165,8 +181,10 @@ impl Caller {
         let Some(logged_identity) = &mut *logged_identity else { return };
         logged_identity.grants = grants;
         if approved_by.is_some() || logged_identity.has_approver {
-            let requesters = Requesters { requester: self.principal.clone(), released_by: approved_by.cloned() };
-            (logged_identity.name, logged_identity.has_approver) = (Arc::from(requesters.to_string()), approved_by.is_some());
+            let requesters =
+                Requesters { requester: self.principal.clone(), released_by: approved_by.cloned() };
+            (logged_identity.name, logged_identity.has_approver) =
+                (Arc::from(requesters.to_string()), approved_by.is_some());
         }
     }
 

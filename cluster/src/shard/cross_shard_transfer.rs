@@ -44,9 +44,9 @@
 //! Tested by `crossing/tests.rs` (two books with repeated, lost and reordered steps) and `tests/crossing.rs`
 //! (three nodes whose leaders are killed).
 
+pub mod outcome_board;
 pub mod requesters;
 pub mod steps;
-pub mod outcome_board;
 pub(crate) mod submit;
 pub mod table;
 

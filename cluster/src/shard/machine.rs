@@ -22,10 +22,10 @@ use crate::log_time::LogTime;
 use crate::shard::books::{ClockSlew, ShardLedger};
 use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
 use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
-use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
+use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::slot_ownership::{self, OwnershipPages};
-use crate::shard::snapshot::{ClearingSlots, Snapshot, CheckpointRequest, Stage, install};
+use crate::shard::snapshot::{CheckpointRequest, ClearingSlots, Snapshot, Stage, install};
 use bytes::{Bytes, BytesMut};
 use checkpoint_writer::{CheckpointStep, CheckpointWriter};
 use fen_api::wire::PictureCut;
@@ -33,7 +33,8 @@ use fen_ledger::LedgerError;
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::{
-    Recipient, Checkpoint, EntryBatch, Executor, LogPosition, MachineResponse, SnapshotMark, StateMachine, StateSnapshot,
+    Checkpoint, EntryBatch, Executor, LogPosition, MachineResponse, Recipient, SnapshotMark, StateMachine,
+    StateSnapshot,
 };
 use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
@@ -142,7 +143,8 @@ impl ShardMachine {
             disk_space.close();
         }
         let (sealer, sealed) = Sealer::start(&executor, journal.clone(), settled, disk_space.clone())?;
-        let checkpoint_writer = CheckpointWriter::start(&executor, store, journal, sealed, disk_space.clone())?;
+        let checkpoint_writer =
+            CheckpointWriter::start(&executor, store, journal, sealed, disk_space.clone())?;
         let (board, next_expiry, aligned) = Default::default();
         let mut clearing = ClearingSlots::default();
         clearing.update(&books);
@@ -277,7 +279,8 @@ impl ShardMachine {
                 self.books.shard_mut().set_aside_in_day_end(item);
             }
             let is_skipped = failures.iter().any(|failures| failures.set_aside.is_none());
-            let response = if is_skipped { Bytes::new() } else { self.apply_command(timestamp, apply_command)? };
+            let response =
+                if is_skipped { Bytes::new() } else { self.apply_command(timestamp, apply_command)? };
             if recipient == Recipient::Client {
                 entry_batch::add_response(&mut packed, &response);
             }
@@ -297,14 +300,13 @@ impl ShardMachine {
         let reason = panic.downcast_ref::<&str>().copied();
         let reason = reason.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
         let reason = reason.unwrap_or("no panic message");
-        if let Some(apply_command) = usize::try_from(command_index).ok().and_then(|command_index| apply_commands.get(command_index)) {
+        if let Some(apply_command) =
+            usize::try_from(command_index).ok().and_then(|command_index| apply_commands.get(command_index))
+        {
             let book = self.books.shard().book();
             self.failures.fail(FailedCommand::new(entry, command_index, apply_command, book, reason));
         }
-        io::Error::other(format!(
-            "shard {}: log entry {entry} failed an assertion: {reason}",
-            self.number
-        ))
+        io::Error::other(format!("shard {}: log entry {entry} failed an assertion: {reason}", self.number))
     }
 
     fn release_sealed_chunks(&mut self) -> io::Result<()> {
@@ -389,7 +391,11 @@ pub(crate) fn read_books(
     };
     let restored = Shard::restore_beside(store, journal.clone(), &mut restore_page);
     let shard = restored.map_err(|error| {
-        if matches!(error, LedgerError::Damaged(_)) { CorruptionError::error(error) } else { io::Error::other(error) }
+        if matches!(error, LedgerError::Damaged(_)) {
+            CorruptionError::error(error)
+        } else {
+            io::Error::other(error)
+        }
     })?;
     let slot_ownership = ownership_pages.decode("the slot ownership table").map_err(io::Error::other)?;
     let grants = grants.decode("the grants table").map_err(io::Error::other)?;
@@ -444,7 +450,10 @@ pub(crate) fn read_meta(header: &[u8]) -> io::Result<SnapshotMark> {
     let (term, rest) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
     let (index, membership) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
     let position = LogPosition { term: u64::from_le_bytes(*term), index: u64::from_le_bytes(*index) };
-    Ok(SnapshotMark { position: (*present == 1).then_some(position), membership: Bytes::copy_from_slice(membership) })
+    Ok(SnapshotMark {
+        position: (*present == 1).then_some(position),
+        membership: Bytes::copy_from_slice(membership),
+    })
 }
 
 /// Returns whether an injected bug skips this command, which must be a single payment with insufficient
@@ -480,7 +489,9 @@ impl StateMachine for ShardMachine {
         if let Some(witness) = &self.witness {
             witness.on_apply(self.number, position, entry_batch);
         }
-        for (_, read) in self.scheduled_reads.extract_if(.., |(index, _)| *index < position.index).collect::<Vec<_>>() {
+        for (_, read) in
+            self.scheduled_reads.extract_if(.., |(index, _)| *index < position.index).collect::<Vec<_>>()
+        {
             read(self);
         }
         self.last_applied = position.index;
@@ -492,7 +503,12 @@ impl StateMachine for ShardMachine {
         let apply_commands = entry_batch::unpack(entry_batch.body.clone()).map_err(io::Error::other)?;
         let mut command_index = 0;
         let applied = catch_unwind(AssertUnwindSafe(|| {
-            self.apply_commands((position.index, entry_batch.timestamp), &apply_commands, recipient, &mut command_index)
+            self.apply_commands(
+                (position.index, entry_batch.timestamp),
+                &apply_commands,
+                recipient,
+                &mut command_index,
+            )
         }));
         let packed = match applied {
             Ok(applied) => applied?,
@@ -516,7 +532,8 @@ impl StateMachine for ShardMachine {
         let paged = |table, pages: Vec<Vec<u8>>| {
             (0..).zip(pages).map(move |(page, bytes)| (PageId { table, page }, bytes))
         };
-        let mut extra_pages: Vec<_> = paged(table::TABLE, self.books.cross_shard_transfers().pages()).collect();
+        let mut extra_pages: Vec<_> =
+            paged(table::TABLE, self.books.cross_shard_transfers().pages()).collect();
         let slot_ownership =
             self.books.slot_ownership().map(slot_ownership::SlotOwnership::pages).unwrap_or_default();
         extra_pages.extend(paged(slot_ownership::TABLE, slot_ownership));
@@ -559,7 +576,10 @@ impl StateMachine for ShardMachine {
                 self.sealer.set_checkpoint_chunk(durable.chunk);
                 (self.meta, self.current_checkpoint) = (durable.meta, durable.generation);
                 self.cuts[0] = self.cuts[1].clone();
-                if let Some(backup_request) = self.backup_request.take_if(|backup_request| backup_request.matches_position(self.meta.position)) {
+                if let Some(backup_request) = self
+                    .backup_request
+                    .take_if(|backup_request| backup_request.matches_position(self.meta.position))
+                {
                     backup_request.finish(self.snapshot()?, self.cuts[0].clone());
                 }
                 Checkpoint::Complete(self.state_snapshot_of_checkpoint()?)
@@ -587,13 +607,17 @@ impl StateMachine for ShardMachine {
         let (witness, repairer, failures) =
             (self.witness.take(), self.repairer.take(), self.failures.clone());
         let books = (next, journal);
-        let opened = Self::open_on(self.number, self.behaviour_max, self.executor.clone(), books, &self.disk_space)?;
-        let opened = opened.with_witness(witness).with_repairer(repairer).with_log_time(self.log_time.clone());
+        let opened =
+            Self::open_on(self.number, self.behaviour_max, self.executor.clone(), books, &self.disk_space)?;
+        let opened =
+            opened.with_witness(witness).with_repairer(repairer).with_log_time(self.log_time.clone());
         *self = opened.with_failures(failures);
         (self.next_expiry, self.board) = (expiry, board);
         self.publish();
         if self.meta != state_snapshot.meta {
-            return Err(io::Error::other("the installed snapshot's log position differs from the announced one"));
+            return Err(io::Error::other(
+                "the installed snapshot's log position differs from the announced one",
+            ));
         }
         Ok(())
     }

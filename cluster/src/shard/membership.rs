@@ -5,8 +5,8 @@
 //! Only then do the old replicas leave, and a departing leader transfers leadership first. A group therefore
 //! never has fewer up-to-date replicas than before.
 
-use crate::peer_request::MembershipRequest;
 use crate::error::ServeError;
+use crate::peer_request::MembershipRequest;
 use bytes::Bytes;
 use fen_api::wire;
 use fen_net::NodeId;
@@ -27,14 +27,25 @@ pub(crate) async fn serve<M: StateMachine>(
         return Err(ServeError::NotLeader(status.leader));
     }
     match request {
-        MembershipRequest::Status => return Ok(Bytes::from(status_message(group.id(), &status).encode_to_vec())),
-        MembershipRequest::AddLearner(node) => group.add_learner_nowait(NodeId(node.id), Peer { address: node.peer_address }).await?,
-        MembershipRequest::SetVoters(nodes) => group.set_voters(nodes.ids.into_iter().map(NodeId).collect()).await?,
-        MembershipRequest::RemoveLearners(nodes) => group.remove_learners(nodes.ids.into_iter().map(NodeId).collect()).await?,
+        MembershipRequest::Status => {
+            return Ok(Bytes::from(status_message(group.id(), &status).encode_to_vec()));
+        }
+        MembershipRequest::AddLearner(node) => {
+            group.add_learner_nowait(NodeId(node.id), Peer { address: node.peer_address }).await?
+        }
+        MembershipRequest::SetVoters(nodes) => {
+            group.set_voters(nodes.ids.into_iter().map(NodeId).collect()).await?
+        }
+        MembershipRequest::RemoveLearners(nodes) => {
+            group.remove_learners(nodes.ids.into_iter().map(NodeId).collect()).await?
+        }
         MembershipRequest::TransferLeadership(to) => {
             let to = to.ids.first().copied().map(NodeId);
             let to = to.filter(|to| status.voters.contains(to)).ok_or_else(|| {
-                ServeError::Rejected(format!("cannot transfer leadership: the target is not a voter of {}", group.id()))
+                ServeError::Rejected(format!(
+                    "cannot transfer leadership: the target is not a voter of {}",
+                    group.id()
+                ))
             })?;
             group.transfer_leadership(to).await?;
         }
@@ -113,8 +124,9 @@ pub(crate) fn next_step(current: &wire::GroupStatus, desired: &[u64], learners: 
         return MembershipStep::SetVoters(voters.union(&desired).copied().collect());
     }
     if !desired.contains(&current.leader) {
-        let lag =
-            |node: &&u64| current.lags.iter().find(|lag| lag.node == **node).map_or(u64::MAX, |lag| lag.entries);
+        let lag = |node: &&u64| {
+            current.lags.iter().find(|lag| lag.node == **node).map_or(u64::MAX, |lag| lag.entries)
+        };
         return desired
             .iter()
             .min_by_key(lag)
@@ -123,7 +135,8 @@ pub(crate) fn next_step(current: &wire::GroupStatus, desired: &[u64], learners: 
     if voters != desired {
         return MembershipStep::SetVoters(desired.into_iter().collect());
     }
-    let surplus: Vec<u64> = current.learners.iter().copied().filter(|node| !learners.contains(node)).collect();
+    let surplus: Vec<u64> =
+        current.learners.iter().copied().filter(|node| !learners.contains(node)).collect();
     if surplus.is_empty() { MembershipStep::Done } else { MembershipStep::RemoveLearners(surplus) }
 }
 
@@ -155,7 +168,11 @@ mod tests {
         converge_with_learners(current, desired, &[])
     }
 
-    fn converge_with_learners(mut current: wire::GroupStatus, desired: &[u64], learners: &[u64]) -> Vec<Vec<u64>> {
+    fn converge_with_learners(
+        mut current: wire::GroupStatus,
+        desired: &[u64],
+        learners: &[u64],
+    ) -> Vec<Vec<u64>> {
         let mut voters = Vec::new();
         for _step in 0..20 {
             match next_step(&current, desired, learners) {
@@ -163,7 +180,9 @@ mod tests {
                     assert_eq!(current.learners, learners, "only the desired learners remain");
                     return voters;
                 }
-                MembershipStep::RemoveLearners(nodes) => current.learners.retain(|node| !nodes.contains(node)),
+                MembershipStep::RemoveLearners(nodes) => {
+                    current.learners.retain(|node| !nodes.contains(node))
+                }
                 MembershipStep::AddLearner(node) => {
                     current.learners.push(node);
                     current.lags.push(wire::Lag { node, entries: 1, is_unheard: true, is_silent: false });

@@ -80,8 +80,9 @@ pub(crate) fn created_by(command: &PackedCommand) -> Vec<NewId> {
         let receivable = confirmed_receivable(order).map(|id| (IdKind::Receivable, id));
         receivable.or(recorded_decision(order).map(|id| (IdKind::Decision, id)))
     };
-    let decided_loan =
-        |decided_loan: &DecidedLoan| loan(&decided_loan.order).into_iter().chain([(IdKind::Decision, decided_loan.decision.id)]);
+    let decided_loan = |decided_loan: &DecidedLoan| {
+        loan(&decided_loan.order).into_iter().chain([(IdKind::Decision, decided_loan.decision.id)])
+    };
     match command.kind {
         kind::LOANS => match LoanCommand::decode(&command.body) {
             Ok(LoanCommand::Orders(orders)) => orders.iter().filter_map(loan).collect(),

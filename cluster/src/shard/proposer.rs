@@ -13,12 +13,12 @@ use crate::environment::Environment;
 use crate::error::ServeError;
 use crate::shard::books::{WRONG_SHARD, parse_rejection};
 use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
-use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
+use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use crate::shard::new_ids::{AnnouncedIds, Announcement};
-use crate::shard::skipped::ShardFailures;
 use crate::shard::reads::AuditCache;
+use crate::shard::skipped::ShardFailures;
 use crate::shard::snapshot::SnapshotLeader;
 use crate::shard::tally::ClearingTally;
 use crate::shard::{ShardMachine, shard_dir};
@@ -229,8 +229,9 @@ impl Proposer {
             return Err(ServeError::Rejected(reason));
         }
         // A clock pulse has no caller.
-        let principal =
-            Caller::current().filter(|_| command.kind != kind::PULSE).and_then(|caller| caller.logged_identity());
+        let principal = Caller::current()
+            .filter(|_| command.kind != kind::PULSE)
+            .and_then(|caller| caller.logged_identity());
         if principal.is_some() && command.body.len() > BODY_BYTES_MAX - CALLER_BYTES_MAX {
             let max_bytes = BODY_BYTES_MAX - CALLER_BYTES_MAX;
             return Err(ServeError::Rejected(format!(
@@ -242,11 +243,17 @@ impl Proposer {
             return Err(disk_full_error(self.node));
         }
         let kib = u32::try_from(command.body.len() >> 10).unwrap_or(u32::MAX).saturating_add(1);
-        let memory_budget = self.memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
+        let memory_budget =
+            self.memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
         let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind);
         let step = if is_cross_shard_step { Some(self.snapshot_leader.admit_step()?) } else { None };
         let (response, receiver) = oneshot::channel();
-        let waiter = Waiter { reply: response, _memory_permit: Some(memory_budget), _step_guard: step, _new_ids: new_ids };
+        let waiter = Waiter {
+            reply: response,
+            _memory_permit: Some(memory_budget),
+            _step_guard: step,
+            _new_ids: new_ids,
+        };
         match self.queue.try_send(QueuedCommand { command, principal, waiter }) {
             Ok(()) => {
                 let response = receiver.await;
@@ -303,7 +310,8 @@ impl Proposer {
 
     /// Retains a snapshot for the replica that fetches its chunks. Only one is retained, for a limited time.
     pub(crate) fn retain_snapshot(&self, state_snapshot: StateSnapshot) {
-        *self.retained_snapshot.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), state_snapshot));
+        *self.retained_snapshot.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some((Instant::now(), state_snapshot));
     }
 
     /// Returns this replica's cached audit totals of its history.
@@ -331,7 +339,8 @@ impl Proposer {
 }
 
 fn disk_full_error(node: NodeId) -> ServeError {
-    let reason = format!("the disk of {node} is full: it rejects writes until space is freed; reads are still served");
+    let reason =
+        format!("the disk of {node} is full: it rejects writes until space is freed; reads are still served");
     ServeError::DiskFull(reason)
 }
 
@@ -429,7 +438,8 @@ impl BatchBuilder {
 
     /// Returns whether the command fits, together with its caller marker and the marker that ends the entry.
     fn fits(&self, queued: &QueuedCommand) -> bool {
-        let overhead = if self.principal.is_none() && queued.principal.is_none() { 0 } else { CALLER_BYTES_MAX };
+        let overhead =
+            if self.principal.is_none() && queued.principal.is_none() { 0 } else { CALLER_BYTES_MAX };
         self.packer.fits_with(queued.command.body.len() + overhead, if overhead == 0 { 0 } else { 2 })
     }
 
@@ -508,13 +518,20 @@ async fn pulse(
 ) {
     loop {
         let time_to_expiry = next_expiry.load(Ordering::Relaxed).saturating_sub(clock.now());
-        tokio::time::sleep(Duration::from_nanos(time_to_expiry).clamp(PULSE_INTERVAL_MIN, PULSE_INTERVAL_MAX)).await;
-        retained.lock()
+        tokio::time::sleep(
+            Duration::from_nanos(time_to_expiry).clamp(PULSE_INTERVAL_MIN, PULSE_INTERVAL_MAX),
+        )
+        .await;
+        retained
+            .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take_if(|(requested_at, _)| requested_at.elapsed() > SNAPSHOT_RETENTION);
         audit_cache.evict_expired();
         let Some(queue) = queue.upgrade() else { return };
-        if next_expiry.load(Ordering::Relaxed) <= clock.now() && group.status().is_leader && !disk.has_waiters() {
+        if next_expiry.load(Ordering::Relaxed) <= clock.now()
+            && group.status().is_leader
+            && !disk.has_waiters()
+        {
             let command = PackedCommand { kind: kind::PULSE, body: Bytes::new() };
             let (response, done) = oneshot::channel();
             // If the queue is full, its commands advance the clock anyway.
@@ -522,7 +539,12 @@ async fn pulse(
                 .try_send(QueuedCommand {
                     command,
                     principal: None,
-                    waiter: Waiter { reply: response, _memory_permit: None, _step_guard: None, _new_ids: None },
+                    waiter: Waiter {
+                        reply: response,
+                        _memory_permit: None,
+                        _step_guard: None,
+                        _new_ids: None,
+                    },
                 })
                 .is_ok()
             {

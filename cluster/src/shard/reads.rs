@@ -5,10 +5,10 @@
 //! journal on a thread that may block on disk I/O.
 
 mod audit;
+mod chunks;
 mod clearing;
 mod cross_shard_turnover;
 mod past;
-mod chunks;
 mod proofs;
 mod reports;
 mod search;
@@ -16,8 +16,8 @@ mod search;
 pub(crate) use audit::AuditCache;
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 
-use crate::peer_request::{PeerRequest, ShardQuestion};
 use crate::error::ServeError;
+use crate::peer_request::{PeerRequest, ShardQuestion};
 use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::steps::LegDecision;
 use crate::shard::cross_shard_transfer::submit;
@@ -85,12 +85,20 @@ impl Proposer {
             | PeerRequest::Customers(_)
             | PeerRequest::Batch(_)
             | PeerRequest::Batches(_)
-            | PeerRequest::StandingInstructions(_) => Err(ServeError::Rejected("a cluster directory request was sent to a shard".to_owned())),
-            PeerRequest::OnBehalfOf(..) => Err(ServeError::Rejected("a caller-wrapped request cannot be served by the shard directly".to_owned())),
+            | PeerRequest::StandingInstructions(_) => {
+                Err(ServeError::Rejected("a cluster directory request was sent to a shard".to_owned()))
+            }
+            PeerRequest::OnBehalfOf(..) => Err(ServeError::Rejected(
+                "a caller-wrapped request cannot be served by the shard directly".to_owned(),
+            )),
             PeerRequest::HostsShard => Ok(Bytes::new()),
-            PeerRequest::Membership(membership_request) => membership::serve(self.group(), membership_request).await,
+            PeerRequest::Membership(membership_request) => {
+                membership::serve(self.group(), membership_request).await
+            }
             PeerRequest::Snapshot(request) => self.snapshot_leader().serve(self.group(), request).await,
-            PeerRequest::Read(read) => ShardReader { proposer: self, from: ReadFrom::Leader }.dispatch(read).await,
+            PeerRequest::Read(read) => {
+                ShardReader { proposer: self, from: ReadFrom::Leader }.dispatch(read).await
+            }
             // The router has already made sure that the replica is caught up.
             PeerRequest::StaleRead(read) | PeerRequest::FollowerRead(read) => {
                 ShardReader { proposer: self, from: ReadFrom::Replica }.dispatch(read).await
@@ -204,8 +212,12 @@ impl ShardReader<'_> {
     }
 
     async fn backup_piece(&self, request: wire::BackupPieceRequest) -> Result<Bytes, ServeError> {
-        let result =
-            self.proposer.executor().run_blocking(self.proposer.snapshot_leader().reader(request)?).await.flatten();
+        let result = self
+            .proposer
+            .executor()
+            .run_blocking(self.proposer.snapshot_leader().reader(request)?)
+            .await
+            .flatten();
         result.map(|chunk| encoded(&chunk)).map_err(|error| {
             // A missing file is permanent, so retrying does not help.
             if error.kind() == std::io::ErrorKind::NotFound {
@@ -261,7 +273,11 @@ impl ShardReader<'_> {
     /// Checks that this shard still serves an account. Called after a read, because the customer may have
     /// moved during it.
     async fn check_still_served(&self, account: AccountId) -> Result<(), ServeError> {
-        let is_served = self.proposer.group().read_local(move |machine| machine.books().serves_queries(&[account])).await?;
+        let is_served = self
+            .proposer
+            .group()
+            .read_local(move |machine| machine.books().serves_queries(&[account]))
+            .await?;
         if is_served { Ok(()) } else { Err(ServeError::Busy) }
     }
 
@@ -326,7 +342,8 @@ impl ShardReader<'_> {
             (found, machine.shard().journal().clone(), ids)
         };
         let (found, journal, ids) = self.read_state(tail).await?;
-        let found = self.proposer.read_journal(move || history::lookup_transfers(&journal, &ids, found)).await?;
+        let found =
+            self.proposer.read_journal(move || history::lookup_transfers(&journal, &ids, found)).await?;
         let found = history::only_transfers(found);
         let message = |record: &Option<Transfer>| wire::FoundTransfer {
             transfer: record.as_ref().map(records::transfer_message),
@@ -361,7 +378,8 @@ impl ShardReader<'_> {
         let Some(part) = part else {
             return self.check_still_served(filter.account_id).await.map(|()| Bytes::new());
         };
-        let lines = self.proposer.read_journal(move || history::account_balances(&journal, part, &filter)).await?;
+        let lines =
+            self.proposer.read_journal(move || history::account_balances(&journal, part, &filter)).await?;
         self.check_still_served(filter.account_id).await?;
         let lines = lines.iter().map(records::balance_message).collect();
         Ok(encoded(&wire::BalanceLines { lines }))
@@ -431,8 +449,8 @@ impl ShardReader<'_> {
         // Check announcements first: an id that is no longer announced is either in the ledger or never will
         // be.
         let is_announced = self.proposer.announced().contains_any(id_kind, &ids);
-        let is_taken =
-            self.read_state(move |machine| ids.iter().any(|id| id_kind.exists_in(machine.shard().book(), *id)));
+        let is_taken = self
+            .read_state(move |machine| ids.iter().any(|id| id_kind.exists_in(machine.shard().book(), *id)));
         let state = match (is_taken.await?, is_announced) {
             (true, _) => IdState::Taken,
             (false, true) => IdState::Announced,
@@ -445,7 +463,10 @@ impl ShardReader<'_> {
         let requested_ids = decode_ids(&ids)?;
         let local_ids = self.read_state(move |shard| {
             let loans = shard.shard().book().loans();
-            requested_ids.into_iter().filter(|id| loans.holds(*id) || loans.holds_event(*id)).collect::<Vec<_>>()
+            requested_ids
+                .into_iter()
+                .filter(|id| loans.holds(*id) || loans.holds_event(*id))
+                .collect::<Vec<_>>()
         });
         let ids = local_ids.await?.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect();
         Ok(encoded(&wire::Ids { ids }))
@@ -489,7 +510,9 @@ fn totals(books: &ShardLedger) -> wire::TrialBalance {
         add(&mut totals.debits_pending, account.debits_pending);
         add(&mut totals.credits_pending, account.credits_pending);
     }
-    let message = |(ledger, (totals, internal_accounts)): (u32, (LedgerTotals, u64))| totals_message(ledger, &totals, internal_accounts);
+    let message = |(ledger, (totals, internal_accounts)): (u32, (LedgerTotals, u64))| {
+        totals_message(ledger, &totals, internal_accounts)
+    };
     wire::TrialBalance { ledgers: ledgers.into_iter().map(message).collect() }
 }
 

@@ -96,14 +96,16 @@ impl ShardDir {
     pub fn store(&self) -> io::Result<PageStore> {
         let dir = self.checkpoint_dir();
         self.disk.create_dir(&dir)?;
-        PageStore::open(self.disk.clone(), &dir)
-            .map_err(|error| if error.is_corruption() { CorruptionError::error(error) } else { io::Error::other(error) })
+        PageStore::open(self.disk.clone(), &dir).map_err(|error| {
+            if error.is_corruption() { CorruptionError::error(error) } else { io::Error::other(error) }
+        })
     }
 
     /// Opens the sealed journal.
     pub fn journal(&self) -> io::Result<Journal> {
-        Journal::open(self.disk.clone(), &self.base.join("journal"))
-            .map_err(|error| if error.is_corruption() { CorruptionError::error(error) } else { io::Error::other(error) })
+        Journal::open(self.disk.clone(), &self.base.join("journal")).map_err(|error| {
+            if error.is_corruption() { CorruptionError::error(error) } else { io::Error::other(error) }
+        })
     }
 
     /// Removes the checkpoint's files, leaving the empty directory.

@@ -167,7 +167,10 @@ impl ShardFailures {
     /// Returns whether the replica stopped at a command that is now skipped, so that it can restart.
     pub(crate) fn can_restart(&self) -> bool {
         let state = self.state();
-        state.failed.as_ref().is_some_and(|failed| state.skip_list.iter().any(|listed| listed.is_same_failure(failed)))
+        state
+            .failed
+            .as_ref()
+            .is_some_and(|failed| state.skip_list.iter().any(|listed| listed.is_same_failure(failed)))
     }
 
     /// Returns whether the replica has stopped at a failure that a quorum has not confirmed.

@@ -99,7 +99,8 @@ mod hex_slots {
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Slots, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let bytes = HEXLOWER.decode(text.as_bytes()).map_err(|_| D::Error::custom("slots must be hex-encoded"))?;
+        let bytes =
+            HEXLOWER.decode(text.as_bytes()).map_err(|_| D::Error::custom("slots must be hex-encoded"))?;
         Slots::read_from_bytes(&bytes).map_err(|_| D::Error::custom("wrong number of slots"))
     }
 }

@@ -132,7 +132,8 @@ impl Snapshot {
                 segments.push(SegmentPart { number, hash, size });
             }
         }
-        let pages = self.generation.pages().map(|(id, location)| PagePart { id, hash: location.hash }).collect();
+        let pages =
+            self.generation.pages().map(|(id, location)| PagePart { id, hash: location.hash }).collect();
         let header = Bytes::copy_from_slice(self.generation.header());
         let contents = Contents { header, segments, pages };
         Ok(listing.insert(Arc::new(Listing { bytes: contents.encode(), contents })).clone())

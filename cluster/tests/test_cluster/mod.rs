@@ -130,7 +130,9 @@ impl TestCluster {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        tokio::time::timeout(Duration::from_mins(1), is_free).await.expect("the node releases its data directory");
+        tokio::time::timeout(Duration::from_mins(1), is_free)
+            .await
+            .expect("the node releases its data directory");
     }
 
     /// Kills a node without finishing any in-flight work.
@@ -341,7 +343,8 @@ pub async fn pay_until_stopped(
     while !*stop.borrow() {
         let batch: Vec<Transfer> = (0..8)
             .map(|_| {
-                random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+                random =
+                    random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
                 let debit = (random >> 33) % customers;
                 let credit = (debit + 1 + (random >> 45) % (customers - 1)) % customers;
                 let id = u128::from(number) << 64 | u128::from(random);

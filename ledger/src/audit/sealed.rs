@@ -141,8 +141,10 @@ impl SealedAudit {
         let balances = std::mem::take(&mut self.recount.balances);
         let tail = shard.book().tail();
         let touched = tail.chunks().flat_map(|chunk| chunk.touches.iter().map(|touch| touch.slot));
-        let balances_of = |slot: AccountSlot| usize::try_from(slot.get()).ok().and_then(|index| balances.get(index));
-        let before: Vec<_> = touched.map(|slot| (slot, balances_of(slot).copied().unwrap_or_default())).collect();
+        let balances_of =
+            |slot: AccountSlot| usize::try_from(slot.get()).ok().and_then(|index| balances.get(index));
+        let before: Vec<_> =
+            touched.map(|slot| (slot, balances_of(slot).copied().unwrap_or_default())).collect();
         let mut with_tail = Recount { balances, ..self.recount.clone() };
         let audit = with_tail.tail(shard.book());
         self.recount.balances = with_tail.balances;

@@ -7,7 +7,7 @@
 //! Any entry booked since the first day may have a value date before, in or after the period. Each page
 //! therefore reads all entries since that day, which costs more than a page by booking date.
 
-use super::{LINES_MAX, Period, Statement, StatementQuery, StatementLine, statement};
+use super::{LINES_MAX, Period, Statement, StatementLine, StatementQuery, statement};
 use crate::cursor::{Cursor, Direction};
 use crate::error::{LedgerResult, dedup_messages};
 use crate::past::Past;
@@ -37,9 +37,10 @@ impl BalanceDelta {
 
     fn apply_to(self, balances: &Balances) -> Balances {
         let before = to_signed(balances);
-        let [debits_pending, debits_posted, credits_pending, credits_posted] = core::array::from_fn(|index| {
-            Amount::new(u128::try_from(before[index].saturating_add(self.0[index])).unwrap_or_default())
-        });
+        let [debits_pending, debits_posted, credits_pending, credits_posted] =
+            core::array::from_fn(|index| {
+                Amount::new(u128::try_from(before[index].saturating_add(self.0[index])).unwrap_or_default())
+            });
         Balances { debits_pending, debits_posted, credits_pending, credits_posted }
     }
 }
@@ -86,8 +87,11 @@ pub(super) fn by_value(
     }
     // An entry with a future value date may have been booked at any earlier time.
     let value_dates = history.look(move |book| book.said_value_dates(Some(account_id)))?;
-    let scan_from =
-        if value_dates.values().any(|on| *on >= first) { BusinessDate::new(Day::MIN.number()) } else { first };
+    let scan_from = if value_dates.values().any(|on| *on >= first) {
+        BusinessDate::new(Day::MIN.number())
+    } else {
+        first
+    };
     let end = BusinessDate::new(Day::MAX.number());
     let mut scan_request = StatementQuery {
         period: Period::Booked { first: scan_from, last: end },
@@ -97,7 +101,8 @@ pub(super) fn by_value(
         ..*request
     };
     let limit = usize::try_from(request.limit.min(LINES_MAX)).unwrap_or(usize::MAX);
-    let mut lines = ValuedPage { request: *request, capacity: limit.saturating_add(1), entries: VecDeque::new() };
+    let mut lines =
+        ValuedPage { request: *request, capacity: limit.saturating_add(1), entries: VecDeque::new() };
     let (mut before, mut within) = (BalanceDelta::default(), BalanceDelta::default());
     let (mut scan_opening, mut running_balances, mut errors) = (None, None, Vec::new());
     let account = loop {

@@ -4,8 +4,8 @@ use crate::world::{SLEEPER, World, open, segment, world};
 use fen_book::LimitChange;
 use fen_book::non_money::LIMIT_CODE;
 use fen_ledger::{
-    Account, AccountFlags, AccountId, Amount, Change, Code, LedgerError, FeedRequest, FeedPage, FeedPosition, Ledger,
-    LedgerCode, Timestamp, Transfer, TransferId,
+    Account, AccountFlags, AccountId, Amount, Change, Code, FeedPage, FeedPosition, FeedRequest, Ledger,
+    LedgerCode, LedgerError, Timestamp, Transfer, TransferId,
 };
 use fen_store::disk::{Disk as _, MemoryDisk};
 
@@ -48,7 +48,8 @@ fn check(world: &World) {
         let rest: Vec<_> = rest.into_iter().flat_map(|page| page.changes).collect();
         assert!(rest.iter().eq(changes[at + 1..].iter().copied()), "from {at}");
     }
-    let code_pages = pages(&world.ledger, FeedRequest { code: Some(2), limit: 100_000, ..FeedRequest::default() });
+    let code_pages =
+        pages(&world.ledger, FeedRequest { code: Some(2), limit: 100_000, ..FeedRequest::default() });
     let expected: Vec<Transfer> = all.iter().filter(|transfer| transfer.code.get() == 2).copied().collect();
     assert!(transfers(&code_pages) == expected);
     let none = pages(&world.ledger, FeedRequest { product: Some(7), limit: 100, ..FeedRequest::default() });
@@ -61,10 +62,13 @@ fn feed_returns_every_change_once_in_order() {
     check(&world);
     let world = world.reopen();
     check(&world);
-    let end = pages(&world.ledger, FeedRequest { limit: 8_189, ..FeedRequest::default() }).pop().unwrap().next;
+    let end =
+        pages(&world.ledger, FeedRequest { limit: 8_189, ..FeedRequest::default() }).pop().unwrap().next;
     let other_ledger = Ledger::in_memory(Timestamp::new(1));
     match other_ledger.feed(&FeedRequest { from: end, limit: 1, ..FeedRequest::default() }) {
-        Err(LedgerError::Cursor(message)) => assert!(message.contains("another ledger or shard"), "{message}"),
+        Err(LedgerError::Cursor(message)) => {
+            assert!(message.contains("another ledger or shard"), "{message}")
+        }
         other => panic!("{other:?}"),
     }
     let mut parts: Vec<String> = end.to_string().split('.').map(str::to_owned).collect();
@@ -158,7 +162,9 @@ fn record_spanning_segments_is_returned_once_or_reported_as_gap() {
                 }
             }
             let indexes: Vec<usize> = (0..received.len())
-                .filter(|index| matches!(&received[*index].1, Change::Applied(non_money) if non_money.about == 2))
+                .filter(
+                    |index| matches!(&received[*index].1, Change::Applied(non_money) if non_money.about == 2),
+                )
                 .collect();
             assert_eq!(indexes.len(), 1, "{limit}");
             assert!(matches!(&received[indexes[0] + 1].1, Change::Opened(account) if account.id.get() == 3));
@@ -186,7 +192,11 @@ fn record_spanning_segments_is_returned_once_or_reported_as_gap() {
         assert!(disk.flip(&first, offset, 1));
         let received = ledger.feed(&FeedRequest { from: before, ..request(100, None) }).unwrap();
         let Some(gap) = received.gaps.first() else { return false };
-        assert_eq!((received.gaps.len(), gap.records.end.get()), (1, 65_537), "its other record is missing too");
+        assert_eq!(
+            (received.gaps.len(), gap.records.end.get()),
+            (1, 65_537),
+            "its other record is missing too"
+        );
         assert!(gap.reason.contains(&*first.display().to_string()), "{}", gap.reason);
         let applied = received.changes.iter().find(|(_, change)| matches!(change, Change::Applied(_)));
         assert!(applied.is_none() && received.changes.len() == 100, "{applied:?}");

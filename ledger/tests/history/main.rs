@@ -2,9 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod as_of;
-mod missing_segment;
 mod feed;
 mod lookup;
+mod missing_segment;
 mod search;
 mod statement;
 mod turnover;

@@ -51,7 +51,8 @@ fn missing_segment_is_reported_and_the_rest_is_served() {
         let sums = world.ledger.turnover(&TurnoverQuery { period, ..TurnoverQuery::default() }).unwrap();
         let count: u64 = sums.lines.iter().map(|line| line.posted_count + line.reserved_count).sum();
         let moves_money = |number: &usize| world.posted[*number].1[0] + world.posted[*number].1[2] > 0;
-        let available = (min..=max).filter(|number| !MISSING_RECORDS.contains(number)).filter(moves_money).count();
+        let available =
+            (min..=max).filter(|number| !MISSING_RECORDS.contains(number)).filter(moves_money).count();
         assert_eq!(usize::try_from(count).unwrap(), available);
         assert!(reports_missing_segment(&sums.faults), "{:?}", sums.faults);
     }

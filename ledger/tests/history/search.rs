@@ -3,8 +3,8 @@
 use crate::world::{CASH, SLEEPER, World, world};
 use fen_ledger::search::Bounds;
 use fen_ledger::{
-    Account, AccountId, AccountSearch, Amount, Code, Direction, LedgerCode, Timestamp, Transfer, TransferFlags,
-    TransferId, TransferSearch,
+    Account, AccountId, AccountSearch, Amount, Code, Direction, LedgerCode, Timestamp, Transfer,
+    TransferFlags, TransferId, TransferSearch,
 };
 
 fn check(world: &World, search: &TransferSearch) {

@@ -4,9 +4,9 @@
 
 use crate::world::{CASH, Posting, SLEEPER, World, open, posting, segment, without_transfers, world};
 use fen_ledger::{
-    Account, AccountId, Amount, Balances, BusinessDate, Code, CreateTransferStatus, Cursor, Direction, LedgerError,
-    Ledger, LedgerCode, LoanCommand, Period, Timestamp, Statement, StatementQuery, StatementLine, Transfer,
-    TransferId,
+    Account, AccountId, Amount, Balances, BusinessDate, Code, CreateTransferStatus, Cursor, Direction,
+    Ledger, LedgerCode, LedgerError, LoanCommand, Period, Statement, StatementLine, StatementQuery,
+    Timestamp, Transfer, TransferId,
 };
 use fen_store::disk::Disk;
 
@@ -71,7 +71,8 @@ fn page_of(id: u128, direction: Direction, limit: u32) -> StatementQuery {
 }
 
 fn check_all(world: &World) {
-    let timestamps = |min: usize, max: usize| Period::Stamps { min: world.timestamp(min), max: world.timestamp(max) };
+    let timestamps =
+        |min: usize, max: usize| Period::Stamps { min: world.timestamp(min), max: world.timestamp(max) };
     for id in [CASH, 7, 399, SLEEPER] {
         world.check(id, Period::All, 8_189);
     }
@@ -98,7 +99,9 @@ fn statements_match_the_reference_records() {
 
 /// Checks that a cursor resumes at its position, regardless of later postings.
 fn check_cursors_are_stable(world: &mut World) {
-    for (direction, first_id) in [(Direction::OldestFirst, 1_000_000u128), (Direction::NewestFirst, 2_000_000)] {
+    for (direction, first_id) in
+        [(Direction::OldestFirst, 1_000_000u128), (Direction::NewestFirst, 2_000_000)]
+    {
         let first = world.ledger.statement(&page_of(CASH, direction, 100)).unwrap().unwrap();
         let last = first.lines[99].number.get();
         let next = first.next.unwrap().to_string();
@@ -144,8 +147,9 @@ fn foreign_cursor_is_rejected() {
         ledger
     });
     let request = page_of(1, Direction::OldestFirst, 5);
-    let cursor =
-        |ledger: &Ledger, limit| ledger.statement(&StatementQuery { limit, ..request }).unwrap().unwrap().next;
+    let cursor = |ledger: &Ledger, limit| {
+        ledger.statement(&StatementQuery { limit, ..request }).unwrap().unwrap().next
+    };
     let rejection = |request: &StatementQuery| match ledgers[1].statement(request) {
         Err(LedgerError::Cursor(message)) => message.to_string(),
         other => panic!("{other:?}"),
@@ -160,7 +164,12 @@ fn foreign_cursor_is_rejected() {
     let backwards = StatementQuery { direction: Direction::NewestFirst, after: local_cursor, ..request };
     assert!(rejection(&backwards).contains("oldest first"));
     assert_eq!(
-        ledgers[1].statement(&StatementQuery { after: local_cursor, ..request }).unwrap().unwrap().lines.len(),
+        ledgers[1]
+            .statement(&StatementQuery { after: local_cursor, ..request })
+            .unwrap()
+            .unwrap()
+            .lines
+            .len(),
         5
     );
 }
@@ -216,7 +225,10 @@ fn closed_day_balance_never_changes() {
     assert_eq!(statement_for(20_006, 20_009), (15, vec![], vec![], 15), "future days");
     close_day(20_400);
     assert_eq!(statement_for(20_002, 20_002), day_two, "a year later");
-    assert_eq!(statement_for(20_001, 20_400), (0, vec![1, 2, 4, 8], vec![20_001, 20_001, 20_002, 20_005], 15));
+    assert_eq!(
+        statement_for(20_001, 20_400),
+        (0, vec![1, 2, 4, 8], vec![20_001, 20_001, 20_002, 20_005], 15)
+    );
 }
 
 #[test]
@@ -235,7 +247,9 @@ fn corrupt_block_is_reported_and_hides_only_its_lines() {
         }
         let lines: Vec<_> = pages.iter().flat_map(|page| page.lines.iter().map(line_tuple)).collect();
         assert!(lines.iter().all(|line| {
-            all_entries.binary_search_by_key(&line.0, |entry| entry.0).is_ok_and(|at| all_entries[at] == *line)
+            all_entries
+                .binary_search_by_key(&line.0, |entry| entry.0)
+                .is_ok_and(|at| all_entries[at] == *line)
         }));
         let lost = all_entries.len() - lines.len();
         assert!(0 < lost && lost <= 256, "{lost} lines are lost, {direction:?}");

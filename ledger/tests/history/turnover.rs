@@ -2,8 +2,8 @@
 
 use crate::world::{CASH, SLEEPER, World, segment, world};
 use fen_ledger::{
-    Account, AccountId, Amount, BusinessDate, Code, Ledger, LedgerCode, LoanCommand, Period, Split, Timestamp,
-    Transfer, TransferFlags, TransferId, TurnoverQuery,
+    Account, AccountId, Amount, BusinessDate, Code, Ledger, LedgerCode, LoanCommand, Period, Split,
+    Timestamp, Transfer, TransferFlags, TransferId, TurnoverQuery,
 };
 use std::collections::BTreeMap;
 
@@ -51,7 +51,10 @@ fn check(world: &World) {
             is_in_period(transfer) && accounts.contains(&AccountId::new(CASH))
         };
         let account_id = Some(AccountId::new(CASH));
-        assert_eq!(request(world, &TurnoverQuery { account_id, period, ..all }), reference_sums(world, involves_cash));
+        assert_eq!(
+            request(world, &TurnoverQuery { account_id, period, ..all }),
+            reference_sums(world, involves_cash)
+        );
     }
     let has_code = |transfer: &Transfer| transfer.code.get() == 2;
     assert_eq!(request(world, &TurnoverQuery { code: Some(2), ..all }), reference_sums(world, has_code));

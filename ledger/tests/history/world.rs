@@ -1,8 +1,8 @@
 //! A test ledger with four sealed chunks and one in memory, and a reference list of all posted transfers.
 
 use fen_ledger::{
-    Account, AccountId, Amount, Balances, Code, CreateTransferStatus, Ledger, LedgerCode, Options, Timestamp,
-    SystemClock, Transfer, TransferFlags, TransferId,
+    Account, AccountId, Amount, Balances, Code, CreateTransferStatus, Ledger, LedgerCode, Options,
+    SystemClock, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 //! payments. `cargo xtask chaos` builds and runs it.
 
 use clap::Parser;
-use fen_loadgen::chaos::{ChaosOutcome, ChaosConfig, run, sandbox};
+use fen_loadgen::chaos::{ChaosConfig, ChaosOutcome, run, sandbox};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -43,7 +43,9 @@ fn main() -> ExitCode {
     let is_sandboxed = match sandbox::enter() {
         Ok(()) => true,
         Err(reason) => {
-            println!("skipping network partitions and full disks, because namespaces are unavailable: {reason}");
+            println!(
+                "skipping network partitions and full disks, because namespaces are unavailable: {reason}"
+            );
             false
         }
     };

@@ -70,7 +70,8 @@ impl ChaosFault {
         Self::BitRot,
     ];
     /// The faults that need the sandbox's networks and disk.
-    const SANDBOXED: [Self; 4] = [Self::PartitionLeader, Self::DropLeaderInbound, Self::DropFollowerOutbound, Self::FullDisk];
+    const SANDBOXED: [Self; 4] =
+        [Self::PartitionLeader, Self::DropLeaderInbound, Self::DropFollowerOutbound, Self::FullDisk];
 
     /// Returns all faults that this environment supports.
     pub(super) fn all(is_sandboxed: bool) -> impl Iterator<Item = Self> {
@@ -143,7 +144,9 @@ impl FaultInjector<'_> {
         let size = self.processes.size();
         let leader = self.cluster.leader(shard)?;
         let index = (0..size).find(|index| self.processes.node(*index).0 == leader);
-        let leader_index = index.ok_or_else(|| LoadError::Process(format!("leader node {leader} is not part of the local cluster")))?;
+        let leader_index = index.ok_or_else(|| {
+            LoadError::Process(format!("leader node {leader} is not part of the local cluster"))
+        })?;
         let follower_index = (leader_index + 1 + self.rng.index(size - 1)) % size;
         let others = |index: usize| (0..size).filter(move |other| *other != index);
         let outbound = |index: usize| others(index).map(move |other| (index, other));
@@ -170,7 +173,9 @@ impl FaultInjector<'_> {
                 let index = 1 + self.rng.index(size - 1);
                 self.inject_bit_rot(index)
             }
-            ChaosFault::PartitionLeader => self.cut(&outbound(leader_index).chain(inbound(leader_index)).collect::<Vec<_>>()),
+            ChaosFault::PartitionLeader => {
+                self.cut(&outbound(leader_index).chain(inbound(leader_index)).collect::<Vec<_>>())
+            }
             ChaosFault::DropLeaderInbound => self.cut(&inbound(leader_index).collect::<Vec<_>>()),
             ChaosFault::DropFollowerOutbound => self.cut(&outbound(follower_index).collect::<Vec<_>>()),
             ChaosFault::FullDisk => self.fill_disk(),
@@ -219,7 +224,9 @@ impl FaultInjector<'_> {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                return Err(LoadError::Process(format!("the node at index {index} did not recover after its restart")));
+                return Err(LoadError::Process(format!(
+                    "the node at index {index} did not recover after its restart"
+                )));
             }
             // Like a supervisor, restart a node that failed to start, for example because its port was in
             // use.

@@ -82,9 +82,11 @@ struct NodeNetwork(Child);
 
 impl NodeNetwork {
     fn new() -> LoadResult<Self> {
-        let holder = Command::new("unshare").args(["--net", "sleep", "infinity"]).stdin(Stdio::null()).spawn();
+        let holder =
+            Command::new("unshare").args(["--net", "sleep", "infinity"]).stdin(Stdio::null()).spawn();
         let holder = Self(holder.map_err(|error| LoadError::Process(format!("unshare: {error}")))?);
-        let (own_namespace, deadline) = (std::fs::read_link("/proc/self/ns/net").ok(), Instant::now() + TIMEOUT);
+        let (own_namespace, deadline) =
+            (std::fs::read_link("/proc/self/ns/net").ok(), Instant::now() + TIMEOUT);
         while std::fs::read_link(holder.path()).ok() == own_namespace {
             if Instant::now() > deadline {
                 return Err(LoadError::Process("unshare: timed out creating a network namespace".to_owned()));

@@ -1,9 +1,9 @@
 //! Verifies a loan workload by totalling the acknowledged operations for each borrower and for the product.
 
-use super::{BorrowerCommands, Borrowers, PRODUCT, BorrowerRange, stream::BorrowerAction};
-use crate::rejections::RejectionCounts;
+use super::{BorrowerCommands, BorrowerRange, Borrowers, PRODUCT, stream::BorrowerAction};
 use crate::check::truncate_errors;
 use crate::error::LoadResult;
+use crate::rejections::RejectionCounts;
 use crate::target::Target;
 use crate::workload::account_id;
 use fen_book::loan::control::{Role, control_account};
@@ -61,8 +61,14 @@ impl Expected {
     /// Adds an action by all borrowers, assuming that none was rejected.
     pub fn add_all(&mut self, action: BorrowerAction) {
         let (borrowers, range) = (self.borrowers, BorrowerRange::all(&self.borrowers));
-        let commands =
-            BorrowerCommands { borrowers, action, range, business_date: BusinessDate::default(), batch: 1, counterparties: (0, 1) };
+        let commands = BorrowerCommands {
+            borrowers,
+            action,
+            range,
+            business_date: BusinessDate::default(),
+            batch: 1,
+            counterparties: (0, 1),
+        };
         (0..self.borrowers.count).for_each(|number| self.add_action(&commands, number));
     }
 
@@ -75,11 +81,17 @@ impl Expected {
             }
             BorrowerAction::Spend | BorrowerAction::Shop => {
                 self.sums[index(number)].debits += amount;
-                self.counterparties.entry(commands.counterparties.0 + commands.counterparty(number)).or_default().credits += amount;
+                self.counterparties
+                    .entry(commands.counterparties.0 + commands.counterparty(number))
+                    .or_default()
+                    .credits += amount;
             }
             BorrowerAction::Earn => {
                 self.sums[index(number)].credits += amount;
-                self.counterparties.entry(commands.counterparties.0 + commands.counterparty(number)).or_default().debits += amount;
+                self.counterparties
+                    .entry(commands.counterparties.0 + commands.counterparty(number))
+                    .or_default()
+                    .debits += amount;
             }
             BorrowerAction::Repay => self.repay(number),
         }
@@ -120,7 +132,8 @@ impl Expected {
                 mismatches.extend(mismatch(&format!("borrower {number}"), *sums, found));
             }
         }
-        let counterparties: Vec<AccountId> = self.counterparties.keys().map(|number| account_id(*number)).collect();
+        let counterparties: Vec<AccountId> =
+            self.counterparties.keys().map(|number| account_id(*number)).collect();
         let found = counterparties.chunks(fen_ledger::EVENTS_MAX).map(|ids| target.accounts(ids));
         let found = found.collect::<LoadResult<Vec<_>>>()?;
         for ((number, sums), found) in self.counterparties.iter().zip(found.into_iter().flatten()) {
@@ -155,6 +168,7 @@ fn mismatch(owner: &str, sums: Sums, found: Option<Account>) -> Option<String> {
     let Some(account) = found else { return Some(format!("{owner} has no account")) };
     let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
     let is_match = debits == u128::from(sums.debits) && credits == u128::from(sums.credits);
-    (!is_match)
-        .then(|| format!("{owner} has debits {debits} and credits {credits}, but the responses total {sums:?}"))
+    (!is_match).then(|| {
+        format!("{owner} has debits {debits} and credits {credits}, but the responses total {sums:?}")
+    })
 }

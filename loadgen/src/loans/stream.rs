@@ -114,7 +114,8 @@ impl BorrowerCommands {
     pub fn numbers(&self, batch: u64) -> impl Iterator<Item = u64> + use<> {
         let size = u64::from(self.batch);
         let indexes = (batch * size)..((batch + 1) * size).min(self.range.count);
-        let (BorrowerRange { first, step, .. }, borrower_count, action) = (self.range, self.borrowers.count, self.action);
+        let (BorrowerRange { first, step, .. }, borrower_count, action) =
+            (self.range, self.borrowers.count, self.action);
         let numbers = indexes.map(move |index| (first + index * step) % borrower_count.max(1));
         numbers.filter(move |number| action.applies_to(*number))
     }

@@ -14,12 +14,12 @@
 //! verification sums all responses again.
 
 use super::kill::{self, ResponseTracker};
-use super::lending::{ClosedDay, Lending, LendingTally, CpuMeter, add_series, summarize_day_ends};
+use super::lending::{ClosedDay, CpuMeter, Lending, LendingTally, add_series, summarize_day_ends};
+use crate::deployment::Deployment;
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerAction, BorrowerCommands, DUE_DAYS, BorrowerRange};
+use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, DUE_DAYS};
 use crate::plan::POPULATION;
 use crate::report::{Phase, RunReport, rate};
-use crate::deployment::Deployment;
 use crate::timing::Timing;
 use std::time::{Duration, Instant};
 
@@ -146,7 +146,8 @@ impl Month<'_> {
             let (round, first) = (from / borrower_count, from % borrower_count);
             let count = (borrower_count - first).min(until - from);
             let action = BorrowerAction::Disburse { round: round + 1 };
-            let orders = lending.commands(action, DUE_DAYS + april_day, BorrowerRange { first, step: 1, count });
+            let orders =
+                lending.commands(action, DUE_DAYS + april_day, BorrowerRange { first, step: 1, count });
             send(lending, &orders, tally, &mut self.loans)?;
             from += count;
         }
@@ -164,15 +165,18 @@ impl Month<'_> {
         let result = std::thread::scope(|scope| {
             let killer = scope.spawn(move || {
                 // A receive error means that the load ended before the halfway point.
-                halfway.recv()
-                    .map_err(|_| LoadError::Process("salary payments ended before the leader was killed".to_owned()))?;
+                halfway.recv().map_err(|_| {
+                    LoadError::Process("salary payments ended before the leader was killed".to_owned())
+                })?;
                 let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                 let index = kill::leader(&mut processes, cluster, pace)?;
                 Ok::<(), LoadError>(processes.start_node(index)?)
             });
             let result = lending.send(orders, tally, pace);
             pace.signal();
-            killer.join().map_err(|_| LoadError::Process("the thread that kills the leader panicked".to_owned()))??;
+            killer
+                .join()
+                .map_err(|_| LoadError::Process("the thread that kills the leader panicked".to_owned()))??;
             result
         })?;
         self.gap_ms = Some(pace.gap_ms());

@@ -6,14 +6,14 @@
 
 use super::{Plan, finalize_report, measure_disk};
 use crate::decisions::Applicants;
-use crate::drive::{scheduled_offset, open_accounts};
+use crate::deployment::{Deployment, RunHost};
+use crate::drive::{open_accounts, scheduled_offset};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{process_cpu, thread_cpu};
 use crate::report::{RunReport, rate};
-use crate::scenario::lending::{close_days, add_series};
-use crate::deployment::{RunHost, Deployment};
+use crate::scenario::lending::{add_series, close_days};
 use crate::timing::Timing;
-use crate::{ProgressWatch, NoProgress};
+use crate::{NoProgress, ProgressWatch};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::product_status::ProductStatus;
 use fen_credit::{FeatureReader, Scratch};
@@ -106,7 +106,9 @@ impl Driver<'_> {
             let features = features.map_err(|errors| LoadError::Process(errors.to_message()))?;
             let (_, outcome) = self.service.decide(&features, &mut scratch).map_err(|error| match error {
                 OrderError::Books(error) => error.into(),
-                OrderError::Field { .. } | OrderError::InvalidResponse(_) => LoadError::Process(error.to_string()),
+                OrderError::Field { .. } | OrderError::InvalidResponse(_) => {
+                    LoadError::Process(error.to_string())
+                }
             })?;
             let is_disbursed = outcome.disbursement.is_some_and(|loan| loan.is_disbursed());
             results.timing.record(self.start.elapsed(), sent_at.elapsed(), u64::from(is_disbursed));
@@ -130,7 +132,8 @@ impl Driver<'_> {
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
-        let message = "the decisions scenario closes business days, so it needs its own ledger: omit --endpoint";
+        let message =
+            "the decisions scenario closes business days, so it needs its own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
@@ -140,11 +143,13 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
     open_lending(&site)?;
     let applicants = Applicants::new(plan.seed, plan.base(), plan.accounts);
     let decider = applicants.decider().map_err(|error| LoadError::Process(error.to_string()))?;
-    let recorder = DecisionRecorder { connection: site.target().connection(), product: Some(crate::decisions::PRODUCT) };
+    let recorder =
+        DecisionRecorder { connection: site.target().connection(), product: Some(crate::decisions::PRODUCT) };
     let service = DecisionService::new(decider, Path::new(""), Some(recorder));
     let drive = |cases: Range<u64>, progress: &dyn ProgressWatch| {
         let (next, start) = (AtomicU64::new(cases.start), Instant::now());
-        let results = Driver { plan, applicants: &applicants, service: &service, progress, cases, next, start }.run();
+        let results =
+            Driver { plan, applicants: &applicants, service: &service, progress, cases, next, start }.run();
         results.map(|results| (results, start.elapsed()))
     };
 
@@ -191,7 +196,10 @@ fn open_lending(site: &Deployment) -> LoadResult<()> {
         return Err(LoadError::Process("unexpected response to a product command".to_owned()));
     };
     if outcome.status != ProductStatus::Created {
-        return Err(LoadError::Process(format!("creating the product returned status {}", outcome.status.name())));
+        return Err(LoadError::Process(format!(
+            "creating the product returned status {}",
+            outcome.status.name()
+        )));
     }
     let previous_day = Day::from_ymd(2026, 2, 28).expect("the date is valid");
     close_days(site.target(), BusinessDate::new(previous_day.number())).map(|_| ())

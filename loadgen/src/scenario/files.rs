@@ -11,23 +11,23 @@
 //! flushed earlier work, so that the benchmark's own writes are not attributed to a file.
 
 use super::{Plan, finalize_report, measure_disk};
+use crate::deployment::{Deployment, RunHost};
 use crate::drive::{DriveResult, LoadConfig, drive, open_accounts, open_all};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, Borrowers, Expected, PRODUCT, day};
-use crate::measure::{reset_peak, process_cpu, resident};
+use crate::measure::{process_cpu, reset_peak, resident};
 pub use crate::plan::FileKind;
 use crate::report::{FileRun, RunReport, rate};
-use crate::deployment::{RunHost, Deployment};
 use crate::workload::{AccountDistribution, IdScheme, TransferMix, Workload};
-use crate::{ProgressWatch, NoProgress};
+use crate::{NoProgress, ProgressWatch};
 use fen_api::Network;
 use fen_book::batches::{BatchOrder, BatchProgress};
 use fen_ledger::{BusinessDate, LoanCommand};
-use fen_payments::run_at_low_priority;
-use fen_payments::ledger::{ConnectedLedger, PaymentLedger};
-use fen_payments::values::{format_decimal, format_id};
 use fen_payments::file_store::{FileStore, Submission};
+use fen_payments::ledger::{ConnectedLedger, PaymentLedger};
 use fen_payments::rules::Rules;
+use fen_payments::run_at_low_priority;
+use fen_payments::values::{format_decimal, format_id};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::ops::Range;
@@ -70,7 +70,9 @@ impl FileKind {
     fn rules(self) -> String {
         let action = match self.action() {
             BorrowerAction::Disburse { .. } => "disburse",
-            BorrowerAction::Repay | BorrowerAction::Spend | BorrowerAction::Earn | BorrowerAction::Shop => "repay",
+            BorrowerAction::Repay | BorrowerAction::Spend | BorrowerAction::Earn | BorrowerAction::Shop => {
+                "repay"
+            }
         };
         format!("[every]\nact = \"{action}\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT}\"\n")
     }
@@ -127,7 +129,8 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, reporter: &dyn ProgressWatch) 
     };
     let books = ConnectedLedger(books);
     let directory = site.data_dir().unwrap_or(Path::new(".")).join("files");
-    FileBench { plan, borrowers, customers, books: &books, site: &site, directory, reporter }.run(&mut report)?;
+    FileBench { plan, borrowers, customers, books: &books, site: &site, directory, reporter }
+        .run(&mut report)?;
     finalize_report(&mut report);
     measure_disk(&mut report, site, count);
     Ok(report)
@@ -171,13 +174,16 @@ impl FileBench<'_> {
 
         self.wait_until_idle();
         reporter.step("online only", BASELINE_DURATION.as_secs());
-        let baseline_load =
-            LoadConfig { duration_max: Some(plan.duration_max.unwrap_or(BASELINE_DURATION)), ..self.online_load(None, 0) };
+        let baseline_load = LoadConfig {
+            duration_max: Some(plan.duration_max.unwrap_or(BASELINE_DURATION)),
+            ..self.online_load(None, 0)
+        };
         let baseline = drive(self.site.target(), &baseline_load, &NoProgress)?;
 
         reporter.step("file", plan.loans);
         reset_peak();
-        let (client_memory_before, nodes_before, cpu_before) = (resident().current, self.site.usage(), process_cpu());
+        let (client_memory_before, nodes_before, cpu_before) =
+            (resident().current, self.site.usage(), process_cpu());
         let timed_result = self.process(&timed)?;
         let (client_memory, usage) = (resident(), self.site.usage());
         report.cpu_seconds = usage.cpu.saturating_sub(nodes_before.cpu).as_secs_f64();
@@ -199,7 +205,8 @@ impl FileBench<'_> {
             let concurrent = scope.spawn(move || drive(online, &load, &NoProgress));
             let second = self.process(&extra);
             stop.store(true, Ordering::Relaxed);
-            let concurrent = concurrent.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
+            let concurrent =
+                concurrent.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
             Ok::<_, LoadError>((concurrent??, second?))
         })?;
         report.latency_ms = Some(concurrent.timing.latency());
@@ -250,7 +257,12 @@ impl FileBench<'_> {
     /// Closes business days, chunk by chunk, up to and including `through`.
     fn close(&self, through: u64) -> LoadResult<()> {
         let through = BusinessDate::new(day(through).number());
-        while self.books.business_date().map_err(|error| process_error(&error))?.is_none_or(|date| date <= through) {
+        while self
+            .books
+            .business_date()
+            .map_err(|error| process_error(&error))?
+            .is_none_or(|date| date <= through)
+        {
             self.site.target().loan(&LoanCommand::DayEnd { through, loans_max: 0 })?;
         }
         Ok(())
@@ -272,10 +284,17 @@ impl FileBench<'_> {
     }
 
     /// Generates a file with the items of a range of borrowers.
-    fn generate(&self, kind: FileKind, name: &'static str, numbers: Range<u64>, on: u64) -> LoadResult<GeneratedFile> {
+    fn generate(
+        &self,
+        kind: FileKind,
+        name: &'static str,
+        numbers: Range<u64>,
+        on: u64,
+    ) -> LoadResult<GeneratedFile> {
         std::fs::create_dir_all(&self.directory).map_err(|error| file_error(&self.directory, error))?;
         let path = self.directory.join(name);
-        let bytes = write_file(kind, &path, self.borrowers, numbers, on).map_err(|error| file_error(&path, error))?;
+        let bytes =
+            write_file(kind, &path, self.borrowers, numbers, on).map_err(|error| file_error(&path, error))?;
         Ok(GeneratedFile { kind, name, path, bytes, on })
     }
 
@@ -352,7 +371,8 @@ struct BorrowerLine {
 
 fn line(borrowers: Borrowers, action: BorrowerAction, number: u64) -> BorrowerLine {
     let terms = borrowers.terms(number);
-    let amount = if action == BorrowerAction::Repay { terms.first_instalment().total() } else { terms.principal };
+    let amount =
+        if action == BorrowerAction::Repay { terms.first_instalment().total() } else { terms.principal };
     BorrowerLine {
         number,
         account: format_id(borrowers.account_id(number).get()),
@@ -461,7 +481,8 @@ mod tests {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let data = Some(data_dir.path().to_owned());
             let seconds_max = Some(Duration::from_millis(50));
-            let plan = Plan { loans: 400, data, file, duration_max: seconds_max, ..Plan::of(Scenario::Batch) };
+            let plan =
+                Plan { loans: 400, data, file, duration_max: seconds_max, ..Plan::of(Scenario::Batch) };
             let host = RunHost { program: Path::new("fen"), external: None };
             let report = run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.faults, Vec::<String>::new(), "{file:?}");

@@ -147,7 +147,8 @@ pub(super) fn leader(
 ) -> LoadResult<usize> {
     let leader = cluster.leader(FIRST_SHARD)?;
     let index = (0..processes.size()).find(|index| processes.node(*index).0 == leader);
-    let index = index.ok_or_else(|| LoadError::Process(format!("leader node {leader} was not started by this run")))?;
+    let index = index
+        .ok_or_else(|| LoadError::Process(format!("leader node {leader} was not started by this run")))?;
     tracker.reset_gap();
     processes.kill(index);
     Ok(index)

@@ -5,18 +5,18 @@
 //! thirty due dates, has one borrower in a hundred spend the money, and closes half of April with background
 //! transfers running. `shenzhen` combines all of this into a full month ([`super::city`]).
 
-use super::{Plan, Scenario, city, finalize_report, events_max, measure_disk};
+use super::{Plan, Scenario, city, events_max, finalize_report, measure_disk};
 use crate::check;
+use crate::deployment::{Deployment, RunHost};
 use crate::drive::{DriveResult, LoadConfig, drive, open_accounts, open_all};
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerAction, BorrowerCommands, Borrowers, DUE_DAYS, Expected, BorrowerRange, day};
-use crate::measure::{to_f64, process_cpu, ratio};
+use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, Borrowers, DUE_DAYS, Expected, day};
+use crate::measure::{process_cpu, ratio, to_f64};
 use crate::report::{DayEnd, RunReport, rate, rounded};
-use crate::deployment::{RunHost, Deployment};
 use crate::target::Target;
 use crate::timing::Timing;
 use crate::workload::{AccountDistribution, IdScheme, TransferMix, Workload};
-use crate::{ProgressWatch, NoProgress};
+use crate::{NoProgress, ProgressWatch};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -123,7 +123,10 @@ impl Lending<'_> {
             return Err(LoadError::Process("unexpected response to a product command".to_owned()));
         };
         if outcome.status != ProductStatus::Created {
-            return Err(LoadError::Process(format!("creating the product returned status {}", outcome.status.name())));
+            return Err(LoadError::Process(format!(
+                "creating the product returned status {}",
+                outcome.status.name()
+            )));
         }
         let others = Workload { accounts: 2 * CUSTOMERS, ..customers(self.plan) };
         open_accounts(self.site.target(), &others, &NoProgress)?;
@@ -132,10 +135,22 @@ impl Lending<'_> {
     }
 
     /// Returns the commands for an action by some borrowers on a business date, given in days since 1 March.
-    pub(super) fn commands(&self, action: BorrowerAction, on: u64, selection: BorrowerRange) -> BorrowerCommands {
+    pub(super) fn commands(
+        &self,
+        action: BorrowerAction,
+        on: u64,
+        selection: BorrowerRange,
+    ) -> BorrowerCommands {
         let batch = if action.is_loan_command() { self.plan.batch } else { events_max() };
         let others = (self.plan.base() + CUSTOMERS, CUSTOMERS);
-        BorrowerCommands { borrowers: self.borrowers, action, range: selection, business_date: business_date(on), batch, counterparties: others }
+        BorrowerCommands {
+            borrowers: self.borrowers,
+            action,
+            range: selection,
+            business_date: business_date(on),
+            batch,
+            counterparties: others,
+        }
     }
 
     /// Sends a command stream and adds the responses to the tally.
@@ -175,7 +190,8 @@ impl Lending<'_> {
         work: impl FnOnce(&mut LendingTally) -> LoadResult<T>,
     ) -> LoadResult<(T, DriveResult)> {
         let (stream, first) = (tally.customers.workload(), tally.next);
-        let (output, with_background) = with_background_load(self.site.target(), (&stream, first), rate, || work(tally))?;
+        let (output, with_background) =
+            with_background_load(self.site.target(), (&stream, first), rate, || work(tally))?;
         for batch in with_background.batches() {
             tally.customers.add(batch, &with_background.outcomes);
             tally.next = tally.next.max(batch + 1);
@@ -209,7 +225,11 @@ impl Lending<'_> {
         let before = self.site.usage().resident;
         self.progress.step("disburse", self.plan.loans);
         let meter = CpuMeter::start(self.site);
-        let commands = self.commands(BorrowerAction::Disburse { round: 0 }, DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers));
+        let commands = self.commands(
+            BorrowerAction::Disburse { round: 0 },
+            DISBURSEMENT_DAY,
+            BorrowerRange::all(&self.borrowers),
+        );
         let result = self.send(&commands, tally, self.progress)?;
         fill_report(report, &result, &meter, self.site);
         self.measure_memory(report, before);
@@ -304,7 +324,8 @@ pub(super) fn with_background_load<T>(
         let background = scope.spawn(|| drive(target, &load, &NoProgress));
         let output = work();
         stop.store(true, Ordering::Relaxed);
-        let background = background.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
+        let background =
+            background.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
         Ok((output?, background??))
     })
 }
@@ -390,7 +411,8 @@ pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[ClosedDay]) {
     report.per_second = rate(report.done, elapsed);
     let mut durations: Vec<Duration> = closed.iter().map(|day| day.elapsed).collect();
     durations.sort_unstable();
-    let milliseconds = |elapsed: Option<&Duration>| elapsed.map_or(0.0, |elapsed| elapsed.as_secs_f64() * 1_000.0);
+    let milliseconds =
+        |elapsed: Option<&Duration>| elapsed.map_or(0.0, |elapsed| elapsed.as_secs_f64() * 1_000.0);
     report.day_end = Some(DayEnd {
         days: u64::try_from(closed.len()).unwrap_or(0),
         loans: report.done,

@@ -4,11 +4,11 @@ use super::{Plan, Scenario, finalize_report, kill, measure_disk};
 use crate::ProgressWatch;
 use crate::check::Expected;
 use crate::clients;
+use crate::deployment::{Deployment, RunHost};
 use crate::drive::{DriveResult, LoadConfig, drive, open_accounts};
 use crate::error::LoadResult;
-use crate::measure::{to_f64, loopback_bytes, process_cpu, ratio};
+use crate::measure::{loopback_bytes, process_cpu, ratio, to_f64};
 use crate::report::{RunReport, rate, rounded};
-use crate::deployment::{RunHost, Deployment};
 use crate::workload::Workload;
 
 /// Runs a scenario from an empty ledger through to verification.
@@ -139,7 +139,11 @@ mod tests {
             let report = crate::scenario::run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.faults, Vec::<String>::new());
             assert!(report.verified && report.done > 0 && report.disk_bytes > 0);
-            assert_eq!(report.per_second.is_none(), cfg!(debug_assertions), "a debug build reports no throughput");
+            assert_eq!(
+                report.per_second.is_none(),
+                cfg!(debug_assertions),
+                "a debug build reports no throughput"
+            );
             let has_rejections = matches!(scenario, Scenario::Transfers | Scenario::Mixed);
             assert_eq!(report.refused.is_empty(), !has_rejections, "{:?}", report.refused);
             assert_eq!(report.reads > 0, scenario == Scenario::Mixed);

@@ -1,14 +1,14 @@
 //! The receivables scenario: claims are confirmed, then shares of them are transferred as fast as possible.
 
-use super::{Plan, finalize_report, posting, measure_disk};
+use super::{Plan, finalize_report, measure_disk, posting};
+use crate::deployment::{Deployment, RunHost};
 use crate::drive::{LoadConfig, drive, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::process_cpu;
-use crate::receivables::{Expected, Assignments};
+use crate::receivables::{Assignments, Expected};
 use crate::report::RunReport;
-use crate::deployment::{RunHost, Deployment};
 use crate::stream::CommandStream;
-use crate::{ProgressWatch, NoProgress};
+use crate::{NoProgress, ProgressWatch};
 
 /// Runs the scenario from an empty ledger through to verification.
 ///

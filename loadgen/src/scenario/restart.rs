@@ -7,14 +7,14 @@
 //! completely or not at all.
 
 use super::{Plan, measure_directory};
-use crate::rejections::RejectionCounts;
 use crate::check::Expected;
 use crate::drive::{LoadConfig, drive, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::resident;
-use crate::run_dir::RunDir;
+use crate::rejections::RejectionCounts;
 use crate::report::{RunReport, rate};
-use crate::{ProgressWatch, NoProgress};
+use crate::run_dir::RunDir;
+use crate::{NoProgress, ProgressWatch};
 use fen_ledger::Ledger;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -119,7 +119,8 @@ struct Process {
 
 impl Process {
     fn start(mut command: Command) -> LoadResult<Self> {
-        let error = |error: std::io::Error| LoadError::Process(format!("cannot start the child process: {error}"));
+        let error =
+            |error: std::io::Error| LoadError::Process(format!("cannot start the child process: {error}"));
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(error)?;
         let Some(output) = child.stdout.take() else {
             return Err(LoadError::Process("the child process has no standard output".to_owned()));
@@ -128,7 +129,10 @@ impl Process {
     }
 
     fn line(&mut self) -> LoadResult<Option<String>> {
-        self.lines.next().transpose().map_err(|error| LoadError::Process(format!("cannot read from the child process: {error}")))
+        self.lines
+            .next()
+            .transpose()
+            .map_err(|error| LoadError::Process(format!("cannot read from the child process: {error}")))
     }
 
     fn kill(&mut self) {
@@ -154,7 +158,11 @@ struct Acknowledged {
 }
 
 /// Runs the load until enough batches are acknowledged, kills it, and reads its remaining output.
-fn load_and_kill(plan: &Plan, mut process: Process, progress: &dyn ProgressWatch) -> LoadResult<Acknowledged> {
+fn load_and_kill(
+    plan: &Plan,
+    mut process: Process,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<Acknowledged> {
     let mut batches = BTreeSet::new();
     let mut first = None;
     progress.step("load", plan.transfers);

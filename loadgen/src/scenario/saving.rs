@@ -7,18 +7,20 @@
 //! **Invariants.** Each saver's interest is calculated here with a single division, independently of the
 //! ledger, so that verification does not rely on the code under test.
 
-use super::lending::{ClosedDay, CpuMeter, BACKGROUND_RATE, close_days, customers, add_series, with_background_load};
+use super::lending::{
+    BACKGROUND_RATE, ClosedDay, CpuMeter, add_series, close_days, customers, with_background_load,
+};
 use super::{Plan, finalize_report, measure_disk};
 use crate::check::{self, truncate_errors};
+use crate::deployment::{Deployment, RunHost};
 use crate::drive::{LoadConfig, drive, open_accounts, open_all};
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{to_f64, ratio};
+use crate::measure::{ratio, to_f64};
 use crate::report::{Phase, RunReport, rate, rounded};
-use crate::deployment::{RunHost, Deployment};
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
 use crate::workload::{Random, YUAN, account, account_id};
-use crate::{ProgressWatch, NoProgress};
+use crate::{NoProgress, ProgressWatch};
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::deposit::product::{Charges, DepositProduct};
@@ -177,7 +179,8 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
-        let message = "the interest scenario closes business days, so it needs its own ledger: omit --endpoint";
+        let message =
+            "the interest scenario closes business days, so it needs its own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
@@ -192,7 +195,9 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
     progress.step("interest", 1);
     let rate_rise_time = put_product(target, &[("2026-04-01", "7.3")])?;
     let meter = CpuMeter::start(&site);
-    let (closed, background) = with_background_load(target, (&stream, 0), BACKGROUND_RATE, || close_days(target, date("2026-03-31")))?;
+    let (closed, background) = with_background_load(target, (&stream, 0), BACKGROUND_RATE, || {
+        close_days(target, date("2026-03-31"))
+    })?;
     (report.cpu_seconds, report.cpu_client_seconds) = meter.end(&site, &background);
     let rate_cut_time = put_product(target, &[("2026-04-01", "7.3"), ("2026-04-02", "1")])?;
     let ordinary_day = close_days(target, date("2026-04-01"))?;
@@ -263,7 +268,11 @@ fn run_until_quarter_end(
         };
         progress.step(if round.is_some() { "savings" } else { "deposits" }, savers.count);
         let rejected = drive(target, &load, progress)?.outcomes.counts_by_status();
-        if rejected.is_empty() { Ok(()) } else { Err(LoadError::Process(format!("setup commands were rejected: {rejected:?}"))) }
+        if rejected.is_empty() {
+            Ok(())
+        } else {
+            Err(LoadError::Process(format!("setup commands were rejected: {rejected:?}")))
+        }
     };
     run_step(None)?;
     run_step(Some(0))?;

@@ -59,7 +59,9 @@ pub const CUSTOMER_COLUMNS: [&str; 16] = [
 ];
 
 fn malformed_account(detail: &dyn std::fmt::Display) -> ExportError {
-    ExportError::Value(format!("cannot read an account: {detail}; is the cluster running a different release?"))
+    ExportError::Value(format!(
+        "cannot read an account: {detail}; is the cluster running a different release?"
+    ))
 }
 
 /// Splits a signed sum into a positive and a negative column.
@@ -73,7 +75,11 @@ fn balance(account: &Account) -> i128 {
     account.credits_posted.get().cast_signed().saturating_sub(account.debits_posted.get().cast_signed())
 }
 
-fn deposit_row(deposit: &DepositResponse, account: &Account, business_date: Day) -> Result<Vec<Cell>, ExportError> {
+fn deposit_row(
+    deposit: &DepositResponse,
+    account: &Account,
+    business_date: Day,
+) -> Result<Vec<Cell>, ExportError> {
     let opened_on = Day::parse(&deposit.opened_on).ok_or_else(|| malformed_account(&deposit.opened_on))?;
     let text = |text: &Option<String>| Cell::Text(text.clone().unwrap_or_default());
     let mut cells = vec![
@@ -113,7 +119,8 @@ impl Selection {
         let (connection, connect_with_date) = self.connect_with_date()?;
         self.for_each_page(connection.as_ref(), &mut |accounts| {
             let mut count = 0;
-            let deposits = connection.run_report(question::Deposits(accounts.iter().map(|account| account.id).collect()))?;
+            let deposits = connection
+                .run_report(question::Deposits(accounts.iter().map(|account| account.id).collect()))?;
             for (account, deposit) in accounts.iter().zip(deposits) {
                 let Some(deposit) = deposit else { continue };
                 if deposit.closed_on.is_none() {
@@ -134,7 +141,8 @@ impl Selection {
         let mut sums: BTreeMap<(u128, u32, u16), CustomerTotals> = BTreeMap::new();
         let mut records: BTreeMap<u128, CustomerResponse> = BTreeMap::new();
         let mut written = self.for_each_page(connection.as_ref(), &mut |accounts| {
-            let agreements = connection.run_report(question::Rules(accounts.iter().map(|account| account.id).collect()))?;
+            let agreements = connection
+                .run_report(question::Rules(accounts.iter().map(|account| account.id).collect()))?;
             for (account, agreement) in accounts.iter().zip(agreements) {
                 let id = account.id.get();
                 let customer = if id >> 64 == 0 { id } else { id >> 64 };
@@ -150,7 +158,8 @@ impl Selection {
         })?;
         for ((customer, ledger, code), sum) in &sums {
             let record = records.get(customer);
-            let text = |field: fn(&CustomerResponse) -> String| Cell::Text(record.map(field).unwrap_or_default());
+            let text =
+                |field: fn(&CustomerResponse) -> String| Cell::Text(record.map(field).unwrap_or_default());
             let limit = |field: fn(&CustomerResponse) -> Option<Minor<u128>>| {
                 Cell::Text(record.and_then(field).map(|minor| minor.to_string()).unwrap_or_default())
             };
@@ -187,8 +196,8 @@ impl Selection {
         let connection = self.books()?;
         self.check_as_of_is_business_date(connection.as_ref())?;
         let business_date = connection.day_end_status()?.business_date.map(crate::day);
-        let business_date =
-            business_date.ok_or_else(|| ExportError::Value("the ledger has no business date yet".to_owned()))?;
+        let business_date = business_date
+            .ok_or_else(|| ExportError::Value("the ledger has no business date yet".to_owned()))?;
         Ok((connection, business_date))
     }
 

@@ -19,7 +19,7 @@ use fen_connection::{Connection, question};
 use fen_ledger::search::{Bounds, FOUND_MAX};
 use fen_ledger::{AccountId, Code, LoanId, Period, Transfer, TransferSearch};
 use fen_terms::Day;
-use fen_workflows::loan::{ComponentAmounts, LoanResponse, Minor, InstalmentView};
+use fen_workflows::loan::{ComponentAmounts, InstalmentView, LoanResponse, Minor};
 use std::collections::HashSet;
 use std::path::Path;
 
@@ -143,7 +143,9 @@ fn day(text: &str) -> Result<Cell, ExportError> {
 }
 
 fn amount(minor: Minor) -> Result<Cell, ExportError> {
-    u128::try_from(minor.0).map(Cell::Amount).map_err(|_| malformed_loan(&format!("'{minor}' is not a valid amount")))
+    u128::try_from(minor.0)
+        .map(Cell::Amount)
+        .map_err(|_| malformed_loan(&format!("'{minor}' is not a valid amount")))
 }
 
 fn amounts(parts: &ComponentAmounts) -> Result<[Cell; 4], ExportError> {
@@ -250,13 +252,19 @@ impl Selection {
         let mut written = WrittenRecords::default();
         let first_draw = first_draws(connection.as_ref(), &self.ledger, &mut written)?;
         for loans in first_draw.chunks(LOANS_MAX) {
-            let details = connection.run_report(question::Loans(loans.iter().map(|first_draw| first_draw.loan).collect()))?;
-            let details = details.into_iter().zip(loans).filter_map(|(loan, first_draw)| Some((loan?, first_draw)));
+            let details = connection
+                .run_report(question::Loans(loans.iter().map(|first_draw| first_draw.loan).collect()))?;
+            let details =
+                details.into_iter().zip(loans).filter_map(|(loan, first_draw)| Some((loan?, first_draw)));
             let details: Vec<(LoanResponse, &FirstDraw)> = details.collect();
-            let borrowers =
-                details.iter().map(|(details, _)| AccountId::new(details.account_id.parse().unwrap_or_default()));
-            let is_exportable = self.exportable_accounts(connection.as_ref(), &borrowers.collect::<Vec<_>>())?;
-            for ((details, first_draw), _) in details.iter().zip(is_exportable).filter(|(_, is_exportable)| *is_exportable) {
+            let borrowers = details
+                .iter()
+                .map(|(details, _)| AccountId::new(details.account_id.parse().unwrap_or_default()));
+            let is_exportable =
+                self.exportable_accounts(connection.as_ref(), &borrowers.collect::<Vec<_>>())?;
+            for ((details, first_draw), _) in
+                details.iter().zip(is_exportable).filter(|(_, is_exportable)| *is_exportable)
+            {
                 let is_selected = self.account.is_empty()
                     || self.account.iter().any(|account| account.to_string() == details.account_id);
                 if is_selected {
@@ -268,13 +276,18 @@ impl Selection {
     }
 
     /// Checks that `--as-of` is the current business date, the only date for which the ledger reports loans.
-    pub(crate) fn check_as_of_is_business_date(&self, connection: &dyn Connection) -> Result<(), ExportError> {
+    pub(crate) fn check_as_of_is_business_date(
+        &self,
+        connection: &dyn Connection,
+    ) -> Result<(), ExportError> {
         let business_date = connection.day_end_status()?.business_date.map(crate::day);
         match (self.as_of, business_date) {
-            (Some(requested), Some(business_date)) if requested != business_date => Err(ExportError::Usage(format!(
-                "loans can only be exported as of the current business date, {business_date}, not \
+            (Some(requested), Some(business_date)) if requested != business_date => {
+                Err(ExportError::Usage(format!(
+                    "loans can only be exported as of the current business date, {business_date}, not \
                  {requested}: export them every day after day-end"
-            ))),
+                )))
+            }
             (Some(_) | None, _) => Ok(()),
         }
     }

@@ -20,15 +20,15 @@ pub use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS, kind};
 pub use holders::{write_customers, write_deposits};
 pub use lending::{write_instalments, write_loan_table};
 pub use loans::write_loans;
-pub use output::{Output, output, is_pipe_closed};
+pub use output::{Output, is_pipe_closed, output};
 pub use text::{LIMIT_COLUMN, write_accounts, write_transfers};
 
 use clap::{Args, ValueEnum};
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Network, Token};
-use fen_connection::{ConnectionError, Connection, question};
+use fen_connection::{Connection, ConnectionError, question};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_json::{Json, Path as Place};
-use fen_ledger::export::{ExportRequest, ExportLine};
+use fen_ledger::export::{ExportLine, ExportRequest};
 use fen_ledger::search::FOUND_MAX;
 use fen_ledger::{
     Account, AccountId, AccountSearch, Amount, BusinessDate, Ledger, LedgerCode, Period, Timestamp,
@@ -184,13 +184,16 @@ impl Selection {
         let (from, to) = match (self.from, self.to) {
             (None, None) => return Ok(Period::All),
             (Some(Bound::Timestamp(_)) | None, Some(Bound::Timestamp(_)) | None) => {
-                let timestamp = |bound| if let Some(Bound::Timestamp(timestamp)) = bound { timestamp } else { Timestamp::ZERO };
+                let timestamp = |bound| {
+                    if let Some(Bound::Timestamp(timestamp)) = bound { timestamp } else { Timestamp::ZERO }
+                };
                 return Ok(Period::Stamps { min: timestamp(self.from), max: timestamp(self.to) });
             }
             (Some(Bound::Date(from)), Some(Bound::Date(to))) => (from, to),
             (Some(Bound::Date(from)), None) => (from, Day::MAX),
             (None, Some(Bound::Date(to))) => (Day::MIN, to),
-            (Some(Bound::Date(_)), Some(Bound::Timestamp(_))) | (Some(Bound::Timestamp(_)), Some(Bound::Date(_))) => {
+            (Some(Bound::Date(_)), Some(Bound::Timestamp(_)))
+            | (Some(Bound::Timestamp(_)), Some(Bound::Date(_))) => {
                 let message = "--from and --to must both be dates or both be stamps";
                 return Err(ExportError::Usage(message.to_owned()));
             }
@@ -215,7 +218,10 @@ impl Selection {
         if let Some(data) = &self.books.data {
             // Opening would create a ledger if there is none.
             if !data.join("FORMAT").exists() {
-                return Err(file_error(data, &"not a ledger directory; specify the data directory of a ledger"));
+                return Err(file_error(
+                    data,
+                    &"not a ledger directory; specify the data directory of a ledger",
+                ));
             }
             return Ledger::open(data).map(Some).map_err(|error| file_error(data, &error));
         }
@@ -235,7 +241,8 @@ impl Selection {
         let security = security.transpose().map_err(ExportError::Unreachable)?;
         let options = ClientOptions { patience: PAGE_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
         let connect = || Client::bearing(token.clone(), &self.books.endpoint, options.clone());
-        let network = Network::reach(1, connect).map_err(|error: ClientError| ConnectionError::from(error))?;
+        let network =
+            Network::reach(1, connect).map_err(|error: ClientError| ConnectionError::from(error))?;
         Ok(Box::new(network))
     }
 
@@ -360,7 +367,11 @@ impl Selection {
         let has_consented = |agreement: Option<AgreementsResponse>| {
             agreement.and_then(|agreement| agreement.customer).is_some_and(|customer| customer.shares_facts)
         };
-        Ok(connection.run_report(question::Rules(accounts.to_vec()))?.into_iter().map(has_consented).collect())
+        Ok(connection
+            .run_report(question::Rules(accounts.to_vec()))?
+            .into_iter()
+            .map(has_consented)
+            .collect())
     }
 
     /// Rejects `--consented` for exports that cannot be filtered by consent.

@@ -56,7 +56,8 @@ pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<Written
 }
 
 fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<WrittenRecords, ExportError> {
-    let mut emit = |text: &str| out.write_all(text.as_bytes()).map_err(|error| file_error(destination, &error));
+    let mut emit =
+        |text: &str| out.write_all(text.as_bytes()).map_err(|error| file_error(destination, &error));
     let mut written = WrittenRecords::default();
     let mut loans = SeenLoans::default();
     emit(&format!("{HEADER}\n"))?;

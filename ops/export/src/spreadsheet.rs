@@ -63,7 +63,8 @@ pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<Wri
 /// Returns any [`ExportError`].
 pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, BOM, &ACCOUNT_COLUMNS, &mut |writer, destination| {
-        selection.for_each_account(&mut |_shard, opened| crate::text::row(writer, &account(opened), destination))
+        selection
+            .for_each_account(&mut |_shard, opened| crate::text::row(writer, &account(opened), destination))
     })
 }
 

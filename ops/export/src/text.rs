@@ -1,6 +1,8 @@
 //! CSV output (RFC 4180): a header, then one line per record or account.
 
-use crate::{ACCOUNT_COLUMNS, ExportError, Selection, TRANSFER_COLUMNS, WrittenRecords, file_error, temp_path};
+use crate::{
+    ACCOUNT_COLUMNS, ExportError, Selection, TRANSFER_COLUMNS, WrittenRecords, file_error, temp_path,
+};
 use fen_json::report::export;
 use std::fs::{self, File};
 use std::io::Write;
@@ -55,7 +57,8 @@ pub(crate) fn write(
     };
     let temp = temp_path(path);
     let mut file = File::create(&temp).map_err(|error| file_error(&temp, &error))?;
-    let written = write_to(&mut file, &temp, prefix, header, rows).inspect_err(|_| crate::remove_partial(&temp))?;
+    let written =
+        write_to(&mut file, &temp, prefix, header, rows).inspect_err(|_| crate::remove_partial(&temp))?;
     file.sync_all().map_err(|error| file_error(&temp, &error))?;
     fs::rename(&temp, path).map_err(|error| file_error(path, &error))?;
     Ok(written)

@@ -7,11 +7,11 @@ mod issue;
 pub(crate) mod proposals;
 
 use crate::confirm;
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, id};
 use crate::order::amount;
 use crate::print::{Column, currency, table, unsigned_money};
-use crate::connect::{ClusterArgs, failure, block_on};
 use clap::{Args, Subcommand};
 use fen_access::access::{AccessCommand, Grant as Given, Scope};
 use fen_access::audit::format_timestamp;
@@ -131,7 +131,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             command(&grant.reach, &Request::Order(access_command), &done, json)
         }
         Command::Revoke(revoke) => {
-            let access_command = AccessCommand::Revoke { principal: revoke.principal.clone(), role: revoke.role };
+            let access_command =
+                AccessCommand::Revoke { principal: revoke.principal.clone(), role: revoke.role };
             let role =
                 revoke.role.map_or("any role".to_owned(), |role| format!("the role {}", role_name(role)));
             let done = format!("{} no longer has {role}", revoke.principal);
@@ -196,10 +197,19 @@ pub(crate) fn unexpected_reply() -> Failure {
 }
 
 /// Executes a request and prints `done` on success.
-pub(crate) fn command(connection: &ClusterArgs, request: &Request, done: &str, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn command(
+    connection: &ClusterArgs,
+    request: &Request,
+    done: &str,
+    json: bool,
+) -> Result<Exit, Failure> {
     let reply = block_on(async { send_request(&connection.client()?, request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
-    print_stdout(&if json { format!("{}\n", serde_json::json!({"done": text})) } else { format!("{done}\n") })?;
+    print_stdout(&if json {
+        format!("{}\n", serde_json::json!({"done": text}))
+    } else {
+        format!("{done}\n")
+    })?;
     Ok(Exit::Done)
 }
 
@@ -220,9 +230,7 @@ fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
     let you = you.map_or("anonymous".to_owned(), |you| you.to_string());
     let mode_description = match mode.as_str() {
         "open" => "open: every authenticated client may do everything",
-        "watched" => {
-            "watched: anything not granted is logged but allowed; `fen access close` enforces roles"
-        }
+        "watched" => "watched: anything not granted is logged but allowed; `fen access close` enforces roles",
         _closed => "closed: anything not granted is rejected",
     };
     let columns =
@@ -237,7 +245,8 @@ fn row(grant: &Given) -> Vec<String> {
     let ledgers: Vec<String> = grant.scope.ledgers.iter().map(|ledger| currency(*ledger)).collect();
     let products: Vec<&str> = grant.scope.products.iter().map(String::as_str).collect();
     let ledger = grant.scope.ledgers.first().copied().unwrap_or(0);
-    let name = |principal: &Option<Principal>| principal.as_ref().map(Principal::to_string).unwrap_or_default();
+    let name =
+        |principal: &Option<Principal>| principal.as_ref().map(Principal::to_string).unwrap_or_default();
     vec![
         grant.principal.to_string(),
         role_name(grant.role),

@@ -5,13 +5,13 @@ mod open;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::translate;
 use crate::ids::id;
 use crate::print::{self, Column};
 use crate::statement;
-use crate::i18n::translate;
 use clap::{Args, Subcommand};
 use fen_book::{AccountFlags, Position, Transfer};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_json::reply::JsonResponse as _;
 use fen_ledger::actor::LOCAL;
 use fen_ledger::{AccountFilter, AccountId};
@@ -104,7 +104,10 @@ impl EntryCallers {
         };
         let mut entry_callers = or_empty(requested_by)?;
         entry_callers.resize(entries.len(), None);
-        Ok(Self { account: or_empty(connection.opened_by(vec![account]))?.pop().flatten(), entries: entry_callers })
+        Ok(Self {
+            account: or_empty(connection.opened_by(vec![account]))?.pop().flatten(),
+            entries: entry_callers,
+        })
     }
 
     /// Returns whether any caller is named. On a standalone ledger, there usually is none.
@@ -164,7 +167,13 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         let amount = money(entry.amount.get());
         let (debit, credit) = if is_debit { (amount, String::new()) } else { (String::new(), amount) };
         let description = statement::describe(entry);
-        let mut row = vec![description, statement::transfer_name(entry.id), debit, credit, statement::counterparty(other)];
+        let mut row = vec![
+            description,
+            statement::transfer_name(entry.id),
+            debit,
+            credit,
+            statement::counterparty(other),
+        ];
         if show_callers {
             row.push(statement::format_requester(requested_by.as_deref()));
         }

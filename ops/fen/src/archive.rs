@@ -1,10 +1,10 @@
 //! `fen archive`: moves old journal segments to another location, where they remain readable.
 
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::exit::{Exit, Failure, print_stdout};
-use crate::errors::{ledger_stopped, open_existing};
-use crate::print::{count, plural};
 use crate::connect::{self, ClusterArgs};
+use crate::errors::{ledger_stopped, open_existing};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::print::{count, plural};
 use clap::Args;
 use fen_ledger::BusinessDate;
 use fen_terms::Day;
@@ -68,7 +68,11 @@ fn archive_cluster(arguments: &Arguments, connection: &ClusterArgs, json: bool) 
     for replica in &replicas {
         let segments = plural(u64::from(replica.moved), "segment", "segments");
         let moved = count(u64::from(replica.moved));
-        let error = if replica.fault.is_empty() { String::new() } else { format!(", then failed: {}", replica.fault) };
+        let error = if replica.fault.is_empty() {
+            String::new()
+        } else {
+            format!(", then failed: {}", replica.fault)
+        };
         writeln!(out, "shard {}, node {}: {moved} {segments} moved{error}", replica.group, replica.node)
             .expect("writing to a string cannot fail");
     }
@@ -92,8 +96,9 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
     if let Some(to) = &arguments.to {
         link(&data.join("journal").join("archive"), to)?;
     }
-    let before =
-        ledger.begin_of(BusinessDate::new(arguments.before.number())).map_err(|error| ledger_stopped(&error))?;
+    let before = ledger
+        .begin_of(BusinessDate::new(arguments.before.number()))
+        .map_err(|error| ledger_stopped(&error))?;
     let bar = crate::progress::items("archive", 0);
     let moved = ledger.archive_before(before, |_| bar.inc(1));
     bar.finish_and_clear();

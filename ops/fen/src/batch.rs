@@ -6,31 +6,31 @@
 //! **Deliberately absent.** Formats, validation and execution, which are in `fen-payments`.
 
 mod check;
+mod check_output;
 mod encrypt;
 mod erase;
-mod check_output;
 mod item;
 mod location;
+mod output;
 mod standing;
 mod statement;
 mod submit;
-mod output;
 
 pub(crate) use location::{Bank, BatchLocation};
 
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::{self, translate, translate_error};
 use crate::ids::person;
 use crate::progress;
-use crate::i18n::{self, translate, translate_error};
 use clap::{Args, Subcommand, ValueEnum};
 use fen_book::BusinessDate;
 use fen_book::batches::{BatchEntry, BatchOrder, BatchStatus};
 use fen_export::temp_path;
 use fen_ledger::{Clock as _, SystemClock};
-use fen_payments::ledger::LedgerError;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ids::FileIds;
-use fen_workflows::files::{Due, FileEvent, FilesError, ReportFormat as Answer, LoadedRules};
+use fen_payments::ledger::LedgerError;
+use fen_workflows::files::{Due, FileEvent, FilesError, LoadedRules, ReportFormat as Answer};
 use indicatif::ProgressBar;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -219,7 +219,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             if bank.files().is_stored_locally(&entry) {
                 return resume(&bank, &entry, json).map(|_rejected_items| Exit::Done);
             }
-            print_stdout(&if json { output::json(std::slice::from_ref(&entry)) } else { output::table(&[entry], None) })?;
+            print_stdout(&if json {
+                output::json(std::slice::from_ref(&entry))
+            } else {
+                output::table(&[entry], None)
+            })?;
             Ok(Exit::Done)
         }
         Command::Run(arguments) => run_due(arguments, json),
@@ -292,13 +296,16 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
 }
 
 fn status_failure(status: BatchStatus) -> Failure {
-    let failure =
-        Failure::rejected(translate!("not executed: {}", i18n::rejection(status.name()).unwrap_or(status.name())));
+    let failure = Failure::rejected(translate!(
+        "not executed: {}",
+        i18n::rejection(status.name()).unwrap_or(status.name())
+    ));
     if matches!(status, BatchStatus::SubmitterMustBeNamed | BatchStatus::ReleaserMustBeNamed) {
         return failure.help("specify your name with --by");
     }
     if status == BatchStatus::ReleaserMustNotBeSubmitter {
-        return failure.help("maker-checker rule: the file must be approved by someone other than its submitter");
+        return failure
+            .help("maker-checker rule: the file must be approved by someone other than its submitter");
     }
     failure.help("`fen batch status` shows the file's state")
 }
@@ -307,22 +314,19 @@ fn status_failure(status: BatchStatus) -> Failure {
 fn file_failure(name: &Path, error: FilesError) -> Failure {
     match error {
         FilesError::Store(error) => file_rejected(name, error),
-        FilesError::Repeats(repeats) => file_rejected(name, FileStoreError::Rejected(submit::held_for_repeats(&repeats))),
+        FilesError::Repeats(repeats) => {
+            file_rejected(name, FileStoreError::Rejected(submit::held_for_repeats(&repeats)))
+        }
         FilesError::Rejected(status) => status_failure(status),
         FilesError::Unknown => unknown_file(&name.display().to_string()),
         // The caller is not authorised, and nothing was executed.
         FilesError::Books(LedgerError::Rejected(reason)) => Failure::rejected(reason),
-        FilesError::Books(error) => {
-            Failure::unreachable(error.to_string()).help("completed work is saved; run the same command again")
+        FilesError::Books(error) => Failure::unreachable(error.to_string())
+            .help("completed work is saved; run the same command again"),
+        FilesError::Stopped(error) => {
+            Failure::unreachable(translate!("'{}' was interrupted: {}", name.display(), error))
+                .help("completed work is saved; submit the file again or run `fen batch run` to resume it")
         }
-        FilesError::Stopped(error) => Failure::unreachable(translate!(
-            "'{}' was interrupted: {}",
-            name.display(),
-            error
-        ))
-        .help(
-            "completed work is saved; submit the file again or run `fen batch run` to resume it",
-        ),
         FilesError::Write(error) => {
             Failure::unreachable(translate!("the result cannot be written: {}", error))
         }
@@ -389,11 +393,17 @@ fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value
             eprintln!("{}", translate!("submitted but not executed yet: {}", error));
             eprintln!(
                 "  {}",
-                translate("a user with the releaser role can execute it where the file is stored: fen batch \
-                     run, or fen day-end run")
+                translate(
+                    "a user with the releaser role can execute it where the file is stored: fen batch \
+                     run, or fen day-end run"
+                )
             );
             let current = files.reload(entry).map_err(|error| entry_failure(entry, error))?;
-            print_stdout(&if json { output::json(std::slice::from_ref(&current)) } else { output::table(&[current], None) })?;
+            print_stdout(&if json {
+                output::json(std::slice::from_ref(&current))
+            } else {
+                output::table(&[current], None)
+            })?;
             return Ok(Exit::Done);
         }
         outcome => outcome.map_err(|error| entry_failure(entry, error))?,
@@ -460,10 +470,7 @@ pub(crate) fn run_files(
         let entry = match due {
             Due::File(entry) => entry,
             Due::Standing(error) => {
-                eprintln!(
-                    "{}",
-                    translate!("due standing instructions were skipped: {}", error)
-                );
+                eprintln!("{}", translate!("due standing instructions were skipped: {}", error));
                 eprintln!("  {}", translate("a user with the releaser role can execute them: fen batch run"));
                 exit = Exit::Rejected;
                 return;
@@ -476,10 +483,7 @@ pub(crate) fn run_files(
                 .help("specify its directory with --files, or run `fen batch run` where it is stored"))
         };
         let file_exit = file_exit.unwrap_or_else(|failure| {
-            eprintln!(
-                "{}",
-                translate!("payment file '{}' was skipped: {}", entry.file.message_id, failure)
-            );
+            eprintln!("{}", translate!("payment file '{}' was skipped: {}", entry.file.message_id, failure));
             Exit::Rejected
         });
         exit = if file_exit == Exit::Done { exit } else { file_exit };

@@ -4,16 +4,16 @@
 //! **Invariants.** Throughput is printed only if the ledger holds exactly what was acknowledged; otherwise
 //! the exit code is 1. Missing prerequisites are reported before anything runs.
 
+use crate::connect::ClusterArgs;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::progress;
-use crate::connect::ClusterArgs;
 use clap::{Args, ValueEnum};
 use fen_api::Client;
 use fen_loadgen::clients::ClientTask;
+use fen_loadgen::deployment::{ExternalCluster, RunHost};
 use fen_loadgen::scenario::files::FileKind;
 use fen_loadgen::scenario::restart::{self, RestartRole};
 use fen_loadgen::scenario::{self, Plan, Scenario};
-use fen_loadgen::deployment::{ExternalCluster, RunHost};
 use fen_loadgen::workload::{AccountDistribution, IdScheme};
 use fen_loadgen::{LoadError, ProgressWatch, RunReport, clients, compare, html};
 use indicatif::ProgressBar;
@@ -295,7 +295,9 @@ fn text(report: &RunReport, json: bool) -> Result<String, Failure> {
     if !json {
         return Ok(report.to_string());
     }
-    let line = report.json().map_err(|error| Failure::rejected(format!("cannot serialize the report as JSON: {error}")))?;
+    let line = report
+        .json()
+        .map_err(|error| Failure::rejected(format!("cannot serialize the report as JSON: {error}")))?;
     Ok(line + "\n")
 }
 

@@ -2,10 +2,10 @@
 //!
 //! Commands use a single interface, [`fen_connection::Connection`], and so work identically on both.
 
-use crate::exit::Failure;
-use crate::errors::{open, open_existing};
-use crate::print;
 use crate::connect::ClusterArgs;
+use crate::errors::{open, open_existing};
+use crate::exit::Failure;
+use crate::print;
 use clap::Args;
 use fen_api::{ClientOptions, Network};
 use fen_connection::Connection;
@@ -95,7 +95,8 @@ impl LedgerArguments {
         let data = self.address.data.as_deref().map(|data| path("data", data));
         let endpoint =
             (!self.address.endpoint.is_empty()).then(|| option("endpoint", &self.address.endpoint.join(",")));
-        let certificates = self.address.certificates.as_deref().map(|directory| path("certificates", directory));
+        let certificates =
+            self.address.certificates.as_deref().map(|directory| path("certificates", directory));
         [data, endpoint, certificates].into_iter().flatten().collect()
     }
 

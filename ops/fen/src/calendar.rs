@@ -3,9 +3,9 @@
 
 use fen_book::{BusinessDate, Timestamp};
 use fen_terms::Day;
+use jiff::Zoned;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::Zoned;
 
 fn business_date(date: Date) -> BusinessDate {
     let (year, month, day) = (date.year(), date.month(), date.day());

@@ -7,16 +7,16 @@ mod archive;
 mod backup;
 mod certificates;
 mod drain;
+mod membership_change;
 mod prepare;
 mod ready;
 mod restart;
 mod sites;
 mod status;
-mod membership_change;
 
+use crate::connect::{ClusterArgs, FIRST_RESPONSE_TIMEOUT, block_on, failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::plural;
-use crate::connect::{FIRST_RESPONSE_TIMEOUT, ClusterArgs, failure, block_on};
 use clap::{Args, Subcommand};
 use fen_api::{Client, ClientError, ClientOptions, wire};
 use fen_cluster::Config;
@@ -263,7 +263,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Init(init) => {
             let configs = init.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
             let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
-            let entries = init.configs.iter().map(|file| read_node_entry(file)).collect::<Result<Vec<_>, _>>()?;
+            let entries =
+                init.configs.iter().map(|file| read_node_entry(file)).collect::<Result<Vec<_>, _>>()?;
             block_on(bootstrap(&configs, entries, (init.shards, init.replicas)))?;
             let nodes = configs.len();
             let text = if json {
@@ -382,10 +383,14 @@ async fn bootstrap(
     let mut addresses: Vec<String> =
         nodes.iter().take(1).map(|node| node.client_address.clone()).chain(listen_address).collect();
     addresses.dedup();
-    let probe =
-        Client::new(&addresses, options.clone()).map_err(failure)?.reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
+    let probe = Client::new(&addresses, options.clone())
+        .map_err(failure)?
+        .reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
     if let Err(error @ ClientError::Unreachable { .. }) = probe.status().await {
-        eprintln!("fen: {error}. The node may still be starting: waiting up to {} s more", options.patience.as_secs());
+        eprintln!(
+            "fen: {error}. The node may still be starting: waiting up to {} s more",
+            options.patience.as_secs()
+        );
     }
     let client = Client::new(&addresses, options).map_err(failure)?;
     client.init_with_replicas(nodes, shards, replicas).await.map_err(failure)

@@ -102,8 +102,8 @@ impl ClusterArgs {
 
     /// Creates a client with these options.
     pub(crate) fn connect(&self, options: ClientOptions) -> Result<Client, ClientError> {
-        let client =
-            Client::bearing(token()?, &self.endpoint, options)?.reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
+        let client = Client::bearing(token()?, &self.endpoint, options)?
+            .reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
         if let Some(reason) = REASON.get() { client.giving_reason(reason) } else { Ok(client) }
     }
 
@@ -134,7 +134,8 @@ impl ClusterArgs {
     /// Returns client options with the given timeout, for slow calls.
     pub(crate) fn options_with_timeout(&self, timeout: Duration) -> Result<ClientOptions, Failure> {
         let security = self.certificates.as_deref().map(load_security).transpose()?;
-        let attempt_timeout = if timeout > DEFAULT_TIMEOUT { timeout / 2 } else { ClientOptions::default().attempt };
+        let attempt_timeout =
+            if timeout > DEFAULT_TIMEOUT { timeout / 2 } else { ClientOptions::default().attempt };
         Ok(ClientOptions { patience: timeout, attempt: attempt_timeout, security })
     }
 }

@@ -2,9 +2,9 @@
 //! a local data directory, it serves the console itself.
 
 use crate::access::{send_request, unexpected_reply};
-use crate::exit::{Exit, Failure, print_stdout};
-use crate::errors::open_existing;
 use crate::connect::{ClusterArgs, block_on};
+use crate::errors::open_existing;
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_access::request::{AccessReply, Request};
 use fen_api::Client;
@@ -43,7 +43,9 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let print_url = |url: &str| print_stdout(&if json { format!("{}\n", json!({"url": url})) } else { format!("{url}\n") });
+    let print_url = |url: &str| {
+        print_stdout(&if json { format!("{}\n", json!({"url": url})) } else { format!("{url}\n") })
+    };
     if let Some(directory) = &arguments.data {
         block_on(serve(directory, arguments.port, json, print_url))?;
     } else {
@@ -55,7 +57,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 /// Requests a login link to a cluster's console for the holder of the client certificate.
 pub(crate) async fn login_link(client: &Client) -> Result<String, Failure> {
-    let AccessReply::Link { url } = send_request(client, &Request::Link).await? else { return Err(unexpected_reply()) };
+    let AccessReply::Link { url } = send_request(client, &Request::Link).await? else {
+        return Err(unexpected_reply());
+    };
     Ok(url)
 }
 
@@ -75,7 +79,9 @@ async fn serve(
     let logins = Arc::new(Logins::default());
     print_url(&format!("http://{address}{}", logins.link("")))?;
     if !json {
-        print_stdout("Open the link in a browser on this machine; it works once. Press Ctrl-C to stop the console.\n")?;
+        print_stdout(
+            "Open the link in a browser on this machine; it works once. Press Ctrl-C to stop the console.\n",
+        )?;
     }
     let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
     let (mut terminated, mut interrupted) =

@@ -232,7 +232,9 @@ fn format_capacity_plan(plans: &[Sizing]) -> String {
 
 fn format_assumptions(assumptions: &[Assumption]) -> String {
     let columns = [Column::Text("assumption"), Column::Number("value"), Column::Number("yuan, if doubled")];
-    let rows = assumptions.iter().map(|assumption| vec![assumption.name.to_owned(), short(assumption.value), format_yuan(assumption.doubled)]);
+    let rows = assumptions.iter().map(|assumption| {
+        vec![assumption.name.to_owned(), short(assumption.value), format_yuan(assumption.doubled)]
+    });
     let mut out = "\nAssumptions, and the result if each were doubled\n".to_owned();
     out.push_str(&print::table(&columns, rows));
     out.push_str("\nNot included\n");

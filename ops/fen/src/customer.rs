@@ -6,17 +6,17 @@ mod file;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::{self, sense, translate};
 use crate::ids::id;
 use crate::loan::{LoanResponse, format_price};
 use crate::order::{amount, send};
 use crate::print::{self, Column};
-use crate::i18n::{self, sense, translate};
 use clap::{Args, Subcommand};
 use fen_connection::{Connection, question};
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
 use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
-use fen_json::responses::Minor;
 use fen_json::reply::JsonResponse as _;
+use fen_json::responses::Minor;
 use fen_ledger::Account;
 use fen_terms::Currency;
 use fen_workflows::customer;
@@ -132,11 +132,14 @@ impl Changes {
         if self.limits().next().is_some() {
             let ledger = record.get("ledger").and_then(Value::as_u64).filter(|ledger| *ledger > 0);
             let account_ledger = accounts.first().map(|account| account.ledger.get());
-            let account_ledger = account_ledger.filter(|account_ledger| accounts.iter().all(|account| account.ledger.get() == *account_ledger));
-            let ledger = ledger.and_then(|ledger| u32::try_from(ledger).ok()).or(account_ledger).ok_or_else(|| {
-                Failure::usage("the customer's accounts are in several currencies")
-                    .help("specify the currency of the limits with --currency")
-            })?;
+            let account_ledger = account_ledger.filter(|account_ledger| {
+                accounts.iter().all(|account| account.ledger.get() == *account_ledger)
+            });
+            let ledger =
+                ledger.and_then(|ledger| u32::try_from(ledger).ok()).or(account_ledger).ok_or_else(|| {
+                    Failure::usage("the customer's accounts are in several currencies")
+                        .help("specify the currency of the limits with --currency")
+                })?;
             record.insert("ledger".to_owned(), json!(ledger));
             for (name, text) in self.limits() {
                 if text == "none" {
@@ -156,7 +159,10 @@ pub(crate) fn file_of(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, 
 }
 
 /// Returns the agreements on the given accounts.
-fn agreed(connection: &dyn Connection, accounts: &[Account]) -> Result<Vec<Option<AgreementsResponse>>, Failure> {
+fn agreed(
+    connection: &dyn Connection,
+    accounts: &[Account],
+) -> Result<Vec<Option<AgreementsResponse>>, Failure> {
     Ok(connection.run_report(question::Rules(accounts.iter().map(|account| account.id).collect()))?)
 }
 
@@ -165,7 +171,11 @@ fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse>
 }
 
 /// Stores a customer record on all of the customer's accounts.
-fn store_record(connection: &dyn Connection, accounts: &[Account], mut record: Map<String, Value>) -> Result<(), Failure> {
+fn store_record(
+    connection: &dyn Connection,
+    accounts: &[Account],
+    mut record: Map<String, Value>,
+) -> Result<(), Failure> {
     record.retain(|name, _| !name.starts_with("paid_"));
     for account in accounts {
         record.insert("account_id".to_owned(), json!(account.id.to_string()));
@@ -209,7 +219,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         store_record(connection.as_ref(), &accounts, record)?;
         rules = agreed(connection.as_ref(), &accounts)?;
     }
-    let deposits = connection.run_report(question::Deposits(accounts.iter().map(|account| account.id).collect()))?;
+    let deposits =
+        connection.run_report(question::Deposits(accounts.iter().map(|account| account.id).collect()))?;
     let deposits = deposits.into_iter().flatten().collect();
     let mut loans = Vec::new();
     for account in &accounts {
@@ -267,9 +278,11 @@ impl CustomerReport {
     /// Formats the customer's contact details. Empty if there are none.
     fn contacts(&self) -> String {
         let fields = DetailField::ALL.into_iter().skip(1);
-        let present = fields.map(|field| (field, self.details.get(field))).filter(|(_, text)| !text.is_empty());
-        let rows: Vec<Vec<String>> =
-            present.map(|(field, text)| vec![i18n::display_name(field.name()), text.replace('\n', ", ")]).collect();
+        let present =
+            fields.map(|field| (field, self.details.get(field))).filter(|(_, text)| !text.is_empty());
+        let rows: Vec<Vec<String>> = present
+            .map(|(field, text)| vec![i18n::display_name(field.name()), text.replace('\n', ", ")])
+            .collect();
         if rows.is_empty() {
             String::new()
         } else {
@@ -296,7 +309,8 @@ impl CustomerReport {
             ("data sharing allowed", record.shares_facts.then(|| translate!("yes"))),
             ("reference", Some(record.reference.clone()).filter(|reference| reference != "0")),
         ];
-        let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
+        let rows =
+            fields.into_iter().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
         print::table(&[Column::Text(""), Column::Number("")], rows) + "\n"
     }
 

@@ -5,9 +5,9 @@ use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::confirm;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n;
 use crate::ids::day;
 use crate::progress;
-use crate::i18n;
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::loan::day_end::{DAYS_AT_ONCE_MAX, DayEndReply};
@@ -87,7 +87,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         Action::Status { books } => {
             let status = books.open()?.day_end_status()?;
-            print_stdout(&if json { report::day_end_status(&status) + "\n" } else { format_status(&status) })?;
+            print_stdout(&if json {
+                report::day_end_status(&status) + "\n"
+            } else {
+                format_status(&status)
+            })?;
             Ok(Exit::Done)
         }
     }
@@ -130,7 +134,12 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
     progress.finish_and_clear();
     if json {
         let business_date = date(last.business_date);
-        print_stdout(&to_json_line(&RunJson { status: last.outcome.status.name(), business_date, loans, chunks })?)?;
+        print_stdout(&to_json_line(&RunJson {
+            status: last.outcome.status.name(),
+            business_date,
+            loans,
+            chunks,
+        })?)?;
     } else if is_closed(&last) {
         print_stdout(&translate!(
             "Closed through {}: {} {} changed. The business date is {}.\n",

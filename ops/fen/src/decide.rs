@@ -4,25 +4,25 @@
 //! The rules are in `fen-credit`; this module is only the command-line interface. Tested by
 //! `ops/fen/tests/decisions.rs`.
 
-mod output;
-pub(crate) mod line;
 mod disburse;
+pub(crate) mod line;
+mod output;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
 use crate::model::{ErrorJson, file_failure, to_line};
-use output::DecisionJson;
 use clap::Args;
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_credit::{FeatureReader, Scratch, open_policy};
 use fen_export::Address;
 use fen_tabular::TextReader;
 use fen_workflows::credit;
-use fen_workflows::credit::case::{self, Case, ParseContext, LineErrors};
+use fen_workflows::credit::case::{self, Case, LineErrors, ParseContext};
 use fen_workflows::credit::record::DecisionRecorder;
 use fen_workflows::order::OrderError;
+use output::DecisionJson;
 use std::io::{BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -64,7 +64,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     line_decider.check_disbursable()?;
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
     let mut scratch = Scratch::default();
-    let case_context = ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
+    let case_context =
+        ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
     for_each_line(&mut |line, number| {
         let case = line.and_then(|line| case::read(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
@@ -87,7 +88,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 pub(crate) fn decide_one(policy: &Path, books: &dyn Connection, line: &str) -> Result<String, Failure> {
     let line_decider = LineDecider::open(policy, Some(books), None, false)?;
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
-    let case_context = ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
+    let case_context =
+        ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
     let case = case::read(line.as_bytes(), 1, &mut reader, &case_context);
     let case = case.map_err(|errors| Failure::rejected(errors.to_message()))?;
     let output_text = line_decider.decide_case(&case, 1, &mut Scratch::default())?;
@@ -168,7 +170,8 @@ impl<'b> LineDecider<'b> {
 
     /// Rejects a product under which no loan could be disbursed.
     fn check_disbursable(&self) -> Result<(), Failure> {
-        let Some(DecisionRecorder { connection: books, product: Some(product) }) = self.credit.recorder() else {
+        let Some(DecisionRecorder { connection: books, product: Some(product) }) = self.credit.recorder()
+        else {
             return Ok(());
         };
         disburse::check(books, product, self.credit.decider())

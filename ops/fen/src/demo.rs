@@ -4,17 +4,17 @@
 //! Everything that it prints has really happened: each number is read from the ledger, and the tour fails
 //! (exit 1) if the ledger does not behave as described.
 
-mod crash;
-mod load;
-mod earmarking;
 mod bank_day;
 mod cluster;
+mod crash;
+mod earmarking;
+mod load;
 
-use crate::dev::{console_link, supervise, until_stopped};
-use crate::exit::{Exit, Failure, print_stdout};
-use crate::errors::{ledger_stopped, open};
-use crate::print;
 use crate::connect::block_on;
+use crate::dev::{console_link, supervise, until_stopped};
+use crate::errors::{ledger_stopped, open};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::print;
 use crate::verify::VerifyReport;
 use clap::Args;
 use data_encoding::HEXLOWER;
@@ -88,7 +88,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let tour = conclude(&ledger, &crash, &load, &cluster_run, started, narrate)?;
     if json {
         let text = serde_json::to_string(&tour);
-        print_stdout(&(text.map_err(|error| Failure::rejected(format!("cannot serialize the tour's results as JSON: {error}")))? + "\n"))?;
+        print_stdout(
+            &(text.map_err(|error| {
+                Failure::rejected(format!("cannot serialize the tour's results as JSON: {error}"))
+            })? + "\n"),
+        )?;
     }
     if arguments.keep {
         block_on(keep(cluster, &cluster_dir, json))?;
@@ -132,11 +136,8 @@ fn conclude(
         digest: &digest,
         seconds: started.elapsed().as_secs_f64(),
     };
-    let conclusion = if finding.passed() {
-        "every balance is the sum of its entries"
-    } else {
-        "THE BOOKS ARE NOT RIGHT"
-    };
+    let conclusion =
+        if finding.passed() { "every balance is the sum of its entries" } else { "THE BOOKS ARE NOT RIGHT" };
     narrate(&format!(
         "{}{}  {} entries recalculated: {conclusion}.\n  digest {digest}\n{}",
         heading("14. Trial balance of the first ledger"),

@@ -3,10 +3,10 @@
 use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
-use crate::order::{account, amount, to_json_line, money, next_step, send, print_outcome};
-use crate::print::{self, Column};
 use crate::i18n::translate;
+use crate::ids::id;
+use crate::order::{account, amount, money, next_step, print_outcome, send, to_json_line};
+use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::{AccountId, TransferId};
 use fen_connection::{Connection, question};
@@ -154,7 +154,8 @@ fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
         }
     }
     let outcome = send(connection.as_ref(), &json!({"op": "set_sweep", "events": [event]}))?;
-    let message_parts = translate!("At the end of each day, for account {}: {}.", name, message_parts.join(translate(", ")));
+    let message_parts =
+        translate!("At the end of each day, for account {}: {}.", name, message_parts.join(translate(", ")));
     print_outcome(&outcome, &ids, &message_parts, json)
 }
 
@@ -200,7 +201,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let connection = books.open()?;
             let id = (AccountId::new(*account), TransferId::new(*transfer));
             // The exact correction to posted interest can only be calculated from the account's history.
-            if let Ok(correction) = fen_workflows::interest::correction(connection.as_ref(), id.0, id.1, *on) {
+            if let Ok(correction) = fen_workflows::interest::correction(connection.as_ref(), id.0, id.1, *on)
+            {
                 event["interest"] = json!(correction.interest.to_string());
                 event["tax"] = json!(correction.tax.to_string());
             }

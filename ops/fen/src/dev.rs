@@ -4,8 +4,8 @@
 //! afterwards. Everything is stored in one directory: a generated CA, certificates, configuration files and
 //! data.
 
-use crate::exit::{Exit, Failure, print_stdout};
 use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_cluster::local::{Hosts, Layout, LocalCluster, LocalError, open_consoles};
 use std::path::{Path, PathBuf};
@@ -65,7 +65,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         };
         for index in 0..cluster.size() {
             let (id, process, _, address) = cluster.node(index);
-            print_stdout(&format!("node {id}: process {}, clients {address}\n", process.unwrap_or_default()))?;
+            print_stdout(&format!(
+                "node {id}: process {}, clients {address}\n",
+                process.unwrap_or_default()
+            ))?;
         }
         let directory = (!is_plaintext).then_some(arguments.data.as_path());
         let console = console_link(&cluster, directory).await?;
@@ -82,8 +85,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
 }
 
 /// Returns a login link to the first node's console, for the holder of the client certificate in a directory.
-pub(crate) async fn console_link(cluster: &LocalCluster, directory: Option<&Path>) -> Result<String, Failure> {
-    let reach = ClusterArgs::new(cluster.endpoints().into_iter().take(1).collect(), directory.map(Path::to_owned));
+pub(crate) async fn console_link(
+    cluster: &LocalCluster,
+    directory: Option<&Path>,
+) -> Result<String, Failure> {
+    let reach =
+        ClusterArgs::new(cluster.endpoints().into_iter().take(1).collect(), directory.map(Path::to_owned));
     // These nodes do not accept tokens from the bank's issuer.
     crate::console::login_link(&reach.client_without_token()?).await
 }
@@ -101,7 +108,9 @@ fn failure(error: LocalError) -> Failure {
 /// Runs `work` until a stop signal arrives. Handlers are installed first, because a script's background job
 /// loses an interrupt that has no handler.
 pub(crate) async fn until_stopped(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")));
+    let listen = |kind| {
+        signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")))
+    };
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     tokio::select! {

@@ -4,7 +4,7 @@ use crate::exit::Failure;
 use crate::i18n::translate;
 use fen_cluster::certificates::CertificateError;
 use fen_connection::ConnectionError;
-use fen_ledger::{LedgerError, Ledger};
+use fen_ledger::{Ledger, LedgerError};
 use fen_workflows::order::OrderError;
 use std::path::Path;
 
@@ -72,9 +72,10 @@ pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
 
 /// Returns the failure for a ledger that stopped while in use.
 pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
-    Failure::unreachable(translate!("the ledger has stopped: {}", error))
-        .help("acknowledged writes are safe; reopen the ledger to recover it automatically, and run `fen \
-             verify` to find the cause")
+    Failure::unreachable(translate!("the ledger has stopped: {}", error)).help(
+        "acknowledged writes are safe; reopen the ledger to recover it automatically, and run `fen \
+             verify` to find the cause",
+    )
 }
 
 /// Converts an error from a local or remote ledger.
@@ -82,9 +83,8 @@ impl From<ConnectionError> for Failure {
     fn from(error: ConnectionError) -> Self {
         match error {
             ConnectionError::Rejected(reason) => Self::rejected(reason),
-            ConnectionError::Cursor(reason) => {
-                Self::usage(format!("--after: {reason}")).help("pass the cursor that the previous page printed")
-            }
+            ConnectionError::Cursor(reason) => Self::usage(format!("--after: {reason}"))
+                .help("pass the cursor that the previous page printed"),
             ConnectionError::Config(reason) => Self::usage(reason),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
             ConnectionError::Ledger(error) => ledger_failure(&error),

@@ -9,19 +9,19 @@
 //! the binary in `ops/fen/tests/exec.rs`.
 
 use crate::books::{cluster_with_timeout, reach};
-use crate::decide::line::{self, PolicyCache};
-use crate::exit::{Exit, Failure};
-use crate::errors::{ledger_stopped, open};
-use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
 use crate::connect::DEFAULT_TIMEOUT;
+use crate::decide::line::{self, PolicyCache};
+use crate::errors::{ledger_stopped, open};
+use crate::exit::{Exit, Failure};
+use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
 use clap::{Args, ValueEnum};
 use fen_book::Timestamp;
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_export::Address;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::reply::error_reply;
-use fen_json::{Json, Path, FieldError, quote_large_numbers, parse};
-use fen_ledger::{LedgerError, Ledger};
+use fen_json::{FieldError, Json, Path, parse, quote_large_numbers};
+use fen_ledger::{Ledger, LedgerError};
 use fen_tabular::TextReader;
 use fen_workflows::credit::case::Field;
 use std::fs::File;
@@ -163,7 +163,8 @@ pub(crate) struct ExecLedger {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let mut input = std::io::stdin().lock();
     let mut output = ReplyWriter(fen_export::output(), arguments.numbers);
-    let input_mode = if is_regular_file(std::io::stdin().as_fd()) { InputMode::File } else { InputMode::Interactive };
+    let input_mode =
+        if is_regular_file(std::io::stdin().as_fd()) { InputMode::File } else { InputMode::Interactive };
     if is_utf16(&mut input)? {
         let mut input = BufReader::new(TextReader::interactive(input, None));
         return execute_lines(&arguments.place, input_mode, &mut input, &mut output);
@@ -233,9 +234,11 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
             error @ (LedgerError::DiskFull(_) | LedgerError::TooLarge { .. } | LedgerError::Unreadable(_)),
         )) => Ok(Err(Path::Root.error(error.to_string()))),
         Err(ConnectionError::Ledger(error)) => Err(ledger_stopped(&error)),
-        Err(error @ (ConnectionError::Cursor(_) | ConnectionError::Config(_) | ConnectionError::Unreachable(_))) => {
-            Err(error.into())
-        }
+        Err(
+            error @ (ConnectionError::Cursor(_)
+            | ConnectionError::Config(_)
+            | ConnectionError::Unreachable(_)),
+        ) => Err(error.into()),
     }
 }
 

@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_export::{
-    ExportError, Selection, ExportKind, spreadsheet, write_accounts, write_customers, write_deposits,
+    ExportError, ExportKind, Selection, spreadsheet, write_accounts, write_customers, write_deposits,
     write_instalments, write_loan_table, write_loans, write_transfers,
 };
 use std::path::PathBuf;
@@ -63,9 +63,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         (ExportKind::Instalments, false) => write_instalments,
         (ExportKind::Deposits, false) => write_deposits,
         (ExportKind::Customers, false) => write_customers,
-        (ExportKind::Loans | ExportKind::Instalments | ExportKind::Deposits | ExportKind::Customers, true) => {
+        (
+            ExportKind::Loans | ExportKind::Instalments | ExportKind::Deposits | ExportKind::Customers,
+            true,
+        ) => {
             let message = "--spreadsheet is for transfers and accounts";
-            return Err(Failure::usage(message).help("`fen portfolio` and `fen loan` show loans in a readable form"));
+            return Err(
+                Failure::usage(message).help("`fen portfolio` and `fen loan` show loans in a readable form")
+            );
         }
     };
     let written = write(&arguments.selection, arguments.out.as_deref()).map_err(|error| failure(&error))?;

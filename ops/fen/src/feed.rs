@@ -4,14 +4,14 @@
 //! processed, and so receives every change at least once. Tested in `ops/fen/tests/feed.rs`.
 
 use crate::books::{LedgerArguments, LedgerLocation};
+use crate::connect::{ClusterArgs, block_on, failure};
+use crate::errors::{ledger_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::errors::{open_existing, ledger_failure};
 use crate::ids;
-use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
 use fen_api::{records, wire};
 use fen_json::report;
-use fen_ledger::{FeedRequest, FeedPosition, Ledger};
+use fen_ledger::{FeedPosition, FeedRequest, Ledger};
 use fen_store::disk::{OpenError, RealDisk};
 use std::path::Path;
 use std::time::Duration;

@@ -94,7 +94,8 @@ fn read_chart(path: &Path) -> Result<Chart, Failure> {
 }
 
 fn read_rates(chart: &Chart, path: &Path) -> Result<Rates, Failure> {
-    Rates::read(chart.currency, path).map_err(|reason| Failure::rejected(format!("{}: {reason}", path.display())))
+    Rates::read(chart.currency, path)
+        .map_err(|reason| Failure::rejected(format!("{}: {reason}", path.display())))
 }
 
 impl From<AccountingError> for Failure {
@@ -102,7 +103,9 @@ impl From<AccountingError> for Failure {
         let help = error.help().map(str::to_owned);
         let failure = match error {
             AccountingError::Books(error) => return error.into(),
-            AccountingError::Rejected { .. } | AccountingError::Corrupt(_) => Self::rejected(error.to_string()),
+            AccountingError::Rejected { .. } | AccountingError::Corrupt(_) => {
+                Self::rejected(error.to_string())
+            }
         };
         match help {
             Some(help) => failure.help(help),

@@ -137,7 +137,10 @@ fn substitute(text: &str, parts: &[&dyn Display]) -> String {
 
 /// Returns the English text after asserting that it has a placeholder for each argument.
 pub(crate) const fn checked_template(english: &'static str, parts: &[&str]) -> &'static str {
-    assert!(placeholder_count(english) == parts.len(), "the number of placeholders must match the number of arguments");
+    assert!(
+        placeholder_count(english) == parts.len(),
+        "the number of placeholders must match the number of arguments"
+    );
     english
 }
 

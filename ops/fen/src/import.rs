@@ -14,60 +14,60 @@
 //! column values.
 
 mod accounts;
-mod target;
+mod balance_check;
 mod check;
-mod misread;
+mod checkpoint;
+mod column_names;
+mod columns;
 mod date;
 mod days;
 mod exported;
 mod guess;
-mod balance_check;
 mod key;
 mod loans;
 mod mapping;
-mod checkpoint;
-mod row_ids;
-mod columns;
+mod misread;
 mod posting;
 mod report;
 mod row;
+mod row_ids;
+mod row_order;
 mod running_balance;
 mod source;
 mod spool;
-mod timestamps;
 mod statement;
 mod summary_rows;
-mod row_order;
-mod column_names;
+mod target;
+mod timestamps;
 
 pub(crate) use statement::statements;
 
 use crate::books::{cluster_for_long_work, reach};
-use crate::exit::{Exit, Failure};
 use crate::errors::open;
+use crate::exit::{Exit, Failure};
 use crate::progress;
-use target::ImportTarget;
+use balance_check::{BalanceChecker, CheckedRow};
 use check::{Checked, check};
+use checkpoint::CheckpointFile;
 use clap::Args;
-use misread::Evidence;
 use days::Days;
 use fen_book::{AccountId, EVENTS_MAX};
 use fen_export::Address;
 use fen_ledger::{Clock as _, Ledger, SystemClock};
 use fen_tabular::{AmountFormat, read_document_file};
-use balance_check::{BalanceChecker, CheckedRow};
 use loans::{LoanMapping, is_loan_mapping};
 use mapping::{AccountNaming, ImportedKind, Mapping, OpeningRule};
-use checkpoint::CheckpointFile;
-use row_ids::{IdAssigner, RowId};
+use misread::Evidence;
 use posting::{BatchPoster, contra_id};
 use report::{LedgerTotals, Report, Summary};
+use row_ids::{IdAssigner, RowId};
 use source::derived_account;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
+use target::ImportTarget;
 use tempfile::TempDir;
 
 /// The maximum number of rows that a dry run holds in memory, about 40 MB.
@@ -129,8 +129,9 @@ impl Arguments {
         if !self.books.is_missing() || rows <= ROWS_IN_MEMORY_MAX {
             return Ok((self.books()?, None));
         }
-        let temp_directory = tempfile::tempdir()
-            .map_err(|error| Failure::unreachable(format!("cannot create a temporary directory for the dry run: {error}")))?;
+        let temp_directory = tempfile::tempdir().map_err(|error| {
+            Failure::unreachable(format!("cannot create a temporary directory for the dry run: {error}"))
+        })?;
         Ok((ImportTarget(Arc::new(open(temp_directory.path())?)), Some(temp_directory)))
     }
 }
@@ -175,7 +176,8 @@ fn copy_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Fail
     if !files.iter().any(is_pipe) {
         return Ok(None);
     }
-    let copy_error = |error| Failure::unreachable(format!("cannot copy the pipe to a temporary file: {error}"));
+    let copy_error =
+        |error| Failure::unreachable(format!("cannot copy the pipe to a temporary file: {error}"));
     let temp_directory = tempfile::tempdir().map_err(copy_error)?;
     let mut paths = Vec::with_capacity(files.len());
     for (path, number) in files.iter().zip(1..) {
@@ -232,7 +234,8 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
         checked.accounts.resolve_leading_zeros(&ledger, &|name| derived_account(namespace, name))?;
     }
     let location = arguments.books.data.as_ref().map(|directory| directory.display().to_string());
-    let location = location.or_else(|| Some(cluster_address.addresses()).filter(|addresses| !addresses.is_empty()));
+    let location =
+        location.or_else(|| Some(cluster_address.addresses()).filter(|addresses| !addresses.is_empty()));
     let imports = imports_directory(arguments.books.data.as_deref())?;
     let report_path = arguments
         .report
@@ -283,8 +286,9 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
 fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
     let Some(data) = data else { return Ok(None) };
     let imports = data.join("imports");
-    fs::create_dir_all(&imports)
-        .map_err(|error| Failure::unreachable(format!("{}: cannot be created: {error}", imports.display())))?;
+    fs::create_dir_all(&imports).map_err(|error| {
+        Failure::unreachable(format!("{}: cannot be created: {error}", imports.display()))
+    })?;
     Ok(Some(imports))
 }
 
@@ -422,11 +426,16 @@ impl BalanceRule {
             if day.is_empty() {
                 break;
             }
-            checker.check_day(day).iter().for_each(|checked_row| evidence.observe(checked_row, self.rounding));
+            checker
+                .check_day(day)
+                .iter()
+                .for_each(|checked_row| evidence.observe(checked_row, self.rounding));
         }
         match evidence.objection() {
             None => Ok(()),
-            Some((message, help)) => Err(Failure::rejected(format!("{message}; nothing was imported")).help(help)),
+            Some((message, help)) => {
+                Err(Failure::rejected(format!("{message}; nothing was imported")).help(help))
+            }
         }
     }
 }

@@ -5,10 +5,10 @@
 //! JSON, or a table with `--table`.
 
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{self, Column};
-use crate::interest_breakdown;
-use crate::schedule::read_terms;
 use crate::i18n::{self, translate};
+use crate::interest_breakdown;
+use crate::print::{self, Column};
+use crate::schedule::read_terms;
 use clap::Args;
 use fen_deposits::{Deposit, Interest, InterestBreakdown, interest};
 use fen_json::{FieldError, deposits, parse};
@@ -70,7 +70,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         print_stdout(&(table(&earned, currency) + &detail_tables.collect::<String>()))?;
         return Ok(Exit::Done);
     }
-    let detail: Vec<Value> = details.iter().map(|detail| interest_breakdown::as_json(detail, currency)).collect();
+    let detail: Vec<Value> =
+        details.iter().map(|detail| interest_breakdown::as_json(detail, currency)).collect();
     print_stdout(&json_line(&earned, currency, arguments.reckoned.then_some(detail)))?;
     Ok(Exit::Done)
 }
@@ -83,7 +84,8 @@ fn calculate_details(deposit: &Deposit, each_day: bool) -> Result<Vec<InterestBr
 
 fn invalid_terms(invalid: &FieldError) -> Failure {
     let location = if invalid.field.is_empty() { translate("the terms") } else { invalid.field.as_str() };
-    Failure::rejected(format!("{location}: {}", invalid.reason)).help("`fen interest --help` names every field")
+    Failure::rejected(format!("{location}: {}", invalid.reason))
+        .help("`fen interest --help` names every field")
 }
 
 /// Formats a signed amount of minor units in major units.
@@ -105,7 +107,8 @@ fn write_result(out: &mut String, earned: &Interest, currency: Currency) -> std:
         let amount = money(line.amount, currency);
         write!(out, "{comma}{{\"on\":\"{}\",\"what\":\"{}\",\"amount\":\"{amount}\"}}", line.on, line.what)?;
     }
-    let annual_yield = earned.annual_yield.map_or_else(|| "null".to_owned(), |yield_rate| format!("\"{yield_rate}\""));
+    let annual_yield =
+        earned.annual_yield.map_or_else(|| "null".to_owned(), |yield_rate| format!("\"{yield_rate}\""));
     write!(
         out,
         "],\"total_interest\":\"{}\",\"balance\":\"{}\",\"annual_yield\":{annual_yield}",
@@ -120,7 +123,8 @@ fn table(earned: &Interest, currency: Currency) -> String {
         let kind = i18n::display_name(line.what.name());
         vec![line.on.to_string(), kind, print::money(currency.number(), line.amount)]
     });
-    let yield_rate = earned.annual_yield.map_or_else(String::new, |yield_rate| translate!(", {} % a year", yield_rate));
+    let yield_rate =
+        earned.annual_yield.map_or_else(String::new, |yield_rate| translate!(", {} % a year", yield_rate));
     let sums = translate!(
         "\n  {}: interest {}{}; balance {}\n",
         currency,

@@ -6,9 +6,9 @@ use crate::ids::{day, id};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_book::AccountId;
-use fen_deposits::{MILLION, BreakdownLine, InterestBreakdown};
+use fen_deposits::{BreakdownLine, InterestBreakdown, MILLION};
 use fen_terms::{Currency, Day, Money};
-use fen_workflows::interest::{self, InterestError, InterestReport, InterestPosting};
+use fen_workflows::interest::{self, InterestError, InterestPosting, InterestReport};
 use serde_json::{Value, json};
 
 /// Show how an account's interest was calculated: balances, days and rates.
@@ -49,7 +49,8 @@ impl InterestArguments {
                 .iter()
                 .map(|posting| {
                     let mut value = as_json(&posting.calculation, report.currency);
-                    value["posted"] = json!(posting.interest.map(|interest| format_major(interest, report.currency)));
+                    value["posted"] =
+                        json!(posting.interest.map(|interest| format_major(interest, report.currency)));
                     value
                 })
                 .collect();
@@ -69,7 +70,12 @@ impl InterestArguments {
             out += &translate!("\nNothing was earned on these days.\n");
         }
         for posting in postings {
-            for part in ["\n", &describe_posting(posting, &report), "\n\n", &table(&posting.calculation, report.currency)] {
+            for part in [
+                "\n",
+                &describe_posting(posting, &report),
+                "\n\n",
+                &table(&posting.calculation, report.currency),
+            ] {
                 out.push_str(part);
             }
         }

@@ -1,21 +1,21 @@
 //! `fen loan`: shows one loan as of the business date with its instalments, and provides the operations that
 //! staff perform on it.
 
-mod operations;
 mod change;
+mod operations;
 
 pub(crate) use fen_workflows::loan::LoanResponse;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::{self, sense, translate};
 use crate::ids::id;
 use crate::order::to_json_line;
 use crate::print::{self, Column};
-use crate::i18n::{self, sense, translate};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, question};
-use fen_workflows::loan::{Minor, InstalmentView};
+use fen_workflows::loan::{InstalmentView, Minor};
 
 /// Show a loan: status, risk class, amount owed and instalments.
 #[derive(Args, Debug)]
@@ -65,7 +65,9 @@ enum LoanSubcommand {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Some(LoanSubcommand::List { account, books: ledger_args }) => return list(*account, ledger_args.open()?.as_ref(), json),
+        Some(LoanSubcommand::List { account, books: ledger_args }) => {
+            return list(*account, ledger_args.open()?.as_ref(), json);
+        }
         Some(LoanSubcommand::Disburse(disburse)) => return operations::disburse(disburse, json),
         Some(LoanSubcommand::Repay(repay)) => return operations::repay(repay, json),
         Some(LoanSubcommand::Refund(refund)) => return operations::refund(refund, json),
@@ -147,7 +149,8 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
     let price = format_price(loan).map(|price| price + "\n").unwrap_or_default();
     let state = translate!("{}; amounts in {}\n{}\n", format_status(loan), print::currency(ledger), price);
     let columns = [Column::Text(""), Column::Number("")];
-    let sums = amounts(loan).into_iter().map(|(name, amount)| vec![translate(name).to_owned(), money(amount)]);
+    let sums =
+        amounts(loan).into_iter().map(|(name, amount)| vec![translate(name).to_owned(), money(amount)]);
     head + &state + &print::table(&columns, sums) + "\n" + &format_instalments(loan, money)
 }
 
@@ -194,14 +197,14 @@ pub(crate) fn format_price(loan: &LoanResponse) -> Option<String> {
 fn format_status(loan: &LoanResponse) -> String {
     let accrual = if loan.non_accrual { translate(", non-accrual") } else { "" };
     let is_written_off = ["written_off", "charged_off"].contains(&loan.state.as_str());
-    let written_off = loan
-        .given_up_on
-        .as_ref()
-        .map(|on| if is_written_off { translate!(" on {}", on) } else { translate!(", written off on {}", on) });
+    let written_off = loan.given_up_on.as_ref().map(|on| {
+        if is_written_off { translate!(" on {}", on) } else { translate!(", written off on {}", on) }
+    });
     let written_off = written_off.unwrap_or_default();
     let days = translate(if loan.state == "written_off" { "days past due then" } else { "days past due" });
     let watch_list = loan.watched_until.as_ref();
-    let watch_list = watch_list.map(|until| translate!(", on the watch list until {} after rescheduling", until));
+    let watch_list =
+        watch_list.map(|until| translate!(", on the watch list until {} after rescheduling", until));
     translate!(
         "{}{}: {} {}, {}, stage {}{}{}",
         i18n::display_name(&loan.state),

@@ -40,6 +40,7 @@ mod books;
 mod calendar;
 mod cluster;
 mod confirm;
+mod connect;
 mod console;
 mod cost;
 mod customer;
@@ -49,16 +50,18 @@ mod decision;
 mod demo;
 mod deposit;
 mod dev;
+mod errors;
 mod exec;
 mod exit;
 mod export;
-mod errors;
 mod feed;
 mod gl;
 mod huge_pages;
+mod i18n;
 mod ids;
 mod import;
 mod interest;
+mod interest_breakdown;
 mod lines;
 mod loan;
 mod log;
@@ -71,9 +74,7 @@ mod print;
 mod product;
 mod progress;
 mod proof;
-mod connect;
 mod receivable;
-mod interest_breakdown;
 mod relay;
 mod rule;
 mod schedule;
@@ -84,7 +85,6 @@ mod transfer;
 mod trial_balance;
 mod turnover;
 mod verify;
-mod i18n;
 
 use clap::{Parser, Subcommand};
 use exit::{Exit, Failure};
@@ -180,7 +180,8 @@ enum Command {
 
 fn main() -> ExitCode {
     let fen: Fen = i18n::parse();
-    let has_large_ledger = || arguments("--data").is_some_and(|data| huge_pages::is_large_ledger(Path::new(&data)));
+    let has_large_ledger =
+        || arguments("--data").is_some_and(|data| huge_pages::is_large_ledger(Path::new(&data)));
     if matches!(fen.command, Command::Start(_) | Command::Bench(_)) || has_large_ledger() {
         huge_pages::enable();
     }
@@ -212,7 +213,8 @@ fn ledger_arguments() -> String {
 
 /// Returns the value of a command-line option, whichever command it belongs to.
 fn arguments(name: &str) -> Option<String> {
-    let arguments: Vec<String> = std::env::args_os().filter_map(|argument| argument.into_string().ok()).collect();
+    let arguments: Vec<String> =
+        std::env::args_os().filter_map(|argument| argument.into_string().ok()).collect();
     let index = arguments.iter().position(|argument| argument.split('=').next() == Some(name))?;
     let value = arguments[index].split_once('=').map(|(_, value)| value.to_owned());
     value.or_else(|| arguments.get(index + 1).cloned())

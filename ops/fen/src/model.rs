@@ -12,7 +12,7 @@ pub(crate) use score::{ReasonJson, to_line};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column, count};
 use clap::{Args, Subcommand};
-use fen_credit::{Feature, FeatureKind, FileError, Model, store_model, open_model};
+use fen_credit::{Feature, FeatureKind, FileError, Model, open_model, store_model};
 use serde_json::json;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -68,7 +68,11 @@ fn open(path: &Path) -> Result<Model, Failure> {
 /// opened, otherwise rejected.
 pub(crate) fn file_failure(path: &Path, error: &FileError) -> Failure {
     let message = format!("{}: {error}", path.display());
-    if std::fs::File::open(path).is_err() { Failure::unreachable(message) } else { Failure::rejected(message) }
+    if std::fs::File::open(path).is_err() {
+        Failure::unreachable(message)
+    } else {
+        Failure::rejected(message)
+    }
 }
 
 fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {

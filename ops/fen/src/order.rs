@@ -3,8 +3,8 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print;
 use crate::i18n::{self, translate};
+use crate::print;
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
 use fen_workflows::formatting;
@@ -33,11 +33,11 @@ pub(crate) const HELP: &[(&str, &str)] = &[
     ("debit_account_already_closed", "the paying account is closed"),
     ("credit_account_already_closed", "the receiving account is closed"),
     ("account_already_closed", "the account is closed"),
+    ("pending_transfer_not_pending", "this is a payment, not a reservation: `fen reverse` reverses payments"),
     (
-        "pending_transfer_not_pending",
-        "this is a payment, not a reservation: `fen reverse` reverses payments",
+        "pending_transfer_already_posted",
+        "the reservation is already posted: `fen reverse` reverses the payment",
     ),
-    ("pending_transfer_already_posted", "the reservation is already posted: `fen reverse` reverses the payment"),
     ("pending_transfer_already_voided", "the reservation is already voided"),
     ("pending_transfer_expired", "the reservation has expired: make a new payment"),
     ("exceeds_pending_transfer_amount", "post at most the reserved amount, or pay the rest with `fen pay`"),
@@ -76,7 +76,10 @@ pub(crate) const HELP: &[(&str, &str)] = &[
          or at its limit",
     ),
     ("amount_must_not_be_zero", "specify an amount greater than zero"),
-    ("period_is_closed", "specify a later date, or reopen the period with a second person's approval: `fen gl reopen`"),
+    (
+        "period_is_closed",
+        "specify a later date, or reopen the period with a second person's approval: `fen gl reopen`",
+    ),
     (
         "transfer_not_found",
         "`fen statement` lists the account's transfers; a reservation counts once it is posted",
@@ -104,9 +107,15 @@ pub(crate) const HELP: &[(&str, &str)] = &[
     ("exceeds_customer_day_max", "`fen customer` shows the customer's daily payment limit"),
     ("exceeds_customer_year_max", "`fen customer` shows the customer's annual payment limit"),
     ("exceeds_customer_balance_max", "`fen customer` shows the limit on the customer's total balance"),
-    ("exceeds_customer_owed_max", "`fen customer` shows the limit on the customer's total debt on accounts and loans"),
+    (
+        "exceeds_customer_owed_max",
+        "`fen customer` shows the limit on the customer's total debt on accounts and loans",
+    ),
     ("customer_has_a_balance", "bring the balances to zero, then close the customer"),
-    ("customer_has_a_reservation", "`fen account` lists the reservation: `fen post` posts it, `fen void` voids it"),
+    (
+        "customer_has_a_reservation",
+        "`fen account` lists the reservation: `fen post` posts it, `fen void` voids it",
+    ),
     ("customer_has_a_deposit", "`fen deposit close` pays its interest and ends its charges"),
     ("customer_has_a_loan", "`fen loan repay` settles it"),
     ("customer_has_a_receivable", "`fen receivable` lists the receivables that the customer owes or holds"),
@@ -144,7 +153,10 @@ pub(crate) const HELP: &[(&str, &str)] = &[
         "transfer_is_the_banks_own",
         "the product's terms set this value date: change the value date of the underlying payment",
     ),
-    ("exceeds_written_off", "`fen loan` shows the amounts written off and recovered: no more than the difference is owed"),
+    (
+        "exceeds_written_off",
+        "`fen loan` shows the amounts written off and recovered: no more than the difference is owed",
+    ),
     (
         "exists_with_different_flags",
         "this id was used for something else, such as a reservation: omit --id or choose another",
@@ -223,8 +235,12 @@ pub(crate) fn account(connection: &dyn Connection, id: u128) -> Result<Account, 
 pub(crate) fn amount(text: &str, ledger: u32) -> Result<u128, Failure> {
     formatting::amount(text, ledger).ok_or_else(|| {
         let example = formatting::example(ledger);
-        Failure::usage(translate!("invalid amount '{}' in {}", text, print::currency(ledger)))
-            .help(translate!("use the format {}: digits and a decimal point, without thousands separators", example))
+        Failure::usage(translate!("invalid amount '{}' in {}", text, print::currency(ledger))).help(
+            translate!(
+                "use the format {}: digits and a decimal point, without thousands separators",
+                example
+            ),
+        )
     })
 }
 

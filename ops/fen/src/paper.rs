@@ -15,7 +15,8 @@ use fen_connection::Connection;
 use fen_customers::{CustomerFile, DetailField};
 use fen_ledger::{Account, AccountFlags, AccountId, AccountSearch, Direction, Period, TransferId};
 use fen_paper::{
-    Fonts, Language, CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, StatementDays, is_address,
+    CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, Language,
+    StatementDays, is_address,
 };
 use fen_terms::Day;
 use serde_json::json;
@@ -218,12 +219,17 @@ impl DocumentContext {
     }
 
     /// Writes a document and returns its bytes.
-    fn write(&self, document: &CustomerDocument, format: DocumentFormat, out: Option<&Path>) -> Result<Vec<u8>, Failure> {
+    fn write(
+        &self,
+        document: &CustomerDocument,
+        format: DocumentFormat,
+        out: Option<&Path>,
+    ) -> Result<Vec<u8>, Failure> {
         let bytes = document.render(format, &self.settings, &self.fonts).map_err(failure)?;
         write_atomically(out, |out| {
-            out.write_all(&bytes)
-                .and_then(|()| out.flush())
-                .map_err(|error| Failure::unreachable(translate!("the document cannot be written: {}", error)))
+            out.write_all(&bytes).and_then(|()| out.flush()).map_err(|error| {
+                Failure::unreachable(translate!("the document cannot be written: {}", error))
+            })
         })?;
         Ok(bytes)
     }
@@ -258,8 +264,9 @@ fn write_document(
     let is_stdout = to.out.as_deref() == Some(Path::new("-"));
     let format = match extension {
         None => DocumentFormat::Pdf,
-        Some(extension) => DocumentFormat::from_extension(&extension)
-            .ok_or_else(|| Failure::usage(translate!("the output file must end in .pdf or .csv, not .{}", extension)))?,
+        Some(extension) => DocumentFormat::from_extension(&extension).ok_or_else(|| {
+            Failure::usage(translate!("the output file must end in .pdf or .csv, not .{}", extension))
+        })?,
     };
     let context = DocumentContext::open(&to.look)?;
     let document = build(&context.source()).map_err(failure)?;
@@ -270,7 +277,11 @@ fn write_document(
     let default_path = || PathBuf::from(format!("{}.{}", document.file_name, format.extension()));
     let path = to.out.clone().unwrap_or_else(default_path);
     let _written = context.write(&document, format, Some(&path))?;
-    print_stdout(&if json { format!("{}\n", json!({"file": path})) } else { format!("{}\n", path.display()) })?;
+    print_stdout(&if json {
+        format!("{}\n", json!({"file": path}))
+    } else {
+        format!("{}\n", path.display())
+    })?;
     Ok(Exit::Done)
 }
 
@@ -279,8 +290,13 @@ fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<
     let today = context.books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
     match last.filter(|last| last.number() >= today.get()) {
         None => Ok(()),
-        Some(last) => Err(Failure::rejected(translate!("{} is not closed yet, and statements are sent only once", last))
-            .help("`fen day-end status` shows the business date; without --mail the statements are only written")),
+        Some(last) => Err(Failure::rejected(translate!(
+            "{} is not closed yet, and statements are sent only once",
+            last
+        ))
+        .help(
+            "`fen day-end status` shows the business date; without --mail the statements are only written",
+        )),
     }
 }
 
@@ -346,16 +362,23 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         DocumentCommand::Statements { month: (first, last), folder, csv, mail, look: options } => {
             let format = if *csv { DocumentFormat::Csv } else { DocumentFormat::Pdf };
-            write_statements(&DocumentContext::open(options)?, (Some(*first), Some(*last)), (folder, format, *mail), json)
+            write_statements(
+                &DocumentContext::open(options)?,
+                (Some(*first), Some(*last)),
+                (folder, format, *mail),
+                json,
+            )
         }
         DocumentCommand::Receipt { payment, to } => {
             write_document(to, json, |source| source.receipt(TransferId::new(*payment)))
         }
         DocumentCommand::Schedule { loan, to } => write_document(to, json, |source| source.schedule(*loan)),
         DocumentCommand::Reminder { loan, to } => write_document(to, json, |source| source.reminder(*loan)),
-        DocumentCommand::Rate { account, loan, from, to } => write_document(to, json, |source| match (loan, account) {
-            (Some(loan), _) => source.loan_rate(*loan, *from),
-            (None, account) => source.deposit_rate(AccountId::new(account.unwrap_or_default()), *from),
-        }),
+        DocumentCommand::Rate { account, loan, from, to } => {
+            write_document(to, json, |source| match (loan, account) {
+                (Some(loan), _) => source.loan_rate(*loan, *from),
+                (None, account) => source.deposit_rate(AccountId::new(account.unwrap_or_default()), *from),
+            })
+        }
     }
 }

@@ -5,9 +5,9 @@ mod models;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::{self, translate};
 use crate::ids::id;
 use crate::print::{self, Column, count};
-use crate::i18n::{self, translate};
 use clap::Args;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;

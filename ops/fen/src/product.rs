@@ -10,7 +10,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::translate;
 use clap::{Args, Subcommand};
 use fen_book::loan::product_status::ProductStatus;
-use fen_json::product_reply::{TermSource, Term, parse_product, terms};
+use fen_json::product_reply::{Term, TermSource, parse_product, terms};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -53,7 +53,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .map(|product| json!({"op": "put_product", "events": [product]}).to_string())
         .collect();
     let mut replies = Vec::new();
-    execute_lines(&arguments.place, InputMode::Interactive, &mut (lines.join("\n") + "\n").as_bytes(), &mut replies)?;
+    execute_lines(
+        &arguments.place,
+        InputMode::Interactive,
+        &mut (lines.join("\n") + "\n").as_bytes(),
+        &mut replies,
+    )?;
     let mut rejected = None;
     for ((file, product), reply) in
         arguments.files.iter().zip(&products).zip(String::from_utf8_lossy(&replies).lines())
@@ -68,7 +73,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 print_stdout(&(output.to_string() + "\n"))?;
             }
             Ok(status) => {
-                print_stdout(&(describe_omitted_terms(product) + &describe_outcome(file, status, &arguments.place)))?;
+                print_stdout(
+                    &(describe_omitted_terms(product) + &describe_outcome(file, status, &arguments.place)),
+                )?;
                 if let Some(warning) = warning {
                     eprintln!("fen: {}", translate!("warning: {}: {}", file.display(), translate(warning)));
                 }
@@ -93,7 +100,8 @@ fn warning(product: &Value) -> Option<&'static str> {
 fn describe_omitted_terms(fields: &Value) -> String {
     let Some(product) = parse_product(fields) else { return String::new() };
     let omitted = terms(&product).into_iter().filter(|term| fields[term.name].is_null());
-    let (per_loan, by_default): (Vec<Term>, Vec<Term>) = omitted.partition(|term| term.source == TermSource::Loan);
+    let (per_loan, by_default): (Vec<Term>, Vec<Term>) =
+        omitted.partition(|term| term.source == TermSource::Loan);
     let line = |label: &str, terms: &[Term], descriptions: fn(&Term) -> String| {
         let descriptions: Vec<String> = terms.iter().map(descriptions).collect();
         if descriptions.is_empty() {

@@ -7,16 +7,16 @@
 //! directory. Every signed digest is also stored there, under `digests`, and `fen verify` checks the ledger
 //! against each one.
 
+mod caller;
 mod check;
 mod digest;
-mod stored;
 mod key;
 mod make;
 mod shards;
-mod caller;
+mod stored;
 
-pub(crate) use stored::check_stored_digests;
 pub(crate) use shards::check_shard_digests;
+pub(crate) use stored::check_stored_digests;
 
 use crate::exit::{Exit, Failure};
 use clap::{Args, Subcommand};
@@ -59,7 +59,8 @@ const FILE_BYTES_MAX: u64 = 8 << 20;
 
 /// Reads a proof, digest or key file.
 fn read(path: &Path) -> Result<String, Failure> {
-    let failure = |cause: &dyn std::fmt::Display| Failure::unreachable(format!("{}: {cause}", path.display()));
+    let failure =
+        |cause: &dyn std::fmt::Display| Failure::unreachable(format!("{}: {cause}", path.display()));
     let size = std::fs::metadata(path).map_err(|error| failure(&error))?.len();
     if size > FILE_BYTES_MAX {
         return Err(Failure::rejected(format!("{}: {size} bytes is too large for a proof", path.display())));

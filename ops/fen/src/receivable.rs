@@ -3,15 +3,15 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id};
-use crate::order::{account, amount, money, new_id, new_number, next_step, send, print_outcome};
-use crate::print::{self, Column};
 use crate::i18n::{self, translate};
+use crate::ids::{day, id};
+use crate::order::{account, amount, money, new_id, new_number, next_step, print_outcome, send};
+use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, question};
-use fen_json::responses::Minor;
 use fen_json::receivables::ReceivableResponse;
+use fen_json::responses::Minor;
 use fen_terms::{Day, Percent};
 use serde_json::{Value, json};
 
@@ -339,7 +339,13 @@ fn describe_status(document: &ReceivableResponse) -> String {
         (_, 0) => translate!("{} to be paid", outstanding),
         (_, days) => {
             let plural = print::plural(days, "day", "days");
-            translate!("{} overdue: {} {}, {}", outstanding, days, plural, i18n::display_name(&document.class))
+            translate!(
+                "{} overdue: {} {}, {}",
+                outstanding,
+                days,
+                plural,
+                i18n::display_name(&document.class)
+            )
         }
     }
 }
@@ -360,8 +366,9 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         let held = documents.holdings.iter().filter(|holding| holding.account_id == account_id);
         let held: u128 = held.map(|holding| holding.amount.0).sum();
         let owes = if documents.debtor_account_id == account_id { documents.outstanding.0 } else { 0 };
-        let sum =
-            |minor: u128| if minor == 0 { String::new() } else { print::unsigned_money(documents.ledger, minor) };
+        let sum = |minor: u128| {
+            if minor == 0 { String::new() } else { print::unsigned_money(documents.ledger, minor) }
+        };
         vec![
             display_id(&documents.id),
             display_id(&documents.debtor_account_id),

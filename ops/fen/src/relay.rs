@@ -26,7 +26,10 @@ pub(crate) fn run() -> Result<Exit, Failure> {
     }
     let error = Command::new(&program).args(arguments).exec();
     Err(if error.kind() == io::ErrorKind::NotFound {
-        Failure::unreachable("the relay is a separate program, fen-relay, which was found neither next to fen nor on the PATH").help(
+        Failure::unreachable(
+            "the relay is a separate program, fen-relay, which was found neither next to fen nor on the PATH",
+        )
+        .help(
             "build it with `cargo build --release -p fen-relay` (add `--features kafka` for Apache \
              Kafka), and install it next to fen",
         )

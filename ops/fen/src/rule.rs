@@ -3,10 +3,10 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id};
-use crate::order::{account, amount, money, next_step, send, print_outcome};
-use crate::print;
 use crate::i18n::{sense, translate};
+use crate::ids::{day, id};
+use crate::order::{account, amount, money, next_step, print_outcome, send};
+use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, question};
@@ -139,7 +139,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let message = translate!("Removed the spending rule of account {}.", print::id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
-        RuleCommand::Show(AccountArguments { account, books }) => show(*account, books.open()?.as_ref(), json),
+        RuleCommand::Show(AccountArguments { account, books }) => {
+            show(*account, books.open()?.as_ref(), json)
+        }
     }
 }
 
@@ -198,7 +200,11 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
         HoldCommand::Place { released_by, .. } => (
             "hold",
             json!({"amount": minor, "released_by": id_strings(released_by)}),
-            translate!("{} in account {} is on hold.", formatted_amount.unwrap_or_else(|| translate!("Everything")), name),
+            translate!(
+                "{} in account {} is on hold.",
+                formatted_amount.unwrap_or_else(|| translate!("Everything")),
+                name
+            ),
         ),
         HoldCommand::Release { by, .. } => {
             let exception = formatted_amount.map(|left| translate!(" except {}", left)).unwrap_or_default();
@@ -260,7 +266,8 @@ fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failu
     let holds = holds.iter().map(|held| {
         let amount = held.minor().map_or_else(|| translate!("everything"), money);
         let awaiting = join_list(held.waits_for.iter().map(format_id).collect());
-        let awaiting = awaiting.map(|names| translate!(", awaiting agreement of {}", names)).unwrap_or_default();
+        let awaiting =
+            awaiting.map(|names| translate!(", awaiting agreement of {}", names)).unwrap_or_default();
         vec![translate!("hold {}", format_id(&held.reference)), amount + &awaiting]
     });
     let columns = [print::Column::Text(""), print::Column::Text("")];

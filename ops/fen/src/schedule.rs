@@ -5,8 +5,8 @@
 //! JSON, or a table with `--table`.
 
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{self, Column};
 use crate::i18n::translate;
+use crate::print::{self, Column};
 use clap::Args;
 use fen_json::terms::terms;
 use fen_json::{FieldError, parse};
@@ -77,7 +77,8 @@ pub(crate) fn read_terms() -> Result<String, Failure> {
 
 fn invalid_terms(invalid: &FieldError) -> Failure {
     let location = if invalid.field.is_empty() { translate("the terms") } else { invalid.field.as_str() };
-    Failure::rejected(format!("{location}: {}", invalid.reason)).help("`fen schedule --help` lists all fields")
+    Failure::rejected(format!("{location}: {}", invalid.reason))
+        .help("`fen schedule --help` lists all fields")
 }
 
 fn json_line(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {

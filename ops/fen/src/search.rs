@@ -4,9 +4,9 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::translate;
 use crate::ids;
 use crate::print::{self, Column};
-use crate::i18n::translate;
 use clap::{Args, Subcommand};
 use fen_json::{ranges, report};
 use fen_ledger::search::{Bounds, FOUND_MAX};

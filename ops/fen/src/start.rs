@@ -1,8 +1,8 @@
 //! `fen start`: runs one cluster node until it is stopped.
 
+use crate::connect;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::log::{self, Level};
-use crate::connect;
 use clap::{Args, ValueEnum as _};
 use fen_cluster::{Config, Node, NodeError};
 use std::path::{Path, PathBuf};
@@ -83,14 +83,17 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
 /// permissions is left to the owner.
 fn warn_if_world_accessible(data: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
-    let is_world_accessible = std::fs::metadata(data).is_ok_and(|metadata| metadata.permissions().mode() & 0o007 != 0);
+    let is_world_accessible =
+        std::fs::metadata(data).is_ok_and(|metadata| metadata.permissions().mode() & 0o007 != 0);
     if is_world_accessible {
         tracing::warn!(folder = %data.display(), "the node's data directory is accessible to all users: run chmod o= FOLDER");
     }
 }
 
 async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Result<Exit, Failure> {
-    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")));
+    let listen = |kind| {
+        signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")))
+    };
     // Install this handler first: an unhandled SIGHUP would terminate a node that is still loading its
     // ledger.
     let mut hangups = listen(SignalKind::hangup())?;
@@ -155,9 +158,7 @@ fn reload(node: &Node, file: &Path) {
     match Config::read(file) {
         Ok(config) => {
             let needs_restart = node.reload(config);
-            tracing::info!(
-                "configuration reloaded: certificates and client limits are applied"
-            );
+            tracing::info!("configuration reloaded: certificates and client limits are applied");
             if !needs_restart.is_empty() {
                 tracing::warn!("these changes take effect after a restart: {}", needs_restart.join("; "));
             }
@@ -172,7 +173,8 @@ fn reload(node: &Node, file: &Path) {
 /// failure.
 fn exec_installed_binary() -> Failure {
     use std::os::unix::process::CommandExt as _;
-    let restart_failure = |error: std::io::Error| Failure::unreachable(format!("cannot restart the node: {error}"));
+    let restart_failure =
+        |error: std::io::Error| Failure::unreachable(format!("cannot restart the node: {error}"));
     let program = match std::env::current_exe() {
         Ok(program) => program,
         Err(error) => return restart_failure(error),

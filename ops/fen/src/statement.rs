@@ -6,16 +6,16 @@
 use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::{self, translate};
 use crate::ids::{day, id};
 use crate::print::{self, Column};
-use crate::i18n::{self, translate};
 use clap::{Args, ValueEnum};
 use fen_connection::Connection;
 use fen_json::report;
 use fen_json::report::date;
 use fen_ledger::{
-    AccountId, Balances, BusinessDate, Direction, LedgerCode, Period, Statement, StatementQuery,
-    StatementLine, Transfer, TransferFlags, TransferId,
+    AccountId, Balances, BusinessDate, Direction, LedgerCode, Period, Statement, StatementLine,
+    StatementQuery, Transfer, TransferFlags, TransferId,
 };
 use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
@@ -97,7 +97,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         line.booked_on = calendar::day_of(line.transfer.timestamp);
         line.value_on = line.booked_on;
     }
-    let requester_names = arguments.requesters(connection.as_ref(), statement.lines.iter().map(|line| line.transfer.id))?;
+    let requester_names =
+        arguments.requesters(connection.as_ref(), statement.lines.iter().map(|line| line.transfer.id))?;
     for error in &statement.faults {
         eprintln!("fen: {error}");
     }
@@ -304,11 +305,18 @@ fn row(line: &StatementLine, account: AccountId, ledger: LedgerCode, reason: Opt
 }
 
 /// Prints one loan's statement: all postings of its events, grouped by event.
-fn loan_statement(arguments: &Arguments, loan: u128, direction: Direction, json: bool) -> Result<Exit, Failure> {
+fn loan_statement(
+    arguments: &Arguments,
+    loan: u128,
+    direction: Direction,
+    json: bool,
+) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
-    let loan_view = connection.loan(loan)?.ok_or_else(|| Failure::rejected(translate!("there is no loan {}", loan)))?;
+    let loan_view =
+        connection.loan(loan)?.ok_or_else(|| Failure::rejected(translate!("there is no loan {}", loan)))?;
     let postings = connection.loan_postings(loan, direction, arguments.limit)?;
-    let requester_names = arguments.requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;
+    let requester_names =
+        arguments.requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;
     if json {
         print_stdout(&(report::loan_postings_with_requesters(loan, &postings, &requester_names) + "\n"))?;
         return Ok(Exit::Done);
@@ -340,8 +348,14 @@ fn loan_statement(arguments: &Arguments, loan: u128, direction: Direction, json:
     });
     let price = crate::loan::format_price(&loan_view).map(|price| price + "\n").unwrap_or_default();
     let state = i18n::display_name(&loan_view.state);
-    let title =
-        translate!("loan {}, account {}, {} on {}\n{}\n", loan, loan_view.account_id, state, loan_view.as_of, price);
+    let title = translate!(
+        "loan {}, account {}, {} on {}\n{}\n",
+        loan,
+        loan_view.account_id,
+        state,
+        loan_view.as_of,
+        price
+    );
     print_stdout(&(title + &print::table(&columns, rows)))?;
     Ok(Exit::Done)
 }

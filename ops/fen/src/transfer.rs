@@ -5,7 +5,7 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
-use crate::order::{account, amount, require_success, money, new_id, next_step, print_outcome};
+use crate::order::{account, amount, money, new_id, next_step, print_outcome, require_success};
 use crate::print;
 use clap::Args;
 use fen_book::{Transfer, TransferFlags, TransferId};
@@ -116,7 +116,8 @@ pub(crate) struct Reverse {
 pub(crate) fn pay(arguments: &Pay, json: bool) -> Result<Exit, Failure> {
     let Payment { from, to, books, .. } = &arguments.payment;
     let connection = books.open()?;
-    let (id, formatted_amount, outcome) = transfer(connection.as_ref(), &arguments.payment, |payment| Ok(payment.pay()))?;
+    let (id, formatted_amount, outcome) =
+        transfer(connection.as_ref(), &arguments.payment, |payment| Ok(payment.pay()))?;
     let message = translate!(
         "Paid {} from {} to {}.\n  payment {}\n{}",
         formatted_amount,
@@ -133,7 +134,8 @@ pub(crate) fn reserve(arguments: &Reserve, json: bool) -> Result<Exit, Failure> 
     let Payment { from, to, books, .. } = &arguments.payment;
     let connection = books.open()?;
     let timeout = u64::from(arguments.hours.unwrap_or(0)) * 3_600;
-    let (id, formatted_amount, outcome) = transfer(connection.as_ref(), &arguments.payment, |payment| payment.reserve(timeout))?;
+    let (id, formatted_amount, outcome) =
+        transfer(connection.as_ref(), &arguments.payment, |payment| payment.reserve(timeout))?;
     let name = print::id(id);
     let message = translate!(
         "Reserved {} of {} for {}.\n  reservation {}\n{}\n{}",
@@ -201,7 +203,8 @@ pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
     let (id, posting) = payment::post(arguments.reservation, minor);
     let outcome = require_success(order::pay(connection.as_ref(), &[posting])?)?;
     let remainder = reserved.amount.get().saturating_sub(minor);
-    let released = if remainder == 0 { String::new() } else { translate!(" Released {}.", money(ledger, remainder)) };
+    let released =
+        if remainder == 0 { String::new() } else { translate!(" Released {}.", money(ledger, remainder)) };
     let message = translate!(
         "Paid {} from {} to {}.{}\n  payment {}\n{}",
         money(ledger, minor),
@@ -246,8 +249,12 @@ pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> 
     };
     if paid.flags.contains(TransferFlags::PENDING) {
         paid = payment::posted(connection.as_ref(), arguments.id)?.ok_or_else(|| {
-            Failure::rejected(translate!("{} is a reservation", name)).help(translate!("release it: fen void {}{}. If it has been posted, reverse the resulting payment, which \
-                 `fen statement` lists", name, arguments.books.arguments()))
+            Failure::rejected(translate!("{} is a reservation", name)).help(translate!(
+                "release it: fen void {}{}. If it has been posted, reverse the resulting payment, which \
+                 `fen statement` lists",
+                name,
+                arguments.books.arguments()
+            ))
         })?;
     }
     let (id, outcome) = payment::reverse(connection.as_ref(), &paid)?;

@@ -2,9 +2,9 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::{self, translate};
 use crate::ids;
 use crate::print::{self, Column, count};
-use crate::i18n::{self, translate};
 use clap::Args;
 use fen_json::report;
 use fen_ledger::reports::TrialBalanceLine;
@@ -40,8 +40,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let date_label = translate(if business_date.is_some() { "business date" } else { "calendar date" });
     if let Some(requested) = as_of.filter(|requested| *requested > today) {
         let (requested, today) = (report::date(requested), report::date(today));
-        return Err(Failure::rejected(translate!("{} is in the future: the {} is {}", requested, date_label, today))
-            .help(translate!("specify a date up to {}, or omit --as-of", today)));
+        return Err(Failure::rejected(translate!(
+            "{} is in the future: the {} is {}",
+            requested,
+            date_label,
+            today
+        ))
+        .help(translate!("specify a date up to {}, or omit --as-of", today)));
     }
     let lines = connection.trial_balance(as_of)?;
     let sums = report::sums(&lines);

@@ -4,9 +4,9 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::sense;
 use crate::ids;
 use crate::print::{self, Column, count};
-use crate::i18n::sense;
 use clap::Args;
 use fen_json::report;
 use fen_ledger::{AccountId, BusinessDate, Period, Split, Total, TurnoverQuery, Turnovers};
@@ -92,5 +92,9 @@ fn format_text(turnovers: &Turnovers) -> String {
             money(line.ledger, line.reserved),
         ]
     });
-    if turnovers.lines.is_empty() { translate!("Nothing was booked.\n") } else { print::table(&columns, rows) }
+    if turnovers.lines.is_empty() {
+        translate!("Nothing was booked.\n")
+    } else {
+        print::table(&columns, rows)
+    }
 }

@@ -8,19 +8,20 @@ mod cluster;
 pub(crate) use cluster::audit_cluster as found_in_cluster;
 
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::exit::{Exit, Failure, print_stdout};
 use crate::errors::{ledger_stopped, open_existing};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column, count};
 use crate::proof::check_stored_digests;
 use clap::Args;
 use data_encoding::HEXLOWER;
-use fen_ledger::{Audit, SkippedCommand, Total, MalformedEntry};
+use fen_ledger::{Audit, MalformedEntry, SkippedCommand, Total};
 use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Instant;
 
 /// The message printed if no errors were found.
-const PASSED_MESSAGE: &str = "Verification passed: every balance is the sum of its entries, debits equal credits.";
+const PASSED_MESSAGE: &str =
+    "Verification passed: every balance is the sum of its entries, debits equal credits.";
 
 /// The advice printed if errors were found.
 const ADVICE: &str =
@@ -60,8 +61,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let notes: Vec<String> = ledger.unreadable_entries().iter().map(describe_invalid_entry).collect();
     let seconds = started_at.elapsed().as_secs_f64();
     let skipped: Vec<SkippedCommandReport> = ledger.passed_over().into_iter().map(skipped_command).collect();
-    let report =
-        VerifyReport { audit: &audit, notes: &notes, skipped: &skipped, digest: &digest, seconds };
+    let report = VerifyReport { audit: &audit, notes: &notes, skipped: &skipped, digest: &digest, seconds };
     print_stdout(&if json { report.json()? } else { report.to_text(&data.display().to_string(), ADVICE) })?;
     Ok(if report.passed() { Exit::Done } else { Exit::Rejected })
 }
@@ -77,7 +77,13 @@ fn describe_invalid_entry(entry: &MalformedEntry) -> String {
 
 fn skipped_command(command: SkippedCommand) -> SkippedCommandReport {
     let set_aside = command.set_aside.map(|(item, id)| format!("{} {id}", item.parts().0));
-    SkippedCommandReport { shard: None, entry: command.entry, op: command.op, reason: command.reason, set_aside }
+    SkippedCommandReport {
+        shard: None,
+        entry: command.entry,
+        op: command.op,
+        reason: command.reason,
+        set_aside,
+    }
 }
 
 /// A command that was skipped because it failed an assertion in some release.
@@ -100,8 +106,10 @@ impl SkippedCommandReport {
         let location = shard.map_or_else(String::new, |shard| format!(" of shard {shard}"));
         match set_aside {
             Some(excluded) => {
-                format!("{op} in entry {entry}{location} was executed without {excluded}, on which it fails: \
-                     {reason}")
+                format!(
+                    "{op} in entry {entry}{location} was executed without {excluded}, on which it fails: \
+                     {reason}"
+                )
             }
             None => format!("{op} in entry {entry}{location} failed and had no effect: {reason}"),
         }

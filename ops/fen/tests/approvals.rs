@@ -102,7 +102,10 @@ async fn audit_trail_records_subjects_and_redacts_customer_data() {
     let by_officer = bank.fen("sun", &["audit", "--who", "bo"]);
     assert!(by_officer.contains("create_transfers") && !by_officer.contains("12.34"), "{by_officer}");
     let by_subject = bank.fen("sun", &["audit", "--about", "1001"]);
-    assert!(by_subject.contains("person/bo") && !by_subject.contains("12.34") && !by_subject.contains("1002"), "{by_subject}");
+    assert!(
+        by_subject.contains("person/bo") && !by_subject.contains("12.34") && !by_subject.contains("1002"),
+        "{by_subject}"
+    );
     let limited = bank.fen("auditor", &["audit", "--limit", "1"]);
     assert!(limited.contains("there are more lines"), "{limited}");
 }
@@ -148,7 +151,8 @@ async fn revoking_a_certificate_ends_its_sessions() {
     assert!(bank.page("bo", &unused).contains("has been revoked"), "the login link must be invalid too");
     let started = Instant::now();
     assert!(
-        bank.fen("bo", &["account", "1001"]).contains("revoked") || started.elapsed() >= Duration::from_secs(5)
+        bank.fen("bo", &["account", "1001"]).contains("revoked")
+            || started.elapsed() >= Duration::from_secs(5)
     );
     // Users whose certificates are not revoked are unaffected.
     bank.log_in("anna").await;
@@ -179,9 +183,16 @@ async fn proposals_show_their_reason_and_effects() {
     ] {
         assert!(listing.contains(expected), "{expected}: {listing}");
     }
-    assert_proposed(&bank, "sun", &["access", "grant", "bo", "teller", "--ledger", "156", "--up-to", "10.00"]);
+    assert_proposed(
+        &bank,
+        "sun",
+        &["access", "grant", "bo", "teller", "--ledger", "156", "--up-to", "10.00"],
+    );
     let listing = bank.fen("wu", &["proposals"]);
-    assert!(listing.contains("roles of person/bo: teller -> teller, in CNY, alone up to 10.00 CNY"), "{listing}");
+    assert!(
+        listing.contains("roles of person/bo: teller -> teller, in CNY, alone up to 10.00 CNY"),
+        "{listing}"
+    );
     // The console prompts for a reason once a proposal is pending.
     bank.log_in("li").await;
     let form = format!("form={}&id={:032x}", bank.users["li"].form_token, 77);

@@ -23,9 +23,13 @@ async fn backup_restores_into_a_new_cluster() {
     Client::new(&first, ClientOptions::default()).unwrap().create_accounts(&[anna]).await.unwrap();
     let output = nodes.run_ok(&["cluster", "backup", "backups", "--endpoint", &first[0]]);
     assert!(output.contains(".json: "), "{output}");
-    let incremental = nodes.run_ok(&["--json", "cluster", "backup", "backups", "--check", "--endpoint", &first[0]]);
+    let incremental =
+        nodes.run_ok(&["--json", "cluster", "backup", "backups", "--check", "--endpoint", &first[0]]);
     assert!(incremental.contains("\"bytes_fetched\":0"), "nothing has changed: {incremental}");
-    assert!(incremental.contains("\"checked\":true"), "the shards must have been cross-checked: {incremental}");
+    assert!(
+        incremental.contains("\"checked\":true"),
+        "the shards must have been cross-checked: {incremental}"
+    );
     nodes.kill(1);
 
     nodes.write_config(2, "c0ffee");

@@ -85,7 +85,8 @@ impl Bank {
         nodes.run_ok(&["cluster", "init", "--shards", &shards].into_iter().chain(files).collect::<Vec<_>>());
         let mut addresses = nodes.endpoints(&(1..=count).collect::<Vec<_>>()).into_iter();
         let (address, second_address) = (addresses.next().unwrap(), addresses.next());
-        let bank = Self { nodes, address, second_address, console, users: BTreeMap::new(), last_id: 1_000_000 };
+        let bank =
+            Self { nodes, address, second_address, console, users: BTreeMap::new(), last_id: 1_000_000 };
         bank.set_up();
         bank
     }
@@ -155,7 +156,8 @@ impl Bank {
     /// Adds a user with a certificate, roles and browser state.
     pub(crate) async fn add_user(&mut self, name: &str, roles: &[(Role, Scope)]) {
         let ca = CaDirectory::open(&self.nodes.directory().join("authority")).unwrap();
-        let (principal, directory): (Principal, _) = (name.parse().unwrap(), self.nodes.directory().join(name));
+        let (principal, directory): (Principal, _) =
+            (name.parse().unwrap(), self.nodes.directory().join(name));
         ca.issue_principal(&principal, None, &directory, 1).unwrap();
         for (role, scope) in roles {
             let order = AccessCommand::Grant {
@@ -182,7 +184,9 @@ impl Bank {
 
     /// Returns the path of a single-use login link.
     pub(crate) async fn link(&self, name: &str) -> String {
-        let Ok(AccessReply::Link { url }) = self.access_request(name, &Request::Link).await else { panic!("no link") };
+        let Ok(AccessReply::Link { url }) = self.access_request(name, &Request::Link).await else {
+            panic!("no link")
+        };
         "/".to_owned() + url.split_once("://").unwrap().1.split_once('/').unwrap().1
     }
 
@@ -222,7 +226,8 @@ impl Bank {
         self.users.get_mut(name).unwrap().cookies = cookies;
         let (_, _, page) = self.browse(name, "GET", "/console/nodes", "");
         let form_token = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
-        form_token.unwrap_or_else(|| panic!("no form: {page}"))
+        form_token
+            .unwrap_or_else(|| panic!("no form: {page}"))
             .clone_into(&mut self.users.get_mut(name).unwrap().form_token);
     }
 
@@ -268,8 +273,11 @@ pub(crate) fn over_tls(address: &str, security: &ClientSecurity) -> impl Read + 
 
 fn client(address: &str, security: ClientSecurity) -> Client {
     let timeout = Duration::from_secs(20);
-    Client::new(&[address.to_owned()], ClientOptions { patience: timeout, attempt: timeout, security: Some(security) })
-        .unwrap()
+    Client::new(
+        &[address.to_owned()],
+        ClientOptions { patience: timeout, attempt: timeout, security: Some(security) },
+    )
+    .unwrap()
 }
 
 /// Makes one request on a new connection and returns the status, headers and body.

@@ -9,16 +9,16 @@ mod answers;
 mod cancelled;
 use crate::fen;
 use crate::nodes;
-#[path = "batch/over_nodes.rs"]
-mod over_nodes;
+#[path = "batch/atomic.rs"]
+mod atomic;
 #[path = "batch/duplicates.rs"]
 mod duplicates;
+#[path = "batch/over_nodes.rs"]
+mod over_nodes;
 #[path = "batch/samples.rs"]
 mod samples;
 #[path = "batch/standing.rs"]
 mod standing;
-#[path = "batch/atomic.rs"]
-mod atomic;
 
 use fen::{Session, code, err, out, run, text};
 use serde_json::{Value, json};
@@ -310,7 +310,8 @@ fn kill_and_resume(tamper: impl Fn(&Path)) {
 /// Returns the number of outcomes stored in the first file's directory.
 fn outcomes_in(data: &Path) -> u64 {
     let Ok(directories) = fs::read_dir(data.join("batches")) else { return 0 };
-    let sizes = directories.flatten().filter_map(|directory| fs::metadata(directory.path().join("outcomes")).ok());
+    let sizes =
+        directories.flatten().filter_map(|directory| fs::metadata(directory.path().join("outcomes")).ok());
     sizes.map(|outcomes| outcomes.len() / 32).max().unwrap_or(0)
 }
 

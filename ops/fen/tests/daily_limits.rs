@@ -117,7 +117,10 @@ async fn posted_reservations_count_once_on_any_shard() {
     let done = replies.iter().filter(|reply| reply.contains("\"created\"")).count();
     let waiting = replies.iter().filter(|reply| reply.contains("it waits as proposal")).count();
     assert_eq!((done, waiting), (3, 7), "{replies:?}");
-    assert!(reply_text(&anna, &post(3_001)).await.contains("\"exists\""), "a retry reports the existing transfer");
+    assert!(
+        reply_text(&anna, &post(3_001)).await.contains("\"exists\""),
+        "a retry reports the existing transfer"
+    );
     // Posting a missing reservation uses none of the remaining limit.
     assert!(reply_text(&anna, &post(9_999)).await.contains("pending_transfer_not_found"));
     assert!(reply_text(&anna, &payment(300_001, 3_001, 3_002, 1_001)).await.contains("it waits as proposal"));
@@ -132,8 +135,14 @@ async fn posted_reservations_count_once_on_any_shard() {
         let [own, second] = [1, 2].map(|number| format!("\"{}\"", account_of(1_000, number)));
         line.replace("\"7\"", &own).replace("\"8\"", &second)
     };
-    assert!(reply_text(&bo, &for_one_customer(&payment(300_005, 1_001, 7, 5_000))).await.contains("\"created\""));
-    assert!(reply_text(&bo, &for_one_customer(&reserved(&payment(300_006, 7, 8, 2_000)))).await.contains("\"created\""));
+    assert!(
+        reply_text(&bo, &for_one_customer(&payment(300_005, 1_001, 7, 5_000))).await.contains("\"created\"")
+    );
+    assert!(
+        reply_text(&bo, &for_one_customer(&reserved(&payment(300_006, 7, 8, 2_000))))
+            .await
+            .contains("\"created\"")
+    );
     let chain = "{\"op\":\"post_pending_chains\",\"events\":[{\"id\":\"300007\",\"pending_id\":\"300006\"}]}";
     assert!(reply_text(&anna, chain).await.contains("it waits as proposal"));
     assert!(reply_text(&bo, chain).await.contains("\"created\""));

@@ -42,7 +42,8 @@ fn real_loan_scores_match_lightgbm() {
 #[test]
 fn model_lists_its_features_and_is_stored_by_hash() {
     let directory = tempfile::tempdir().unwrap();
-    let arguments = ["model", "check", &example("scorecard.toml"), "--keep", text(directory.path()), "--json"];
+    let arguments =
+        ["model", "check", &example("scorecard.toml"), "--keep", text(directory.path()), "--json"];
     let output = run(&arguments, b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
     let reported = &lines(&out(&output))[0];
@@ -271,7 +272,11 @@ fn recorded_decisions_are_reproducible() {
     let [approve, refer, reject] = ["approve", "refer", "refuse"].map(|name| json!(name));
     let [score, full, created] = ["score", "sandbox", "created"].map(|name| json!(name));
     assert_eq!(exit, 0, "{decided:?}");
-    assert_eq!(reported[..2], [(&approve, &score, &created), (&refer, &full, &created)], "the sandbox allows only one approval");
+    assert_eq!(
+        reported[..2],
+        [(&approve, &score, &created), (&refer, &full, &created)],
+        "the sandbox allows only one approval"
+    );
     assert_ne!(reported[2].0, &approve);
     assert!([refer, reject].contains(reported[2].0));
 

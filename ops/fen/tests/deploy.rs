@@ -36,7 +36,10 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     assert!(!alert_names.is_empty());
     assert_eq!(alert_names, runbooks);
     for alert in &alert_names {
-        assert!(alerts.contains(&format!("runbook: ops/runbooks/{alert}.md")), "{alert} links to its runbook");
+        assert!(
+            alerts.contains(&format!("runbook: ops/runbooks/{alert}.md")),
+            "{alert} links to its runbook"
+        );
     }
 }
 
@@ -56,7 +59,9 @@ fn dashboards_and_alerts_only_query_exposed_metrics() {
     .collect();
     let dashboard = text(&ops().join("dashboards/fen.json"));
     serde_json::from_str::<serde_json::Value>(&dashboard).unwrap();
-    for queried in metric_names(&dashboard).into_iter().chain(metric_names(&text(&ops().join("alerts/fen.yml")))) {
+    for queried in
+        metric_names(&dashboard).into_iter().chain(metric_names(&text(&ops().join("alerts/fen.yml"))))
+    {
         assert!(exposed.contains(&queried), "metric {queried} is queried but not exposed");
     }
 }

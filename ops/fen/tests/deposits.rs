@@ -34,7 +34,8 @@ fn balance_after_year(data: &Path, (product, id, currency): (&str, &str, &str), 
         run_ok(data, &["deposit", "value", "2", "78", "--on", "2026-02-11"]);
     }
     run_ok(data, &["day-end", "run", "--through", "2027-01-02"]);
-    let account: serde_json::Value = serde_json::from_str(&run_ok(data, &["account", "2", "--json"])).unwrap();
+    let account: serde_json::Value =
+        serde_json::from_str(&run_ok(data, &["account", "2", "--json"])).unwrap();
     let amount = |name: &str| account["position"]["account"][name].as_str().unwrap().parse::<i128>().unwrap();
     (amount("credits_posted") - amount("debits_posted")).to_string()
 }
@@ -45,6 +46,10 @@ fn back_valued_reversal_leaves_interest_unaffected() {
     for product in [("demand", "201", "CNY"), ("savings", "202", "EUR")] {
         let directory = tempfile::tempdir().unwrap();
         let (wrong, right) = (directory.path().join("wrong"), directory.path().join("right"));
-        assert_eq!(balance_after_year(&wrong, product, true), balance_after_year(&right, product, false), "{product:?}");
+        assert_eq!(
+            balance_after_year(&wrong, product, true),
+            balance_after_year(&right, product, false),
+            "{product:?}"
+        );
     }
 }

@@ -128,9 +128,9 @@ fn run(page: &Page) -> Vec<String> {
             .replace("fen dev ", &format!("fen dev --port {port} "));
         let problem = match mark {
             Directive::NotRun => None,
-            Directive::Background { until } => {
-                BackgroundCommand::start(directory.path(), &script, &until).map(|child| background.push(child)).err()
-            }
+            Directive::Background { until } => BackgroundCommand::start(directory.path(), &script, &until)
+                .map(|child| background.push(child))
+                .err(),
             Directive::Runs { exit } => {
                 let Output { status, stdout, .. } =
                     shell(directory.path(), &format!("exec 2>&1\n{script}")).output().unwrap();
@@ -152,7 +152,8 @@ fn run(page: &Page) -> Vec<String> {
 /// Like [`run`], but retries a page with a cluster up to twice. On a busy machine, a cluster may be in an
 /// election just when the page expects it to be healthy.
 fn run_with_retries(page: &Page) -> Vec<String> {
-    let has_cluster = page.blocks().iter().any(|block| matches!(block.directive, Directive::Background { .. }));
+    let has_cluster =
+        page.blocks().iter().any(|block| matches!(block.directive, Directive::Background { .. }));
     let mut problems = run(page);
     for _retry in 0..2 {
         if problems.is_empty() || !has_cluster {
@@ -219,12 +220,15 @@ fn referenced_commands_files_and_sections_exist() {
                 }
             }
             problems.extend(
-                links_in(text).filter_map(|link| link_problem(&page, link)).map(|problem| format!("{source_line}: {problem}")),
+                links_in(text)
+                    .filter_map(|link| link_problem(&page, link))
+                    .map(|problem| format!("{source_line}: {problem}")),
             );
         }
     }
     assert!(calls.len() > 50, "expected many commands in the pages, found {}", calls.len());
-    problems.extend(calls.iter().filter_map(|(call, source)| Some(format!("{source}: {}", parse_error(call)?))));
+    problems
+        .extend(calls.iter().filter_map(|(call, source)| Some(format!("{source}: {}", parse_error(call)?))));
     assert_no_problems(&problems);
 }
 

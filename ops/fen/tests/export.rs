@@ -65,7 +65,11 @@ fn export_applies_filters_and_reads_the_archive() {
     assert_eq!(archive(Some(&cold), "2020-01-01"), (0, r#"{"moved":0}"#.to_owned()));
     assert_eq!(archive(None, "2199-01-01"), (0, r#"{"moved":1}"#.to_owned()));
     assert_eq!(archive(Some(&cold), "2199-01-01"), (0, r#"{"moved":0}"#.to_owned()));
-    assert_eq!(archive(Some(directory.path()), "2199-01-01").0, 1, "the archive is already in a different directory");
+    assert_eq!(
+        archive(Some(directory.path()), "2199-01-01").0,
+        1,
+        "the archive is already in a different directory"
+    );
     assert_eq!(archive(None, "yesterday").0, 2);
     assert_eq!(fs::read_dir(&cold).unwrap().count(), 1);
     assert_eq!(amounts(&["--data", text(&data)]), all);

@@ -109,7 +109,11 @@ fn a_small_bank_closes_its_year() {
     assert!(preview.contains("Nothing was posted: this is a preview."), "{preview}");
     assert!(bank.gl(&["close", "2026"]).contains("Closed 2026 to 3200 Retained earnings"));
     assert!(bank.gl(&["close", "2026"]).contains("was closed before; nothing was posted again."));
-    assert_eq!(bank.gl(&["income", "2026-01-01", "2026-12-31"]), income, "closing does not change the year's income statement");
+    assert_eq!(
+        bank.gl(&["income", "2026-01-01", "2026-12-31"]),
+        income,
+        "closing does not change the year's income statement"
+    );
     let after = bank.gl_json(&["balance-sheet", "2027-01-01"]);
     assert_eq!(
         (balance(&after, "3200"), &after["sheets"][0]["result_not_closed"]),
@@ -181,7 +185,10 @@ fn closing_a_month_warns_of_a_missing_revaluation() {
     bank.run_ok(&["pay", "1003", "4201", "30.00"]);
     let positions = bank.gl(&["positions"]);
     assert!(positions.contains("-100.00") && positions.contains("30.00"), "{positions}");
-    assert!(bank.gl(&["revalue", "--rates", text(&rates), "--preview"]).contains("-70.00"), "position and income are revalued together");
+    assert!(
+        bank.gl(&["revalue", "--rates", text(&rates), "--preview"]).contains("-70.00"),
+        "position and income are revalued together"
+    );
 }
 
 #[test]
@@ -234,7 +241,10 @@ fn a_customer_exchanges_money_and_a_statement_is_reconciled() {
     let exchange =
         ["exchange", "1001", "1003", "710.54", "--rates", text(&rates), "--margin", "1", "--id", "900"];
     let output = bank.gl(&exchange);
-    assert!(output.contains("710.54 CNY of 1001 for 99.00 USD") && output.contains("margin 7.11 CNY"), "{output}");
+    assert!(
+        output.contains("710.54 CNY of 1001 for 99.00 USD") && output.contains("margin 7.11 CNY"),
+        "{output}"
+    );
     assert!(bank.gl(&exchange).contains("This was done before"));
     assert!(bank.gl(&["positions"]).contains("-99.00"));
     assert!(bank.gl(&["revalue", "--rates", text(&rates)]).contains("nothing was posted"));

@@ -102,13 +102,17 @@ impl Bank {
     fn arguments(&self, books: &str) -> Vec<String> {
         let path = |name: &str| text(&self.path(name)).to_owned();
         let base_arguments = ["import", "--json", "--map"].map(str::to_owned);
-        base_arguments.into_iter().chain([path("map.toml"), "--data".into(), path(books), path("bank.csv")]).collect()
+        base_arguments
+            .into_iter()
+            .chain([path("map.toml"), "--data".into(), path(books), path("bank.csv")])
+            .collect()
     }
 
     /// Runs an import and returns its summary.
     fn import(&self, books: &str, extra_arguments: &[&str]) -> Value {
         let arguments = self.arguments(books);
-        let arguments: Vec<&str> = arguments.iter().map(String::as_str).chain(extra_arguments.iter().copied()).collect();
+        let arguments: Vec<&str> =
+            arguments.iter().map(String::as_str).chain(extra_arguments.iter().copied()).collect();
         let output = run(&arguments, b"");
         assert_eq!(code(&output), 0, "{}", err(&output));
         serde_json::from_str(&out(&output)).unwrap()
@@ -169,7 +173,8 @@ fn cluster_import_matches_local_import() {
     nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
     let path = |name: &str| text(&bank.path(name)).to_owned();
     let import = || -> Value {
-        let base_arguments = ["import", "--json", "--map", &path("map.toml"), "--endpoint", &nodes.endpoints(&[1])[0]];
+        let base_arguments =
+            ["import", "--json", "--map", &path("map.toml"), "--endpoint", &nodes.endpoints(&[1])[0]];
         serde_json::from_str(&nodes.run_ok(&[&base_arguments[..], &[&path("bank.csv")]].concat())).unwrap()
     };
     let (first, again) = (import(), import());

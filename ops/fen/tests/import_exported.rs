@@ -370,7 +370,10 @@ fn automatic_postings_are_reproduced_after_import() {
         exec(data, &[json!({"op": "day_end", "through": "2026-09-02"})]);
     }
     assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
-    assert_eq!(query_json(&new, &["deposit", "show", "1001"]), query_json(&old, &["deposit", "show", "1001"]));
+    assert_eq!(
+        query_json(&new, &["deposit", "show", "1001"]),
+        query_json(&old, &["deposit", "show", "1001"])
+    );
 }
 
 #[test]

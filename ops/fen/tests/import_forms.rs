@@ -132,7 +132,11 @@ fn direction_column_does_not_flip_signed_amounts() {
     let fixture = ImportFixture::new();
     let imported = fixture.import(&wrong_direction_map, &[file.as_bytes()]);
     assert_eq!(imported.exit, 1);
-    assert!(imported.errors.contains("1 deposits are withdrawals (the first on line 3)"), "{}", imported.errors);
+    assert!(
+        imported.errors.contains("1 deposits are withdrawals (the first on line 3)"),
+        "{}",
+        imported.errors
+    );
     assert!(!fixture.path("books").exists(), "nothing must be posted");
 }
 
@@ -147,7 +151,8 @@ fn statement_imports_identically_in_every_encoding() {
     let map = map + rules;
     let utf16 = |text: &str| -> Vec<u8> { text.encode_utf16().flat_map(u16::to_le_bytes).collect() };
     let excel = rows.replace(';', "\t").replace('\n', "\r\n");
-    let windows: Vec<u8> = rows.chars().map(|character| u8::try_from(u32::from(character)).unwrap()).collect();
+    let windows: Vec<u8> =
+        rows.chars().map(|character| u8::try_from(u32::from(character)).unwrap()).collect();
     let titled = format!(
         "\"Kontostand:\";\"1.334,50 EUR\"\n\nDATUM ;konto; Text;BETRAG;Saldo;;\n{}\nKontostand;04.03.2025;;;1.334,50 EUR\n",
         rows.split_once('\n')
@@ -202,7 +207,12 @@ fn resaved_rows_are_recognized_as_duplicates() {
         rows.replace('ä', "a\u{308}").replace(' ', "\u{a0}"),
     ] {
         let imported = fixture.import(&map, &[resaved.as_bytes()]);
-        assert_eq!((imported.exit, &imported.summary["present"]), (0, &json!(2)), "{resaved}: {}", imported.errors);
+        assert_eq!(
+            (imported.exit, &imported.summary["present"]),
+            (0, &json!(2)),
+            "{resaved}: {}",
+            imported.errors
+        );
     }
     // Without explicit separators, keys use amounts with a decimal point, but rows stored under the file's
     // original text are still found.
@@ -321,7 +331,12 @@ fn newest_first_statement_is_posted_chronologically() {
     for order in ["", "order = \"by running balance\"\n"] {
         let fixture = ImportFixture::new();
         let imported = fixture.import(&format!("{order}{map}"), &[rows.as_bytes()]);
-        assert_eq!((imported.exit, &imported.summary["balances"]["agree"]), (0, &json!(5)), "{}", imported.errors);
+        assert_eq!(
+            (imported.exit, &imported.summary["balances"]["agree"]),
+            (0, &json!(5)),
+            "{}",
+            imported.errors
+        );
         assert_eq!(fixture.amounts(7), [10_000, -750, -1_250, 1_500, -2_000]);
     }
 }
@@ -413,7 +428,12 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
         let fixture = ImportFixture::new();
         assert_eq!(fixture.import(NUMBERED, &[first.as_bytes()]).summary["posted"], json!(2));
         let imported = fixture.import(NUMBERED, &[second.as_bytes()]);
-        assert_eq!((imported.exit, &imported.summary["present"]), (0, &json!(2)), "{second}: {}", imported.errors);
+        assert_eq!(
+            (imported.exit, &imported.summary["present"]),
+            (0, &json!(2)),
+            "{second}: {}",
+            imported.errors
+        );
         // A new row is posted to the existing account.
         let imported = fixture.import(NUMBERED, &[format!("{saved}{later}").as_bytes()]);
         assert_eq!(
@@ -426,7 +446,8 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
     }
     let both = ImportFixture::new().import(NUMBERED, &[clean.as_bytes(), saved.as_bytes()]);
     assert!(both.exit == 1 && both.errors.contains("a spreadsheet has taken zeros away"), "{}", both.errors);
-    let shortened = ImportFixture::new().import(NUMBERED, &[saved.replace(",1,", ",2.02603E+15,").as_bytes()]);
+    let shortened =
+        ImportFixture::new().import(NUMBERED, &[saved.replace(",1,", ",2.02603E+15,").as_bytes()]);
     assert!(
         shortened.errors.contains("'2.02603E+15' was shortened by a spreadsheet"),
         "{}",
@@ -445,7 +466,10 @@ fn rejected_row_is_posted_once_its_cause_is_fixed() {
     for _attempt in 0..3 {
         let imported = fixture.import(COLUMNS, &[rows.as_bytes()]);
         assert_eq!((imported.exit, &imported.summary["refused"]), (1, &json!(1)), "{}", imported.errors);
-        assert_eq!(imported.summary["not_posted"][0]["status"], "exceeds_credits", "every attempt must report the cause");
+        assert_eq!(
+            imported.summary["not_posted"][0]["status"], "exceeds_credits",
+            "every attempt must report the cause"
+        );
     }
     fixture.exec(&json!({"op": "set_limits", "events": [{"account_id": 8, "limit": "5000"}]}));
     for (posted, present) in [(1, 2), (0, 3), (0, 3)] {
@@ -576,7 +600,12 @@ fn key_cells_reformatted_by_a_spreadsheet_match_the_same_row() {
             for (file, (posted, present)) in files.iter().zip([(2, 0), (0, 2)]) {
                 let imported = fixture.import(map, &[file]);
                 let counts = (imported.exit, &imported.summary["posted"], &imported.summary["present"]);
-                assert_eq!(counts, (0, &json!(posted), &json!(present)), "{bank} {saved}: {}", imported.errors);
+                assert_eq!(
+                    counts,
+                    (0, &json!(posted), &json!(present)),
+                    "{bank} {saved}: {}",
+                    imported.errors
+                );
             }
             let combined = ImportFixture::new().import(map, &[&files[0], &files[1]]);
             assert_eq!((combined.exit, &combined.summary["posted"]), (0, &json!(2)), "{bank} {saved}");
@@ -597,8 +626,12 @@ fn balance_and_total_rows_are_skipped() {
         let counts = (imported.exit, &imported.summary["posted"], &imported.summary["accounts"]);
         assert_eq!(counts, (0, &json!(2), &json!(2)), "{}", imported.errors);
     }
-    let with_opening_balance = "date,account,text,amount\n01.03.2025,7,Opening balance,100.00\n03.03.2025,7,pay,50.00\n";
-    assert_eq!(ImportFixture::new().import(SIGNED, &[with_opening_balance.as_bytes()]).summary["posted"], json!(2));
+    let with_opening_balance =
+        "date,account,text,amount\n01.03.2025,7,Opening balance,100.00\n03.03.2025,7,pay,50.00\n";
+    assert_eq!(
+        ImportFixture::new().import(SIGNED, &[with_opening_balance.as_bytes()]).summary["posted"],
+        json!(2)
+    );
 }
 
 #[test]

@@ -75,9 +75,17 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
         drop(child.stdin.take().unwrap().write_all(input.as_bytes()));
         let output = child.wait_with_output().unwrap();
         let current = String::from_utf8(output.stdout).unwrap() + &String::from_utf8_lossy(&output.stderr);
-        mismatches.extend(differences(&expected, &current).into_iter().map(|difference| format!("{query}: {difference}")));
+        mismatches.extend(
+            differences(&expected, &current).into_iter().map(|difference| format!("{query}: {difference}")),
+        );
     }
-    assert!(mismatches.is_empty(), "{} responds differently than in {}:\n{}", name, release.display(), mismatches.join("\n"));
+    assert!(
+        mismatches.is_empty(),
+        "{} responds differently than in {}:\n{}",
+        name,
+        release.display(),
+        mismatches.join("\n")
+    );
 }
 
 #[test]
@@ -91,7 +99,11 @@ fn no_released_command_or_flag_is_removed() {
     for release in releases() {
         let recorded = std::fs::read_to_string(release.join("commands.txt")).unwrap();
         let removed: Vec<&str> = recorded.lines().filter(|line| !current.contains(*line)).collect();
-        assert!(removed.is_empty(), "{} has these, but `fen` no longer does: {removed:#?}", release.display());
+        assert!(
+            removed.is_empty(),
+            "{} has these, but `fen` no longer does: {removed:#?}",
+            release.display()
+        );
     }
 }
 
@@ -151,7 +163,8 @@ fn released_backup_restores_and_responds_unchanged() {
     for release in releases() {
         let mut nodes = Nodes::new();
         unpack(&release, "backup", nodes.directory());
-        let auth_config = std::fs::read_to_string(nodes.directory().join("people/node.toml")).unwrap_or_default();
+        let auth_config =
+            std::fs::read_to_string(nodes.directory().join("people/node.toml")).unwrap_or_default();
         for node in 1..=3 {
             nodes.write_config(node, "beef");
             let mut config = File::options().append(true).open(nodes.config(node)).unwrap();

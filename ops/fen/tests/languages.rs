@@ -26,7 +26,8 @@ impl Workstation {
 
 /// Returns the Latin-script words that are not commands, options, placeholders or codes.
 fn english_words(text_output: &str) -> Vec<&str> {
-    let is_word = |word: &&str| word.len() > 2 && word.chars().all(|character| character.is_ascii_lowercase());
+    let is_word =
+        |word: &&str| word.len() > 2 && word.chars().all(|character| character.is_ascii_lowercase());
     let prose = text_output.lines().map(|line| line.split("fen ").next().unwrap_or_default());
     let words = prose.flat_map(|line| {
         line.split(|character: char| character.is_whitespace() || "：，。；（）|".contains(character))
@@ -90,8 +91,10 @@ fn columns_line_up_under_wide_characters() {
     let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
     workstation.run_in_chinese("account open 1001 --currency CNY --data books");
     let text_output = workstation.run_in_chinese("account 1001 --data books");
-    let width = |line: &str| line.chars().map(|character| if character.is_ascii() { 1 } else { 2 }).sum::<usize>();
-    let line_widths: Vec<usize> = text_output.lines().filter(|line| line.ends_with("0.00")).map(width).collect();
+    let width =
+        |line: &str| line.chars().map(|character| if character.is_ascii() { 1 } else { 2 }).sum::<usize>();
+    let line_widths: Vec<usize> =
+        text_output.lines().filter(|line| line.ends_with("0.00")).map(width).collect();
     assert!(line_widths.len() == 6 && line_widths.iter().all(|end| *end == line_widths[0]), "{text_output}");
 }
 
@@ -134,7 +137,8 @@ fn machine_output_is_identical_in_every_language() {
     workstation.run_in_chinese("account open 1001 --currency CNY --data books");
     workstation.run_in_chinese("account open 1 --currency CNY --bank --data books");
     workstation.run_in_chinese("pay 1 1001 5.00 --id 7 --data books");
-    std::fs::write(workstation.directory.path().join("names.csv"), "customer number,name\n1001,Li\nx,Wu\n").unwrap();
+    std::fs::write(workstation.directory.path().join("names.csv"), "customer number,name\n1001,Li\nx,Wu\n")
+        .unwrap();
     for command in [
         "account 1001 --json --data books",
         "statement 1001 --json --data books",
@@ -149,7 +153,8 @@ fn machine_output_is_identical_in_every_language() {
         "export --data nowhere",
         "--version",
     ] {
-        let [english_output, chinese] = ["en", "zh"].map(|name| workstation.run_with_env(&[("FEN_LANG", name)], command));
+        let [english_output, chinese] =
+            ["en", "zh"].map(|name| workstation.run_with_env(&[("FEN_LANG", name)], command));
         assert_eq!(out(&english_output), out(&chinese), "{command}");
         let is_for_programs = command.starts_with("export");
         assert!(!is_for_programs || err(&english_output) == err(&chinese), "{command}: {}", err(&chinese));

@@ -53,12 +53,18 @@ async fn sweep_to_another_customer_counts_as_unlimited_payment() {
     let bank = bank().await;
     let [own, saved] = [1, 2].map(|number| account_of(1_000, number).to_string());
     let agreed = bank.fen("anna", &["deposit", "sweep", &own, "--to", &saved, "--ceiling", "0.00"]);
-    assert!(agreed.contains("At the end of each day"), "a sweep between a customer's own accounts needs no approval: {agreed}");
+    assert!(
+        agreed.contains("At the end of each day"),
+        "a sweep between a customer's own accounts needs no approval: {agreed}"
+    );
     let sweep = ["deposit", "sweep", "1001", "--to", "1002", "--ceiling", "0.00"];
     // A user who may not make payments cannot make them through a sweep.
     assert!(bank.fen("li", &sweep).contains("create_transfers: person/li lacks the role"));
     let proposed = bank.fen("anna", &sweep);
-    assert!(proposed.contains("alone, 50.00 CNY") && proposed.contains("it waits as proposal 1"), "{proposed}");
+    assert!(
+        proposed.contains("alone, 50.00 CNY") && proposed.contains("it waits as proposal 1"),
+        "{proposed}"
+    );
     let proposals = bank.fen("bo", &["proposals"]);
     assert!(proposals.contains("what is above 0.00 CNY goes to account 1002"), "{proposals}");
     let closed = bank.fen("op", &["day-end", "run", "--through", "2026-03-02"]);

@@ -181,10 +181,18 @@ fn example_products_match_their_descriptions() {
     let interest: Vec<i64> = rows(&loan).iter().map(|row| row.2).collect();
     assert_eq!(interest, [3_875, 3_100, 2_250, 1_550, 750], "periods of 31, 31, 30, 31 and 30 days");
 
-    let (_, loan) =
-        disburse_example("consumer-loan", "1200000", "2026-01-31", &json!({"annual_rate": "12", "periods": 12}));
+    let (_, loan) = disburse_example(
+        "consumer-loan",
+        "1200000",
+        "2026-01-31",
+        &json!({"annual_rate": "12", "periods": 12}),
+    );
     let instalment_totals: Vec<i64> = rows(&loan).iter().map(|row| row.1 + row.2).collect();
-    assert_eq!((instalment_totals[0], instalment_totals[10]), (106_619, 106_619), "12,000 at 1 % per month over twelve months");
+    assert_eq!(
+        (instalment_totals[0], instalment_totals[10]),
+        (106_619, 106_619),
+        "12,000 at 1 % per month over twelve months"
+    );
     assert_eq!(rows(&loan)[0].0, "2026-02-28", "clamped to the month's end");
 
     let (_, loan) = disburse_example("tuition", "2500000", "2026-09-01", &json!({}));
@@ -196,7 +204,8 @@ fn example_products_match_their_descriptions() {
     assert_eq!(rows(&loan).len(), 96);
     assert_eq!(rows(&loan)[0], ("2026-02-15".into(), 269_006, 92_500));
 
-    let (_, loan) = disburse_example("start-up", "9000000", "2026-01-01", &json!({"annual_rate": "6", "periods": 12}));
+    let (_, loan) =
+        disburse_example("start-up", "9000000", "2026-01-01", &json!({"annual_rate": "6", "periods": 12}));
     let principal: Vec<i64> = rows(&loan).iter().map(|row| row.1).take(4).collect();
     assert_eq!(principal, [0, 0, 0, 1_000_000]);
 

@@ -104,7 +104,18 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     assert_eq!(rejected.status.code(), Some(1), "{}", String::from_utf8_lossy(&rejected.stderr));
 
     // Move the shard off the node that led it.
-    nodes.run_ok(&["cluster", "move-replica", "--group", "1", "--from", "1", "--to", "4", "--endpoint", &all]);
+    nodes.run_ok(&[
+        "cluster",
+        "move-replica",
+        "--group",
+        "1",
+        "--from",
+        "1",
+        "--to",
+        "4",
+        "--endpoint",
+        &all,
+    ]);
     assert_eq!(voters(&observer, 1).await, [2, 3, 4]);
 
     // A node is lost permanently, and its replacement joins with a new id.
@@ -132,16 +143,24 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
 
     // The cluster keeps responding, and every acknowledged payment exists once.
     let goal = acknowledged.load(Ordering::Relaxed) + 50;
-    wait_until("the cluster should keep responding", async || acknowledged.load(Ordering::Relaxed) >= goal).await;
+    wait_until("the cluster should keep responding", async || acknowledged.load(Ordering::Relaxed) >= goal)
+        .await;
     stop.store(true, Ordering::Relaxed);
     let ids = payer.await.unwrap();
     let last = client(&nodes.endpoints(&[6]));
     let expected_ids: Vec<TransferId> = ids.iter().map(|id| TransferId::new(u128::from(*id))).collect();
     for chunk in expected_ids.chunks(4_000) {
-        assert!(last.lookup_transfers(chunk).await.unwrap().iter().all(Option::is_some), "acknowledged payments must exist");
+        assert!(
+            last.lookup_transfers(chunk).await.unwrap().iter().all(Option::is_some),
+            "acknowledged payments must exist"
+        );
     }
     let accounts = last.lookup_accounts(&[BANK, ANNA]).await.unwrap();
-    assert_eq!(accounts[1].unwrap().credits_posted.get(), ids.len() as u128, "each payment must be posted once");
+    assert_eq!(
+        accounts[1].unwrap().credits_posted.get(),
+        ids.len() as u128,
+        "each payment must be posted once"
+    );
     assert_eq!(accounts[0].unwrap().debits_posted, accounts[1].unwrap().credits_posted);
 
     let verified = nodes.run_ok(&["--json", "verify", "--endpoint", &endpoints[1]]);
@@ -169,7 +188,16 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
 
     // Transferring leadership to the current leader is a no-op; otherwise a shard's only node would wait
     // forever for another.
-    let output = nodes.run_ok(&["cluster", "transfer-leader", "--group", "1", "--to", "1", endpoint_arguments[0], endpoint_arguments[1]]);
+    let output = nodes.run_ok(&[
+        "cluster",
+        "transfer-leader",
+        "--group",
+        "1",
+        "--to",
+        "1",
+        endpoint_arguments[0],
+        endpoint_arguments[1],
+    ]);
     assert!(output.contains("node 1 leads it already"), "{output}");
     let started = std::time::Instant::now();
     client.create_accounts(&[account(AccountId::new(9))]).await.unwrap();
@@ -177,11 +205,17 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
 
     // Try a node that was never started, and a node of another cluster.
     nodes.write_config(2, "c0ffee");
-    let stderr = rejected(&nodes, &["cluster", "add-node", "node-2.toml", endpoint_arguments[0], endpoint_arguments[1]]);
+    let stderr = rejected(
+        &nodes,
+        &["cluster", "add-node", "node-2.toml", endpoint_arguments[0], endpoint_arguments[1]],
+    );
     assert!(stderr.contains("node 2 does not answer") && stderr.contains("Nothing was changed"), "{stderr}");
     nodes.write_config(3, "feed");
     nodes.start(3);
-    let stderr = rejected(&nodes, &["cluster", "add-node", "node-3.toml", endpoint_arguments[0], endpoint_arguments[1]]);
+    let stderr = rejected(
+        &nodes,
+        &["cluster", "add-node", "node-3.toml", endpoint_arguments[0], endpoint_arguments[1]],
+    );
     assert!(stderr.contains("belongs to cluster"), "{stderr}");
     let status = nodes.run_ok(&["--json", "cluster", "status", endpoint_arguments[0], endpoint_arguments[1]]);
     assert!(!status.contains("\"node\":2,") && status.contains("\"troubles\":[]"), "{status}");
@@ -189,12 +223,19 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     // Add two more nodes. The first is drained and removed, and must not rejoin.
     for node in ["4", "5"] {
         nodes.add(node.parse().unwrap());
-        nodes.run_ok(&["cluster", "add-node", &format!("node-{node}.toml"), endpoint_arguments[0], endpoint_arguments[1]]);
+        nodes.run_ok(&[
+            "cluster",
+            "add-node",
+            &format!("node-{node}.toml"),
+            endpoint_arguments[0],
+            endpoint_arguments[1],
+        ]);
     }
     let others = nodes.endpoints(&[4, 5]).join(",");
     let endpoint_arguments = ["--endpoint", &others];
     nodes.run_ok(&["cluster", "drain", "--node", "1", endpoint_arguments[0], endpoint_arguments[1]]);
-    let drained_status = nodes.run_ok(&["--json", "cluster", "status", endpoint_arguments[0], endpoint_arguments[1]]);
+    let drained_status =
+        nodes.run_ok(&["--json", "cluster", "status", endpoint_arguments[0], endpoint_arguments[1]]);
     assert!(!drained_status.contains("\"leader\":1,"), "{drained_status}");
     nodes.run_ok(&["cluster", "remove-node", "--node", "1", endpoint_arguments[0], endpoint_arguments[1]]);
     let observer = self::client(&nodes.endpoints(&[4]));

@@ -117,7 +117,10 @@ fn statements_are_mailed_once_to_customers_with_an_address() {
     );
     assert!(outbox.join("sent/statement-1001-2026-03.csv").exists());
     assert!(outbox.join("statement-1002-2026-03.csv").exists(), "this customer has no email address");
-    assert!(bank.does(&send_command).contains("1 statement in"), "only the customer without an address remains");
+    assert!(
+        bank.does(&send_command).contains("1 statement in"),
+        "only the customer without an address remains"
+    );
     assert_eq!(std::fs::read_to_string(&mails).unwrap(), mail, "nothing must be sent twice");
 }
 

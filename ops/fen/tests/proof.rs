@@ -95,7 +95,10 @@ impl Bank {
 #[test]
 fn transfer_proof_verifies_without_the_ledger() {
     let bank = Bank::new(10);
-    bank.assert_rejected(&["make", "--data", "@books", "--transfer", "7"], "no digest of these books was signed yet");
+    bank.assert_rejected(
+        &["make", "--data", "@books", "--transfer", "7"],
+        "no digest of these books was signed yet",
+    );
     bank.digest("@monday.digest");
     bank.fen(&["make", "--data", "@books", "--transfer", "0x7", "--out", "@7.proof"]);
     bank.post(11, 70_000);
@@ -119,7 +122,8 @@ fn transfer_proof_verifies_without_the_ledger() {
     fs::remove_dir_all(books).unwrap();
     let output = bank.fen(&["check", "@7.proof", "--key", "@bank.key.pub", "--digest", "@monday.digest"]);
     assert!(output.contains("This transfer is record 6") && output.contains("amount 0.07 CNY"), "{output}");
-    let output = bank.fen(&["check", "@growth.proof", "--key", "@bank.key.pub", "--digest", "@monday.digest"]);
+    let output =
+        bank.fen(&["check", "@growth.proof", "--key", "@bank.key.pub", "--digest", "@monday.digest"]);
     assert!(output.contains("Nothing was changed or removed"), "{output}");
     let public = fs::read_to_string(bank.path("bank.key.pub")).unwrap();
     assert!(bank.fen(&["check", "@monday.digest", "--key", public.trim()]).contains("\n10\n"));
@@ -152,7 +156,10 @@ fn caller_proof_covers_all_records_since_the_caller_entry() {
     bank.fen(&["make", "--data", "@books", "--transfer", "7", "--who", "--out", "@7.excerpt"]);
     let check = ["check", "@7.excerpt", "--key", "@bank.key.pub", "--digest", "@monday.digest"];
     let output = bank.fen(&check);
-    assert!(output.starts_with("transfer 7\nasked for by person/clerk-1, released by person/li\n"), "{output}");
+    assert!(
+        output.starts_with("transfer 7\nasked for by person/clerk-1, released by person/li\n"),
+        "{output}"
+    );
     let output: Value = serde_json::from_str(&bank.fen(&[&check[..], &["--json"]].concat())).unwrap();
     assert_eq!(
         [&output["proves"], &output["asked_by"], &output["transfers"][0]["amount"]],
@@ -205,7 +212,10 @@ fn receivable_proof_verifies_without_the_ledger() {
         assert_eq!((&order["id"], &output["asked_by"]), (&id.into(), &Value::Null));
         assert!(bank.fen(&check).starts_with(&op.replace('_', " ")));
     }
-    bank.assert_rejected(&["make", "--data", "@books", "--order", "10"], "there is no order 10 in these books");
+    bank.assert_rejected(
+        &["make", "--data", "@books", "--order", "10"],
+        "there is no order 10 in these books",
+    );
     bank.assert_rejected(
         &["make", "--data", "@books", "--order", "9", "--who"],
         "history names nobody who asked for order 9",

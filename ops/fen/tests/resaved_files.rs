@@ -9,7 +9,7 @@ use fen_credit::Model;
 use fen_ledger::{Ledger, Timestamp};
 use fen_tabular::{TextEncoding, TextReader, read_document};
 use fen_terms::Currency;
-use fen_workflows::files::{PaymentFiles, LoadedRules};
+use fen_workflows::files::{LoadedRules, PaymentFiles};
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use std::fs;
@@ -139,11 +139,7 @@ impl Sheet {
         let with_decimal =
             |cell: &str| if Self::is_integer(cell) { format!("{cell}{decimal}0") } else { cell.to_owned() };
         add("whole numbers with a decimal", self.with(with_decimal), "as a spreadsheet has written it");
-        add(
-            "a truncated last row",
-            plain.trim_end().rsplit_once(delimiter).unwrap().0.to_owned(),
-            "line",
-        );
+        add("a truncated last row", plain.trim_end().rsplit_once(delimiter).unwrap().0.to_owned(), "line");
         variants
     }
 }
@@ -161,7 +157,10 @@ fn compare<T: PartialEq + Debug>(
         match read(&bytes) {
             Ok(found) => assert_eq!(found, expected, "{name} with {variant}"),
             Err(reason) => {
-                assert!(!cause.is_empty() && reason.contains(cause), "{name} with {variant} is rejected: {reason}");
+                assert!(
+                    !cause.is_empty() && reason.contains(cause),
+                    "{name} with {variant} is rejected: {reason}"
+                );
             }
         }
     }
@@ -191,7 +190,9 @@ fn execute_file(ledger: &Ledger, file: &[u8], rules: &LoadedRules) -> Result<Vec
     // Use a different name for each content, because payment ids are derived from it.
     let name = format!("M-{}", file.len());
     let check = bank.check(&path, rules, Some(&name)).map_err(|error| error.to_string())?;
-    if let Some((position, id, error)) = check.inspection.checked.listed_errors.first().or(check.rejections.examples.first()) {
+    if let Some((position, id, error)) =
+        check.inspection.checked.listed_errors.first().or(check.rejections.examples.first())
+    {
         return Err(format!("item {position} '{id}': {error}"));
     }
     let entry = bank.submit(&path, rules, ("anna", Some(&name)), false).map_err(|error| error.to_string())?;
@@ -211,7 +212,9 @@ fn resaved_payment_files_pay_the_same() {
         ("payments/spreadsheet.csv", "payments/spreadsheet.toml"),
     ] {
         let (clean, rules) = (sample(name), rules(with));
-        compare(name, &clean, Sheet::read(&clean).variants(), |bytes| execute_file(&sample_ledger(), bytes, &rules));
+        compare(name, &clean, Sheet::read(&clean).variants(), |bytes| {
+            execute_file(&sample_ledger(), bytes, &rules)
+        });
     }
     let (loans, loan_rules) = (sample("payments/loans.csv"), rules("payments/loans.toml"));
     let (clean, collect) = (sample("payments/payments.ndjson"), rules("payments/collect.toml"));
@@ -236,7 +239,9 @@ fn resaved_payment_files_pay_the_same() {
             text.replacen("?>", "?>\n<!-- saved again -->\n  ", 1).into_bytes(),
             "",
         ));
-        compare(name, &clean, variants, |bytes| execute_file(&sample_ledger(), bytes, &LoadedRules::default()));
+        compare(name, &clean, variants, |bytes| {
+            execute_file(&sample_ledger(), bytes, &LoadedRules::default())
+        });
     }
 }
 

@@ -68,8 +68,10 @@ fn assert_keep_alives(address: &str, path: &str) {
 /// Checks the history endpoints, with pagination and as-of dates.
 fn assert_history_endpoints(address: &str) {
     let page = get(address, "/v1/accounts/2/statement?newest=true&limit=1").1;
-    let older =
-        get(address, &format!("/v1/accounts/2/statement?newest=true&after={}", page["next"].as_str().unwrap()));
+    let older = get(
+        address,
+        &format!("/v1/accounts/2/statement?newest=true&after={}", page["next"].as_str().unwrap()),
+    );
     assert_eq!(older.1["lines"][0]["transfer"]["id"], "9", "{older:?}");
     assert_eq!(page["closing"]["credits_posted"], "93000");
     assert_eq!(get(address, "/v1/loans/50/statement").1["lines"][0]["event"], "disbursed");
@@ -93,7 +95,10 @@ fn assert_history_endpoints(address: &str) {
     assert_eq!((&found["transfers"][0]["id"], &found["next"]), (&json!("9"), &Value::Null), "{found}");
     let page = get(address, "/v1/search/accounts?code=1&limit=1").1;
     let after = page["next"].as_str().unwrap();
-    assert_eq!(get(address, &format!("/v1/search/accounts?code=1&after={after}")).1["accounts"][0]["id"], "2");
+    assert_eq!(
+        get(address, &format!("/v1/search/accounts?code=1&after={after}")).1["accounts"][0]["id"],
+        "2"
+    );
     assert_eq!(get(address, "/v1/search/transfers?after=5").0, 400);
     assert_eq!(get(address, "/v1/search/transfers?flags=pendig").1["error"]["field"], "flags");
     let sums = get(address, "/v1/turnover?code=1&account=2").1;
@@ -102,7 +107,10 @@ fn assert_history_endpoints(address: &str) {
         (&json!("90000"), &json!(1))
     );
     let (status, response_headers, rows) = request(address, "GET", "/v1/export/transfers?account=1", "", "");
-    assert!(status == 200 && response_headers.contains("text/csv") && rows.contains("number,id,kind"), "{response_headers}");
+    assert!(
+        status == 200 && response_headers.contains("text/csv") && rows.contains("number,id,kind"),
+        "{response_headers}"
+    );
     assert!(request(address, "GET", "/v1/export/accounts", "", "").2.contains("id,ledger,code"));
     let heads = get(address, "/v1/proof/heads").1;
     let records = heads["heads"][0]["records"].as_u64().unwrap();
@@ -112,7 +120,9 @@ fn assert_history_endpoints(address: &str) {
     assert_eq!(growth["newer_root"], heads["heads"][0]["root"]);
     assert_eq!(get(address, "/v1/proof/inclusion?shard=7&transfer=9&records=1").0, 400);
     assert!(
-        request(address, "GET", "/metrics", "", "").2.contains("fen_crossings_open{node=\"1\",group=\"1\"} 0")
+        request(address, "GET", "/metrics", "", "")
+            .2
+            .contains("fen_crossings_open{node=\"1\",group=\"1\"} 0")
     );
 }
 
@@ -130,7 +140,8 @@ fn assert_validation_errors(address: &str) {
         let (status, response) = get(address, &format!("/v1/{page}"));
         assert_eq!((status, &response["error"]["field"]), (400, &json!(field)), "{page}: {response}");
     }
-    let (status, reply) = post(address, "/v1/transfers", &json!({"events": [{"flags": ["pending", "pendig"]}]}));
+    let (status, reply) =
+        post(address, "/v1/transfers", &json!({"events": [{"flags": ["pending", "pendig"]}]}));
     assert_eq!((status, &reply["error"]["field"]), (400, &json!("events[0].flags[1]")), "{reply}");
     assert_eq!(post(address, "/v1/loans/lend", &json!({})).0, 404);
     assert_eq!(get(address, "/v1/accounts/77").0, 404);
@@ -156,7 +167,10 @@ async fn rest_api_serves_json() {
     assert_eq!(status, 503);
     assert!(reason.contains("fen cluster init"), "{reason}");
     nodes.run_ok(&["cluster", "init", "node-1.toml"]);
-    wait_until("timed out waiting for the node to become ready", async || request(&address, "GET", "/readyz", "", "").0 == 200).await;
+    wait_until("timed out waiting for the node to become ready", async || {
+        request(&address, "GET", "/readyz", "", "").0 == 200
+    })
+    .await;
 
     let account = |id: u32| json!({"id": id, "ledger": 156, "code": 1, "flags": ["history"]});
     let (status, reply) = post(&address, "/v1/accounts", &json!({"events": [account(1), account(2)]}));
@@ -198,7 +212,8 @@ async fn rest_api_serves_json() {
     assert_validation_errors(&address);
 
     // A replica read reports its staleness, and the metrics are exported.
-    let (status, response_headers, _) = request(&address, "GET", "/v1/accounts/2", "Fen-Read: member\r\n", "");
+    let (status, response_headers, _) =
+        request(&address, "GET", "/v1/accounts/2", "Fen-Read: member\r\n", "");
     assert!(status == 200 && response_headers.contains("fen-age-ms"), "{response_headers}");
     let metrics = request(&address, "GET", "/metrics", "", "").2;
     for name in [

@@ -151,7 +151,12 @@ impl Bank {
 
     /// Sends a request as a user through one interface. Returns `None` if the operation is not available
     /// there.
-    async fn send_as(&self, name: &str, (operation, subject): (Operation, Subject), interface: Interface) -> Option<Reply> {
+    async fn send_as(
+        &self,
+        name: &str,
+        (operation, subject): (Operation, Subject),
+        interface: Interface,
+    ) -> Option<Reply> {
         let request = request_for(operation, subject);
         let client = &self.users[name].client;
         let rest = |method: &str, path: &str, body: &str| {
@@ -187,7 +192,8 @@ impl Bank {
 
     fn send_via_console(&self, name: &str, request: &OperationRequest) -> Option<Reply> {
         let page = request.console.as_ref()?;
-        let form = page.fields.as_ref().map(|fields| format!("form={}&{fields}", self.users[name].form_token));
+        let form =
+            page.fields.as_ref().map(|fields| format!("form={}&{fields}", self.users[name].form_token));
         let method = if form.is_some() { "POST" } else { "GET" };
         loop {
             let (_, _, text) = self.browse(name, method, &page.path, form.as_deref().unwrap_or_default());
@@ -318,7 +324,12 @@ fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject
 
 /// Adjusts the expected outcome for an interface. Interactive interfaces first look up the named object, and
 /// a search page returns only what the user may see.
-fn adjust_for_interface(expected: Expected, operation: Operation, subject: Subject, interface: Interface) -> Expected {
+fn adjust_for_interface(
+    expected: Expected,
+    operation: Operation,
+    subject: Subject,
+    interface: Interface,
+) -> Expected {
     let is_search_page = || request_for(operation, subject).console.is_some_and(|page| page.is_search_page);
     match (expected, interface) {
         (Expected::OutOfScope, Interface::Console) if is_search_page() => Expected::Hidden,
@@ -357,14 +368,19 @@ async fn every_interface_enforces_the_same_permissions() {
                 if is_slow && !request_for(operation, subject).line.is_empty() && name != "teller" {
                     continue;
                 }
-                let Some((observed, response)) = bank.send_as(name, (operation, subject), interface).await else { continue };
+                let Some((observed, response)) = bank.send_as(name, (operation, subject), interface).await
+                else {
+                    continue;
+                };
                 let expected = documented_outcome(std::slice::from_ref(held), operation, subject);
                 let expected = adjust_for_interface(expected, operation, subject, interface);
                 interfaces_tried += 1;
                 if !expected.accepts(observed) {
                     let name = operation.name();
-                    mismatches.push(format!("{name} as {held:?} via {interface:?}: got {observed:?}, expected {expected:?}: \
-                         {response}"));
+                    mismatches.push(format!(
+                        "{name} as {held:?} via {interface:?}: got {observed:?}, expected {expected:?}: \
+                         {response}"
+                    ));
                 }
             }
             assert!(interfaces_tried > 0, "{} is not available through any interface", operation.name());

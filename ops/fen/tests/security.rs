@@ -45,11 +45,16 @@ async fn certificates_are_renewed_and_revoked_while_a_node_runs() {
     assert!((364..=365).contains(&days().await));
 
     nodes.run_ok(&["cluster", "issue", "--authority", "authority", "--days", "90", "node-1.toml"]);
-    wait_until("timed out waiting for the node to load the new certificate", async || days().await <= 90).await;
+    wait_until("timed out waiting for the node to load the new certificate", async || days().await <= 90)
+        .await;
 
     nodes.run_ok(&["cluster", "revoke", "--authority", "authority", "thief/client.pem"]);
-    std::fs::copy(nodes.directory().join("authority/revoked.pem"), nodes.directory().join("revoked.pem")).unwrap();
-    wait_until("timed out waiting for the revoked client to be rejected", async || thief.status().await.is_err()).await;
+    std::fs::copy(nodes.directory().join("authority/revoked.pem"), nodes.directory().join("revoked.pem"))
+        .unwrap();
+    wait_until("timed out waiting for the revoked client to be rejected", async || {
+        thief.status().await.is_err()
+    })
+    .await;
     let rejected = thief.status().await.unwrap_err().to_string();
     assert!(rejected.contains("the client's certificate has been revoked"), "{rejected}");
     clerk.status().await.unwrap();
@@ -59,7 +64,10 @@ async fn certificates_are_renewed_and_revoked_while_a_node_runs() {
     let officer_arguments = ["--endpoint", &address, "--certificates", "officer"];
     let revoke = ["cluster", "revoke", "--authority", "authority", "clerk/client.pem"];
     nodes.run_ok(&[&revoke[..], &officer_arguments].concat());
-    wait_until("timed out waiting for the revoked client to be rejected", async || clerk.status().await.is_err()).await;
+    wait_until("timed out waiting for the revoked client to be rejected", async || {
+        clerk.status().await.is_err()
+    })
+    .await;
     assert!(thief.status().await.is_err(), "the earlier revocation still applies");
 }
 

@@ -101,7 +101,10 @@ fn statement_shows_dates_balances_and_pages() {
     // Errors name their cause.
     let cursor = after.unwrap();
     let (exit, _, output) = statement(directory.path(), &["1", "--newest", "--after", &cursor]);
-    assert!(exit == 1 && output.contains("it is of account 2, and account 1 is asked for"), "{exit} {output}");
+    assert!(
+        exit == 1 && output.contains("it is of account 2, and account 1 is asked for"),
+        "{exit} {output}"
+    );
     let (exit, _, output) = statement(directory.path(), &["1", "--after", "abc"]);
     assert!(exit == 2 && output.contains("--after"), "{exit} {output}");
     let (exit, _, output) = statement(directory.path(), &["99"]);

@@ -158,7 +158,8 @@ fn disburse_loan(fixture: &Fixture) {
         "loan disburse 1001 30000.00 --product 102 --loan 5 --annual-rate 12 --periods 12 --on 2026-09-01",
     );
     assert!(
-        printed.starts_with("Paid out 30,000.00 CNY to 1001: loan 5, 12 % a year; annualised cost 11.60 %.\n"),
+        printed
+            .starts_with("Paid out 30,000.00 CNY to 1001: loan 5, 12 % a year; annualised cost 11.60 %.\n"),
         "{printed}"
     );
     assert!(paste(&printed, "to look at it").starts_with("loan 5 of product 102"));
@@ -205,12 +206,18 @@ fn repayment_and_write_off_can_be_reversed() {
     let fixture = Fixture::new();
     disburse_loan(&fixture);
     let printed = fixture.run_ok("loan repay 5 2642.44");
-    assert!(printed.contains("Repaid 2,642.44 CNY of loan 5: principal 2,389.11, interest 253.33."), "{printed}");
+    assert!(
+        printed.contains("Repaid 2,642.44 CNY of loan 5: principal 2,389.11, interest 253.33."),
+        "{printed}"
+    );
     paste(&printed, "to take it back");
     assert_eq!(fixture.run_json("loan 5")["balances"]["principal"], "2763454");
 
     let printed = fixture.run_ok("loan write-off 5");
-    assert!(printed.starts_with("Wrote off loan 5: principal 27,634.54, interest 98.06, in CNY."), "{printed}");
+    assert!(
+        printed.starts_with("Wrote off loan 5: principal 27,634.54, interest 98.06, in CNY."),
+        "{printed}"
+    );
     let loan = fixture.run_ok("loan 5");
     for line in ["written off on 2026-10-13: 0 days past due then, loss, stage 3", "principal given up"] {
         assert!(loan.contains(line), "{line} in {loan}");
@@ -259,7 +266,9 @@ fn loan_modifications_can_be_reversed() {
     paste(&charged, "to take it back");
     assert_eq!(fixture.run_json("loan 5")["balances"], before);
     assert!(
-        fixture.run_ok("account limit 1001 500.00").starts_with("Account 1001 may be overdrawn by 500.00 CNY.")
+        fixture
+            .run_ok("account limit 1001 500.00")
+            .starts_with("Account 1001 may be overdrawn by 500.00 CNY.")
     );
 }
 
@@ -296,9 +305,13 @@ fn trial_balance_is_dated_and_rejects_future_dates() {
     let new = fixture.try_run("trial-balance --as-of 2126-01-01");
     assert!(new.0 == 1 && new.1.contains("still to come: the calendar date is 20"), "{new:?}");
     disburse_loan(&fixture);
-    assert!(fixture.run_ok("trial-balance").starts_with("trial balance as it stands, business date 2026-10-13\n"));
     assert!(
-        fixture.run_ok("trial-balance --as-of 2026-09-30").starts_with("trial balance at the end of 2026-09-30\n")
+        fixture.run_ok("trial-balance").starts_with("trial balance as it stands, business date 2026-10-13\n")
+    );
+    assert!(
+        fixture
+            .run_ok("trial-balance --as-of 2026-09-30")
+            .starts_with("trial balance at the end of 2026-09-30\n")
     );
     assert_eq!(fixture.run_json("trial-balance --as-of 2026-09-30")["as_of"], "2026-09-30");
     let (exit, printed) = fixture.try_run("trial-balance --as-of 2026-10-14");
@@ -318,7 +331,10 @@ fn customers_are_imported_found_changed_and_erased() {
     let found = fixture.run_json("customer find wei");
     assert_eq!(found["customers"][0]["customer"], "1001");
     let printed = fixture.run_ok("customer 1001 --email wang@example.com");
-    assert!(printed.starts_with("customer 1001, 王伟\n") && printed.contains("wang@example.com"), "{printed}");
+    assert!(
+        printed.starts_with("customer 1001, 王伟\n") && printed.contains("wang@example.com"),
+        "{printed}"
+    );
     assert_eq!(fixture.run_json("customer 1001")["details"]["phone"], "138 0013 8000");
     assert!(fixture.run_ok("customer 1003").contains("李娜"), "a customer without an account is shown");
     let (exit, rejected) = fixture.try_run("customer erase 1001");

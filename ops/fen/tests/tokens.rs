@@ -63,7 +63,9 @@ fn rotated_key_is_accepted_immediately_and_missing_token_gets_a_challenge() {
     };
     publish(nodes.directory(), &[&one]);
     let (endpoint, anonymous) = start_node(&mut nodes);
-    let get = |headers: &str| exchange(over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/v1/day-ends"), headers, "");
+    let get = |headers: &str| {
+        exchange(over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/v1/day-ends"), headers, "")
+    };
     let get_with_token = |token: &str| get(&format!("Authorization: bearer {token}\r\n"));
     for (status, head, _) in [get(""), get_with_token("a.b.c"), get_with_token(&two.token("li"))] {
         assert_eq!(status, 401);
@@ -74,7 +76,8 @@ fn rotated_key_is_accepted_immediately_and_missing_token_gets_a_challenge() {
     publish(nodes.directory(), &[&one, &two]);
     assert_eq!(get_with_token(&two.token("li")).0, 200);
 
-    let (_, head, page) = exchange(over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/console/login"), "", "");
+    let (_, head, page) =
+        exchange(over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/console/login"), "", "");
     let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next()).unwrap();
     let form = page.split("name=\"form\" value=\"").nth(1).unwrap().split('"').next().unwrap();
     let log_in = |token: &str| {

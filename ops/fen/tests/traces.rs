@@ -57,8 +57,10 @@ mod exported {
         let endpoint = nodes.endpoints(&[1]).remove(0);
         let (trace, parent) = (u128::from_be_bytes(TRACE), u64::from_be_bytes(PARENT));
         let headers = format!("traceparent: 00-{trace:032x}-{parent:016x}-01\r\n");
-        wait_until("the node responds", async || request(&endpoint, "GET", "/v1/accounts/7", &headers, "").0 == 404)
-            .await;
+        wait_until("the node responds", async || {
+            request(&endpoint, "GET", "/v1/accounts/7", &headers, "").0 == 404
+        })
+        .await;
         wait_until("the collector has both spans", async || {
             let spans = received.lock().unwrap();
             [&TRACE[..], &PARENT, b"/v1/accounts/{id}", b"shard 1", b"answered"]
@@ -66,7 +68,10 @@ mod exported {
                 .all(|part| contains_bytes(&spans, part))
         })
         .await;
-        assert!(!contains_bytes(&received.lock().unwrap(), b"/v1/accounts/7"), "no customer account id is exported");
+        assert!(
+            !contains_bytes(&received.lock().unwrap(), b"/v1/accounts/7"),
+            "no customer account id is exported"
+        );
         server.abort();
     }
 }

@@ -63,7 +63,8 @@ fn without_timestamps(response: &str) -> serde_json::Value {
                     let id = id.as_str().and_then(|id| id.parse::<u128>().ok());
                     id.is_some_and(|id| id >> 64 == u128::from(u64::MAX))
                 };
-                if fields.contains_key("debit_account_id") && fields.get_mut("id").is_some_and(is_internal_id) {
+                if fields.contains_key("debit_account_id") && fields.get_mut("id").is_some_and(is_internal_id)
+                {
                     fields.remove("id");
                 }
                 // An unnamed caller is recorded as the local program by an embedded ledger, and as anonymous
@@ -109,7 +110,11 @@ fn cluster_responses_match_embedded_ledger() {
                 assert!(clustered.contains("in-memory ledger only"), "{clustered}");
                 continue;
             }
-            assert_eq!(without_timestamps(embedded), without_timestamps(clustered), "{shards} shards: {line}");
+            assert_eq!(
+                without_timestamps(embedded),
+                without_timestamps(clustered),
+                "{shards} shards: {line}"
+            );
         }
         assert_eq!(embedded.lines().count(), clustered.lines().count());
         assert_queries_match(&nodes, data, &endpoints, shards != "1");
@@ -242,7 +247,10 @@ fn check_exports_and_proofs(nodes: &Nodes, data: &str, endpoints: &str) {
     };
     let (anna, account_filter) = ("92233720368547758081", ["--account", "92233720368547758081"]);
     let embedded = rows(["--data", data], &account_filter);
-    assert!(embedded.len() > 3 && embedded == rows(["--endpoint", endpoints], &account_filter), "{embedded:?}");
+    assert!(
+        embedded.len() > 3 && embedded == rows(["--endpoint", endpoints], &account_filter),
+        "{embedded:?}"
+    );
     let accounts = ["--what", "accounts", "--account", anna];
     assert_eq!(rows(["--data", data], &accounts), rows(["--endpoint", endpoints], &accounts));
 
@@ -279,8 +287,18 @@ fn check_exports_and_proofs(nodes: &Nodes, data: &str, endpoints: &str) {
     let stdout = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.code() == Some(1) && stdout.contains("history was changed"), "{stdout}");
     std::fs::remove_file(other).unwrap();
-    let consistency_args =
-        ["proof", "make", "--from", digest_path, "--to", digest_path, "--out", "growth.proof", "--endpoint", endpoints];
+    let consistency_args = [
+        "proof",
+        "make",
+        "--from",
+        digest_path,
+        "--to",
+        digest_path,
+        "--out",
+        "growth.proof",
+        "--endpoint",
+        endpoints,
+    ];
     nodes.run_ok(&consistency_args);
     nodes.run_ok(&["proof", "check", "growth.proof", "--key", "retail.key.pub"]);
     let moved = nodes.run_ok(&["archive", "--before", "2020-01-01", "--endpoint", endpoints]);

@@ -25,7 +25,10 @@ fn amounts(cells: &[Cell]) -> (String, Vec<u128>) {
 }
 
 /// Writes all columns. Their types are the same in every row.
-fn write_columns<R>(group: &mut ParquetGroup<'_, R>, cells: impl Fn(&R) -> &[Cell]) -> Result<(), ExportError> {
+fn write_columns<R>(
+    group: &mut ParquetGroup<'_, R>,
+    cells: impl Fn(&R) -> &[Cell],
+) -> Result<(), ExportError> {
     let column_kinds: Vec<ColumnKind> =
         group.first().map(|row| kinds(cells(row)).collect()).unwrap_or_default();
     for (index, kind) in column_kinds.into_iter().enumerate() {

@@ -11,7 +11,7 @@ mod rows;
 mod table;
 
 use clap::Parser;
-use fen_export::{ExportError, Selection, ExportKind, WrittenRecords};
+use fen_export::{ExportError, ExportKind, Selection, WrittenRecords};
 use fen_ledger::Account;
 use lending::{CustomerRow, DepositRow, InstalmentRow, LoanRow};
 use rows::PostedRow;
@@ -73,7 +73,8 @@ fn write(arguments: &Arguments) -> Result<WrittenRecords, ExportError> {
         }
         ExportKind::Accounts => {
             let mut table = ParquetTable::<Account>::create(&arguments.out)?;
-            let written = arguments.selection.for_each_account(&mut |_shard, account| table.push(*account))?;
+            let written =
+                arguments.selection.for_each_account(&mut |_shard, account| table.push(*account))?;
             table.finish(written)
         }
         ExportKind::Loans => {
@@ -94,7 +95,8 @@ fn write(arguments: &Arguments) -> Result<WrittenRecords, ExportError> {
         }
         ExportKind::Customers => {
             let mut table = ParquetTable::<CustomerRow>::create(&arguments.out)?;
-            let written = arguments.selection.for_each_customer(&mut |cells| table.push(CustomerRow(cells)))?;
+            let written =
+                arguments.selection.for_each_customer(&mut |cells| table.push(CustomerRow(cells)))?;
             table.finish(written)
         }
     }

@@ -137,7 +137,8 @@ pub(crate) struct ThresholdConfig {
 }
 
 fn is_valid_name(text: &str) -> bool {
-    let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '_';
+    let is_allowed =
+        |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '_';
     !text.is_empty() && text.len() <= 64 && text.chars().all(is_allowed)
 }
 
@@ -147,8 +148,7 @@ impl RelayConfig {
         let text = std::fs::read_to_string(file)
             .map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))?;
         let dir = file.parent().unwrap_or(Path::new("."));
-        Self::parse(&text, dir)
-            .map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))
+        Self::parse(&text, dir).map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))
     }
 
     fn parse(text: &str, dir: &Path) -> Result<Self, String> {
@@ -298,8 +298,9 @@ impl ThresholdConfig {
                     .to_owned(),
             );
         }
-        let currency = Currency::from_code(&self.currency)
-            .ok_or_else(|| format!("currency: '{}' is not a currency code; use one such as CNY", self.currency))?;
+        let currency = Currency::from_code(&self.currency).ok_or_else(|| {
+            format!("currency: '{}' is not a currency code; use one such as CNY", self.currency)
+        })?;
         let (amount, is_above) = match (&self.above, &self.below) {
             (Some(amount), None) => (amount, true),
             (None, Some(amount)) => (amount, false),
@@ -319,8 +320,7 @@ mod tests {
     /// Parses the modified example configuration in a temporary directory that contains its key file.
     fn parse(change: impl Fn(String) -> String) -> Result<RelayConfig, String> {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join("shop.secret"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw\n")
-            .unwrap();
+        std::fs::write(dir.path().join("shop.secret"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw\n").unwrap();
         let text = EXAMPLE.to_owned();
         let text =
             if cfg!(feature = "kafka") { text } else { text.split("[kafka]").next().unwrap().to_owned() };

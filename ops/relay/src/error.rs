@@ -43,7 +43,9 @@ impl fmt::Display for RelayError {
 impl From<ClientError> for RelayError {
     fn from(error: ClientError) -> Self {
         match error {
-            ClientError::Refused(reason) => Self::rejected(format!("the cluster rejected the request: {reason}")),
+            ClientError::Refused(reason) => {
+                Self::rejected(format!("the cluster rejected the request: {reason}"))
+            }
             ClientError::Setup(reason) => Self::usage(reason),
             ClientError::Unreachable { .. } | ClientError::NoRoom(_) | ClientError::Garbled(_) => {
                 Self::unreachable(error.to_string())

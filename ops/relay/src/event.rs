@@ -52,8 +52,10 @@ struct EventPosition<'a> {
 impl<'a> EventPosition<'a> {
     fn of(shard: u32, position: &'a str) -> Self {
         let shard_parts = position.split(',').filter_map(|part| part.split_once(':'));
-        let shard_position =
-            shard_parts.into_iter().find(|(group, _)| group.parse() == Ok(shard)).map_or("0.0.0", |(_, shard_position)| shard_position);
+        let shard_position = shard_parts
+            .into_iter()
+            .find(|(group, _)| group.parse() == Ok(shard))
+            .map_or("0.0.0", |(_, shard_position)| shard_position);
         Self { shard, shard_position, position }
     }
 
@@ -158,8 +160,9 @@ impl EventWriter {
         let string_field = |name: &str| fields.get(name).and_then(|id| id.as_str()).map(str::to_owned);
         let subject =
             [("loan_id", "loans"), ("account_id", "accounts"), ("file", "files"), ("id", "products")];
-        let subject =
-            subject.into_iter().find_map(|(name, collection)| Some(format!("{collection}/{}", string_field(name)?)));
+        let subject = subject
+            .into_iter()
+            .find_map(|(name, collection)| Some(format!("{collection}/{}", string_field(name)?)));
         let accounts = fields.iter().filter(|(name, _)| name.ends_with("account_id"));
         Some(EventParts {
             accounts: accounts.filter_map(|(_, id)| id.as_str()?.parse().ok()).collect(),
@@ -217,12 +220,17 @@ impl EventWriter {
             accounts: Vec::new(),
             data,
         };
-        self.finish(format!("{}-gap-{}-{}", gap_event.shard, gap_event.first_record, gap_event.last_record), &event_position, &parts)
+        self.finish(
+            format!("{}-gap-{}-{}", gap_event.shard, gap_event.first_record, gap_event.last_record),
+            &event_position,
+            &parts,
+        )
     }
 
     fn finish(&self, id: String, event_position: &EventPosition<'_>, parts: &EventParts) -> RelayEvent {
         let EventParts { kind, subject, time, accounts, data } = parts;
-        let time_field = (*time > 0).then(|| jiff::Timestamp::from_nanosecond(i128::from(*time)).ok()).flatten();
+        let time_field =
+            (*time > 0).then(|| jiff::Timestamp::from_nanosecond(i128::from(*time)).ok()).flatten();
         let time_field = time_field.map_or_else(String::new, |time| format!("\"time\":\"{time}\","));
         let body = format!(
             "{{\"specversion\":\"1.0\",\"id\":\"{id}\",\"source\":{},\"type\":\"{kind}\",\"subject\":\"{subject}\",{time_field}\
@@ -285,7 +293,9 @@ mod tests {
         let payment = Change::Transfer(payment());
         let is_delivered = |event_filter: &str| writer(event_filter).event(1, POSITION, &payment).is_some();
         assert!(
-            is_delivered("accounts = ['1002']") && is_delivered("types = ['fen.transfer.*']") && is_delivered("types = ['*']")
+            is_delivered("accounts = ['1002']")
+                && is_delivered("types = ['fen.transfer.*']")
+                && is_delivered("types = ['*']")
         );
         assert!(!is_delivered("accounts = ['1003']") && !is_delivered("types = ['fen.transfer.reserved']"));
     }
@@ -296,7 +306,11 @@ mod tests {
         let redacted = writer("").command_parts(1, command).unwrap();
         assert_eq!(redacted.data, "{\"file\":\"00ff\",\"items\":3,\"op\":\"batch\"}");
         assert!(
-            writer("personal_texts = true").command_parts(1, command).unwrap().data.contains("\"name\":\"Li\"")
+            writer("personal_texts = true")
+                .command_parts(1, command)
+                .unwrap()
+                .data
+                .contains("\"name\":\"Li\"")
         );
         assert!(writer("").command_parts(1, "{\"op\":\"caller\",\"who\":\"person/li\"}").is_none());
     }

@@ -5,10 +5,10 @@
 //! `fen relay status`, and then retried. A slow target applies backpressure only to its own reader.
 
 use crate::config::EventFilter;
-use crate::event::{EventWriter, RelayEvent};
 use crate::error::RelayError;
-use crate::thresholds::ThresholdTracker;
+use crate::event::{EventWriter, RelayEvent};
 use crate::status::TargetStatus;
+use crate::thresholds::ThresholdTracker;
 use fen_api::{Client, ClientError, records, wire};
 use fen_ledger::Change;
 use std::sync::Arc;
@@ -70,7 +70,11 @@ pub(crate) async fn end_position(client: &Client, event_filter: &EventFilter) ->
 }
 
 /// Resolves the position from which a target starts on its first run.
-pub(crate) async fn start_position(client: &Client, event_filter: &EventFilter, from: &str) -> Result<String, ClientError> {
+pub(crate) async fn start_position(
+    client: &Client,
+    event_filter: &EventFilter,
+    from: &str,
+) -> Result<String, ClientError> {
     match from {
         "now" => end_position(client, event_filter).await,
         "beginning" => Ok(String::new()),
@@ -79,7 +83,11 @@ pub(crate) async fn start_position(client: &Client, event_filter: &EventFilter, 
 }
 
 /// Checks that the feed can be read, so that missing permissions are reported before delivery starts.
-pub(crate) async fn check_access(client: &Client, event_filter: &EventFilter, from: &str) -> Result<(), RelayError> {
+pub(crate) async fn check_access(
+    client: &Client,
+    event_filter: &EventFilter,
+    from: &str,
+) -> Result<(), RelayError> {
     let from = if from == "now" { "" } else { from };
     let request = wire::FeedRequest { limit: 1, ..request(event_filter, from, false) };
     client.feed(request).page().await?;
@@ -169,16 +177,16 @@ impl EventReader {
             match self.marks.apply_transfer(message.shard, record).await {
                 Ok(crossed) => break crossed,
                 Err(error) => {
-                    self.status.set_cluster_error(Some(format!("cannot read the balance of a marked account: {error}")));
+                    self.status.set_cluster_error(Some(format!(
+                        "cannot read the balance of a marked account: {error}"
+                    )));
                     tokio::time::sleep(RETRY_DELAY).await;
                 }
             }
         };
         let transfer = (message.shard, message.position.as_str(), record);
-        events.extend(
-            crossed
-                .iter()
-                .filter_map(|mark| self.writer.threshold_event(transfer, (&mark.name, &mark.level), mark.balance)),
-        );
+        events.extend(crossed.iter().filter_map(|mark| {
+            self.writer.threshold_event(transfer, (&mark.name, &mark.level), mark.balance)
+        }));
     }
 }

@@ -139,7 +139,8 @@ impl KafkaTarget {
         // All relays that share this positions topic use the same id, so Kafka fences all but the newest.
         client_config.set("transactional.id", format!("fen-relay.{}", self.config.positions));
         let log = KafkaLog(self.reader.status.clone());
-        let producer = KafkaProducer::from_config_and_context(&client_config, log).map_err(|error| error_message(&error))?;
+        let producer = KafkaProducer::from_config_and_context(&client_config, log)
+            .map_err(|error| error_message(&error))?;
         producer.init_transactions(REQUEST_TIMEOUT).map_err(|error| error_message(&error))?;
         let position = match positions.last()? {
             Some(last) => last.position,
@@ -165,9 +166,9 @@ impl KafkaTarget {
         if is_free()? {
             return Ok(true);
         }
-        self.reader
-            .status
-            .set_target_error(Some("standby: another relay is delivering; this one takes over when it stops".to_owned()));
+        self.reader.status.set_target_error(Some(
+            "standby: another relay is delivering; this one takes over when it stops".to_owned(),
+        ));
         while advanced_at.elapsed() < FAILOVER_TIMEOUT {
             if self.is_stopped() {
                 return Ok(false);
@@ -255,12 +256,14 @@ impl KafkaTarget {
                 Ok(()) => return Ok(()),
                 Err(error) => error,
             };
-            let requires_abort = matches!(&error, KafkaError::Transaction(error) if error.txn_requires_abort());
+            let requires_abort =
+                matches!(&error, KafkaError::Transaction(error) if error.txn_requires_abort());
             if !requires_abort || self.is_stopped() {
                 return Err(error_message(&error));
             }
             self.reader.status.record_failure(error_message(&error));
-            self.with_retry(|| producer.abort_transaction(REQUEST_TIMEOUT)).map_err(|error| error_message(&error))?;
+            self.with_retry(|| producer.abort_transaction(REQUEST_TIMEOUT))
+                .map_err(|error| error_message(&error))?;
         }
     }
 
@@ -284,8 +287,11 @@ impl KafkaTarget {
                 .headers(OwnedHeaders::new().insert(content_type));
             self.send(producer, record)?;
         }
-        let record =
-            PositionRecord { position: batch.position.clone(), relay: self.instance.clone(), has_left: is_final };
+        let record = PositionRecord {
+            position: batch.position.clone(),
+            relay: self.instance.clone(),
+            has_left: is_final,
+        };
         let text = record.to_json();
         let key = positions::KEY.to_owned();
         self.send(producer, BaseRecord::to(&self.config.positions).partition(0).key(&key).payload(&text))?;

@@ -15,40 +15,40 @@
 mod arguments;
 mod cluster;
 mod config;
-mod event;
 mod error;
+mod event;
 mod feed;
 #[cfg(feature = "kafka")]
 mod kafka;
-mod thresholds;
+mod metrics_endpoint;
 mod replay;
 mod signature;
 mod state;
 mod status;
-mod metrics_endpoint;
+mod thresholds;
 mod webhook;
 
 use arguments::{RelayArguments, Task};
 use clap::Parser;
 use config::{EventFilter, RelayConfig, WebhookConfig};
-use event::EventWriter;
 use error::RelayError;
+use event::EventWriter;
 use feed::EventReader;
 use fen_api::Client;
-use thresholds::ThresholdTracker;
 use state::{StateDir, read_position};
 use status::{StatusBoard, TargetStatus};
 use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
+use thresholds::ThresholdTracker;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch as told;
 use tokio::task::JoinSet;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use webhook::{Endpoint, DeadLetters, Webhook};
+use webhook::{DeadLetters, Endpoint, Webhook};
 
 /// The interval at which a standby relay checks whether the active one has stopped.
 const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -133,7 +133,9 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
     };
     tokio::pin!(signalled);
     if !dir.try_lock()? {
-        tracing::info!("standby: another relay holds this state directory; this one takes over when it stops");
+        tracing::info!(
+            "standby: another relay holds this state directory; this one takes over when it stops"
+        );
         while !dir.try_lock()? {
             tokio::select! { () = tokio::time::sleep(STANDBY_POLL_INTERVAL) => {}, () = &mut signalled => return Ok(()) }
         }

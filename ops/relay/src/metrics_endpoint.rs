@@ -41,7 +41,8 @@ pub(crate) async fn fetch_status(address: SocketAddr) -> Result<RelayReport, Rel
     let no_response = |reason: String| {
         RelayError::unreachable(format!("no relay is responding at watch_address {address}: {reason}"))
     };
-    let url: Uri = format!("http://{address}/status").parse().map_err(|_| no_response("invalid address".to_owned()))?;
+    let url: Uri =
+        format!("http://{address}/status").parse().map_err(|_| no_response("invalid address".to_owned()))?;
     let client = Client::builder(TokioExecutor::new()).build_http::<Empty<Bytes>>();
     let request = async {
         let response = client.get(url).await.map_err(|error| error.to_string())?;
@@ -62,9 +63,12 @@ pub(crate) fn format_report(report: &RelayReport) -> String {
             target;
         let lag = if *up_to_date { "up to date".to_owned() } else { format!("{lag_seconds} s behind") };
         let error_line = target.trouble.as_ref().map(|error_line| format!("\n  error: {error_line}"));
-        let dead_letter_line = (*set_aside > 0)
-            .then(|| format!("\n  {set_aside} events are dead-lettered; resend them with `fen relay replay --webhook \
-                 {name}`"));
+        let dead_letter_line = (*set_aside > 0).then(|| {
+            format!(
+                "\n  {set_aside} events are dead-lettered; resend them with `fen relay replay --webhook \
+                 {name}`"
+            )
+        });
         let lines = [error_line, dead_letter_line].into_iter().flatten().collect::<String>();
         format!("{name}: {lag}, {delivered} events delivered{lines}\n  position {position}\n")
     });

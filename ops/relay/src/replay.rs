@@ -3,13 +3,13 @@
 use crate::arguments::ReplayArguments;
 use crate::cluster::connect;
 use crate::config::{RelayConfig, WebhookConfig};
-use crate::event::{EventWriter, RelayEvent};
 use crate::error::RelayError;
+use crate::event::{EventWriter, RelayEvent};
 use crate::feed::{self, EventReader};
-use crate::thresholds::ThresholdTracker;
 use crate::state::StateDir;
 use crate::status::StatusBoard;
-use crate::webhook::{Endpoint, DeadLetters};
+use crate::thresholds::ThresholdTracker;
+use crate::webhook::{DeadLetters, Endpoint};
 use std::io;
 
 /// Resends the dead-lettered events, or all events after a position.

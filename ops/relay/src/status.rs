@@ -108,11 +108,16 @@ impl StatusBoard {
             ("fen_relay_lag_seconds", "gauge", "Time since the target was last caught up.", |target| {
                 target.lag_seconds
             }),
-            ("fen_relay_events_total", "counter", "Events that the target accepted.", |target| target.delivered),
-            ("fen_relay_failures_total", "counter", "Failed delivery attempts.", |target| target.failures),
-            ("fen_relay_set_aside_events", "gauge", "Dead-lettered events that the target did not accept.", |target| {
-                target.set_aside
+            ("fen_relay_events_total", "counter", "Events that the target accepted.", |target| {
+                target.delivered
             }),
+            ("fen_relay_failures_total", "counter", "Failed delivery attempts.", |target| target.failures),
+            (
+                "fen_relay_set_aside_events",
+                "gauge",
+                "Dead-lettered events that the target did not accept.",
+                |target| target.set_aside,
+            ),
         ];
         for (name, kind, help, value) in definitions {
             let mut lines = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
@@ -165,7 +170,11 @@ impl TargetStatus {
     /// Sets the target's current error, or clears it with `None`.
     pub(crate) fn set_target_error(&self, error: Option<String>) {
         let mut state = locked(&self.state);
-        self.log_change(state.target_error.as_deref(), error.as_deref(), "the target is accepting events again");
+        self.log_change(
+            state.target_error.as_deref(),
+            error.as_deref(),
+            "the target is accepting events again",
+        );
         state.target_error = error;
     }
 
@@ -188,7 +197,8 @@ impl TargetStatus {
     fn report(&self) -> TargetReport {
         let state = locked(&self.state);
         let lag_seconds = state.caught_up_at.elapsed().unwrap_or_default().as_secs();
-        let errors: Vec<&str> = state.cluster_error.iter().chain(&state.target_error).map(String::as_str).collect();
+        let errors: Vec<&str> =
+            state.cluster_error.iter().chain(&state.target_error).map(String::as_str).collect();
         TargetReport {
             target: self.name.clone(),
             up_to_date: state.has_caught_up && lag_seconds < LAG_SECONDS,

@@ -4,10 +4,10 @@
 //! statement, and later transfers are added to it. Threshold events therefore depend only on history and are
 //! identical on redelivery.
 
-use crate::config::{ThresholdConfig, Threshold};
+use crate::config::{Threshold, ThresholdConfig};
 use fen_api::{Client, ClientError};
 use fen_book::movement::Movement;
-use fen_ledger::{AccountId, Amount, Direction, Period, Timestamp, StatementQuery, Transfer};
+use fen_ledger::{AccountId, Amount, Direction, Period, StatementQuery, Timestamp, Transfer};
 use std::collections::BTreeMap;
 
 /// The thresholds and, where known, the shard and running balance of their accounts.
@@ -31,10 +31,18 @@ fn signed(amount: Amount) -> i128 {
 }
 
 /// Returns the thresholds of an account that are crossed between two balances.
-fn crossed_thresholds(marks: &[(String, Threshold)], account: u128, before: i128, after: i128) -> Vec<CrossedThreshold> {
+fn crossed_thresholds(
+    marks: &[(String, Threshold)],
+    account: u128,
+    before: i128,
+    after: i128,
+) -> Vec<CrossedThreshold> {
     let of_account = marks.iter().filter(|(_, level)| level.account == account);
-    let crossed_thresholds = of_account.filter(|(_, level)| !level.is_breached_by(before) && level.is_breached_by(after));
-    crossed_thresholds.map(|(name, level)| CrossedThreshold { name: name.clone(), level: *level, balance: after }).collect()
+    let crossed_thresholds =
+        of_account.filter(|(_, level)| !level.is_breached_by(before) && level.is_breached_by(after));
+    crossed_thresholds
+        .map(|(name, level)| CrossedThreshold { name: name.clone(), level: *level, balance: after })
+        .collect()
 }
 
 impl ThresholdTracker {
@@ -81,7 +89,8 @@ impl ThresholdTracker {
             limit: 1,
         };
         let closing = self.client.statement(&request, "").await?.and_then(|(statement, _)| statement.closing);
-        let closing = closing.ok_or(ClientError::Garbled("the statement of a marked account has no closing balance"))?;
+        let closing = closing
+            .ok_or(ClientError::Garbled("the statement of a marked account has no closing balance"))?;
         Ok(signed(closing.credits_posted) - signed(closing.debits_posted))
     }
 }

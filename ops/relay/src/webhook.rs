@@ -4,12 +4,12 @@
 //! An event that is not accepted is retried with exponential backoff. After the last attempt it is
 //! dead-lettered to a file, and delivery continues with the next events.
 
-mod endpoint;
 mod dead_letters;
+mod endpoint;
 mod window;
 
-pub(crate) use endpoint::Endpoint;
 pub(crate) use dead_letters::DeadLetters;
+pub(crate) use endpoint::Endpoint;
 
 use crate::config::WebhookConfig;
 use crate::event::RelayEvent;

@@ -74,8 +74,11 @@ pub(crate) fn gzip(bytes: &[u8]) -> Result<Vec<u8>, PackageError> {
 /// Returns all package files, sorted by path.
 pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
     let sources = sources();
-    let mut files =
-        vec![PackageFile { path: "usr/bin/fen".into(), mode: EXECUTABLE_MODE, bytes: read(&release.program)? }];
+    let mut files = vec![PackageFile {
+        path: "usr/bin/fen".into(),
+        mode: EXECUTABLE_MODE,
+        bytes: read(&release.program)?,
+    }];
     let backup = read(&sources.join("ops/deploy/package/backup"))?;
     files.push(PackageFile { path: "usr/lib/fen/backup".into(), mode: EXECUTABLE_MODE, bytes: backup });
     for (from, to) in COPIED_FILES {
@@ -85,9 +88,14 @@ pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError>
         let Ok(entries) = std::fs::read_dir(sources.join(from)) else { continue };
         for entry in entries {
             let path = entry?.path();
-            let name = path.file_name().and_then(|name| name.to_str()).ok_or("file name is not valid UTF-8")?;
+            let name =
+                path.file_name().and_then(|name| name.to_str()).ok_or("file name is not valid UTF-8")?;
             if path.is_file() {
-                files.push(PackageFile { path: format!("{to}/{name}"), mode: FILE_MODE, bytes: read(&path)? });
+                files.push(PackageFile {
+                    path: format!("{to}/{name}"),
+                    mode: FILE_MODE,
+                    bytes: read(&path)?,
+                });
             }
         }
     }

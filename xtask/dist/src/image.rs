@@ -35,8 +35,10 @@ fn layer(release: &Release, files: &[PackageFile]) -> Result<Vec<u8>, PackageErr
     for library in libraries(&release.program)? {
         layer.add_file(library.trim_start_matches('/'), 0o755, &std::fs::read(&library)?)?;
     }
-    let (passwd, group) =
-        (format!("root:x:0:0::/:/\nfen:x:{FEN_UID}:{FEN_UID}::/{DATA}:/\n"), format!("root:x:0:\nfen:x:{FEN_UID}:\n"));
+    let (passwd, group) = (
+        format!("root:x:0:0::/:/\nfen:x:{FEN_UID}:{FEN_UID}::/{DATA}:/\n"),
+        format!("root:x:0:\nfen:x:{FEN_UID}:\n"),
+    );
     layer.add_file("etc/passwd", 0o644, passwd.as_bytes())?;
     layer.add_file("etc/group", 0o644, group.as_bytes())?;
     layer.add_file("etc/nsswitch.conf", 0o644, b"hosts: files dns\n")?;

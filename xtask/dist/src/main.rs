@@ -40,7 +40,8 @@ fn run_fen(program: &Path, arguments: &[&str]) -> Result<Vec<u8>, PackageError> 
 
 fn pack(program: &Path, out: &Path) -> Result<Vec<PathBuf>, PackageError> {
     let version_output = String::from_utf8(run_fen(program, &["--version"])?)?;
-    let version = version_output.split_whitespace().nth(1).ok_or("fen --version names no version")?.to_owned();
+    let version =
+        version_output.split_whitespace().nth(1).ok_or("fen --version names no version")?.to_owned();
     let release = Release { program: program.to_owned(), version, machine: std::env::consts::ARCH };
     std::fs::create_dir_all(out)?;
     let files = contents::files(&release)?;
@@ -59,14 +60,15 @@ requires root privileges, changes nothing outside that location, and is skipped 
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let (program, out, smoke_test_requested) = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        [program, out] => (program, out, false),
-        [program, out, "--try"] => (program, out, true),
-        _ => {
-            eprintln!("{USAGE}");
-            return ExitCode::from(2);
-        }
-    };
+    let (program, out, smoke_test_requested) =
+        match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+            [program, out] => (program, out, false),
+            [program, out, "--try"] => (program, out, true),
+            _ => {
+                eprintln!("{USAGE}");
+                return ExitCode::from(2);
+            }
+        };
     let result = pack(Path::new(program), Path::new(out)).and_then(|packages| {
         for package in &packages {
             let size = std::fs::metadata(package)?.len();

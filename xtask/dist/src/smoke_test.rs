@@ -50,7 +50,10 @@ fn run_workload(fen: &[&str], data_directory: &str) -> Result<(), PackageError> 
     let stdout = call(&["exec", "--data", data_directory], commands)?;
     let created = stdout.matches("\"status\":\"created\"").count();
     if created != 3 {
-        return Err(format!("expected 3 created records (two accounts and a transfer), got {created}: {stdout}").into());
+        return Err(format!(
+            "expected 3 created records (two accounts and a transfer), got {created}: {stdout}"
+        )
+        .into());
     }
     call(&["verify", "--data", data_directory], "")?;
     Ok(())

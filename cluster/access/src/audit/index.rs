@@ -82,7 +82,9 @@ pub(super) fn build_entries(log_path: &Path) -> io::Result<Vec<IndexEntry>> {
         if length == 0 {
             return Ok(line_entries);
         }
-        if let (Ok(entry), Ok(offset)) = (serde_json::from_slice::<AuditEntry>(&line), u32::try_from(position)) {
+        if let (Ok(entry), Ok(offset)) =
+            (serde_json::from_slice::<AuditEntry>(&line), u32::try_from(position))
+        {
             line_entries.extend(keys(&entry).map(|key| (key, offset)));
         }
         position += length as u64;
@@ -124,7 +126,8 @@ pub(super) fn find(log_path: &Path, target_key: u32) -> io::Result<Option<Vec<u3
     if index.read_exact_at(&mut header, 0).is_err() || !header.starts_with(MAGIC) {
         return Ok(None);
     }
-    let count = usize::try_from(u64::from_le_bytes(*header.last_chunk::<8>().unwrap_or(&[0; 8]))).unwrap_or(0);
+    let count =
+        usize::try_from(u64::from_le_bytes(*header.last_chunk::<8>().unwrap_or(&[0; 8]))).unwrap_or(0);
     let mut fences = vec![0; count.div_ceil(BLOCK_ENTRIES) * 4];
     index.read_exact_at(&mut fences, HEADER_BYTES)?;
     // The first match may be at the end of the block before the first fence that is at least the key.

@@ -22,12 +22,17 @@ fn reflection_descriptors_are_up_to_date() {
 fn no_released_protocol_name_is_removed() {
     let current = fen_api_generate::names(&fen_api_generate::protocol()).unwrap();
     let compat_directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../compat");
-    let releases = std::fs::read_dir(compat_directory).unwrap().map(|entry| entry.unwrap().path().join("fen.proto"));
+    let releases =
+        std::fs::read_dir(compat_directory).unwrap().map(|entry| entry.unwrap().path().join("fen.proto"));
     let releases: Vec<_> = releases.filter(|path| path.is_file()).collect();
     assert!(!releases.is_empty());
     for release in releases {
         let names = fen_api_generate::names(&release).unwrap();
         let removed: Vec<&String> = names.iter().filter(|name| !current.contains(name)).collect();
-        assert!(removed.is_empty(), "names in {} are missing from fen.proto: {removed:#?}", release.display());
+        assert!(
+            removed.is_empty(),
+            "names in {} are missing from fen.proto: {removed:#?}",
+            release.display()
+        );
     }
 }

@@ -5,7 +5,7 @@
 mod frame;
 mod people;
 
-use super::{Operators, Staff, MessageCatalog};
+use super::{MessageCatalog, Operators, Staff};
 
 impl MessageCatalog {
     /// In simplified Chinese.

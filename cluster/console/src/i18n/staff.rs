@@ -441,9 +441,15 @@ pub(super) const REJECTIONS: &[(&str, &str)] = &[
     ("exceeds_day_max", "The amount exceeds the daily limit of the account's spending rule."),
     ("exceeds_total_max", "The amount exceeds the total limit of the account's spending rule."),
     ("exceeds_payments_max", "The account's spending rule allows no further payment."),
-    ("account_is_a_deposit", "The account already earns interest, under another product or from another date."),
+    (
+        "account_is_a_deposit",
+        "The account already earns interest, under another product or from another date.",
+    ),
     ("account_must_have_the_products_ledger", "The product is in another currency."),
-    ("effective_on_must_be_the_business_date", "This takes effect on the business date: leave the date empty."),
+    (
+        "effective_on_must_be_the_business_date",
+        "This takes effect on the business date: leave the date empty.",
+    ),
     ("rule_contradicts_itself", "The rule would allow no payment: check its dates and amounts."),
     ("rest_account_not_found", "There is no such account in this currency."),
     ("exists_with_different_amount", "A different amount is already held under this reference."),
@@ -478,14 +484,20 @@ pub(super) const REJECTIONS: &[(&str, &str)] = &[
     ("amount_above_product_maximum", "The amount is above the product's maximum."),
     ("periods_outside_product", "The product does not allow this number of instalments."),
     ("rate_outside_product", "The product does not allow this rate."),
-    ("term_missing", "The product requires terms for each loan: enter the number of instalments and the rate."),
+    (
+        "term_missing",
+        "The product requires terms for each loan: enter the number of instalments and the rate.",
+    ),
     ("term_fixed_by_product", "The product fixes a term that you entered: leave it empty."),
     ("account_not_found", "There is no such account."),
     ("exceeds_owed", "This exceeds the amount owed."),
     ("charge_not_found", "There is no charge of this kind."),
     ("submitter_must_be_named", "Enter your name."),
     ("releaser_must_be_named", "Enter your name."),
-    ("releaser_must_not_be_submitter", "Maker-checker rule: the file must be approved by a user other than its submitter."),
+    (
+        "releaser_must_not_be_submitter",
+        "Maker-checker rule: the file must be approved by a user other than its submitter.",
+    ),
     ("day_must_follow_business_date", "This day is closed, or too far ahead."),
 ];
 

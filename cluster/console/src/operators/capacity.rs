@@ -2,8 +2,8 @@
 //! full.
 
 use super::hour;
-use crate::layout::{self, TableColumn};
 use crate::i18n::{Operators, fill};
+use crate::layout::{self, TableColumn};
 use fen_access::audit::format_timestamp;
 use fen_api::report::{NodeReport, Sample};
 use fen_terms::shown::count;
@@ -26,7 +26,8 @@ impl DiskGrowth {
     /// Returns `None` if the node has not been running long enough.
     pub(super) fn of(report: &NodeReport) -> Option<Self> {
         let (first, last) = (report.samples.first()?, report.samples.last()?);
-        let elapsed_ms = last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= OBSERVATION_MS_MIN)?;
+        let elapsed_ms =
+            last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= OBSERVATION_MS_MIN)?;
         let bytes_per_day = per_day(first.disk_free_bytes.saturating_sub(last.disk_free_bytes), elapsed_ms);
         Some(Self { bytes_per_day, free_bytes: last.disk_free_bytes, at_ms: last.at_ms })
     }
@@ -49,7 +50,10 @@ fn per_day(amount: u64, elapsed_ms: u64) -> u64 {
 
 /// Extrapolates the sum of a node's samples to one day.
 fn daily(report: &NodeReport, metric: impl Fn(&Sample) -> u64) -> u64 {
-    per_day(report.samples.iter().map(metric).sum(), report.samples.iter().map(|sample| sample.lasts_ms).sum())
+    per_day(
+        report.samples.iter().map(metric).sum(),
+        report.samples.iter().map(|sample| sample.lasts_ms).sum(),
+    )
 }
 
 /// Renders one row per node.
@@ -71,7 +75,9 @@ pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Mark
             html! { (format!("{}.{:02}", cpu_hundredths / 100, cpu_hundredths % 100)) },
             html! { (count(hour::maximum(&report.samples, |sample| sample.memory_bytes) >> 20)) " MiB" },
             or_unknown(growth.map(|growth| format!("{} MiB", count(growth.bytes_per_day >> 20)))),
-            or_unknown(growth.map(|growth| growth.full_on().unwrap_or_else(|| messages.over_a_year.to_owned()))),
+            or_unknown(
+                growth.map(|growth| growth.full_on().unwrap_or_else(|| messages.over_a_year.to_owned())),
+            ),
         ]
     };
     let transfers: u64 = reports.iter().map(|(_, report)| daily(report, |sample| sample.transfers)).sum();

@@ -2,8 +2,8 @@
 //! cluster authorises it.
 
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, Operators, fill};
 use crate::posted::{PostedForm, redirect_with_flash};
-use crate::i18n::{Operators, MessageCatalog, fill};
 use axum::response::Response;
 use fen_api::problems::name;
 use fen_api::{Client, wire};
@@ -12,8 +12,7 @@ const RETURN_PATH: &str = "/console/nodes";
 
 fn cluster(form: &PostedForm) -> Result<(&Client, &'static Operators), Error> {
     let messages = &form.session.messages().operators;
-    form
-        .session
+    form.session
         .cluster
         .as_ref()
         .map(|cluster| (cluster, messages))
@@ -29,8 +28,11 @@ pub(super) async fn drain(form: PostedForm) -> Result<Response, Error> {
     let node: u64 = form.number("node")?;
     let cluster_report = form.session.host.cluster_report().await.unwrap_or_default();
     // A node's own report is the best source for the groups that it leads. A node that is down leads none.
-    let node_status =
-        cluster_report.reports.iter().find(|(id, _)| *id == node).and_then(|(_, report)| report.status.as_ref());
+    let node_status = cluster_report
+        .reports
+        .iter()
+        .find(|(id, _)| *id == node)
+        .and_then(|(_, report)| report.status.as_ref());
     let node_status = node_status.ok_or_else(|| Error::not_found(fill(messages.no_such_node, &[&node])))?;
     let groups: Vec<String> = client.drain(node_status).await?.into_iter().map(name).collect();
     let groups = if groups.is_empty() { messages.nothing.to_owned() } else { groups.join(", ") };

@@ -1,9 +1,9 @@
 //! Recent events: leadership changes, unreachable peers, rejected requests and operator commands.
 
 use crate::error::Error;
+use crate::i18n::Operators;
 use crate::layout::{self, TableColumn, list};
 use crate::session::Session;
-use crate::i18n::Operators;
 use axum::extract::Query;
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
@@ -51,7 +51,8 @@ pub(super) async fn page(session: Session, Query(filter): Query<EventFilter>) ->
     };
     let selected_kind = KINDS.into_iter().find(|kind| kind.name() == filter.kind);
     let merged = latest_first(&cluster_report, selected_kind);
-    let columns = [messages.when, messages.kind, messages.description, messages.observed_by].map(TableColumn::Text);
+    let columns =
+        [messages.when, messages.kind, messages.description, messages.observed_by].map(TableColumn::Text);
     let rows = merged.iter().take(LINES_MAX).map(|MergedEvent { event, observers }| {
         let at = format_timestamp(event.at_ms);
         vec![
@@ -77,16 +78,21 @@ pub(super) async fn page(session: Session, Query(filter): Query<EventFilter>) ->
 }
 
 fn latest_first(cluster_report: &ClusterReport, selected_kind: Option<EventKind>) -> Vec<MergedEvent> {
-    let all =
-        cluster_report.reports.iter().flat_map(|(node, report)| report.events.iter().map(move |event| (*node, event)));
+    let all = cluster_report
+        .reports
+        .iter()
+        .flat_map(|(node, report)| report.events.iter().map(move |event| (*node, event)));
     let mut all: Vec<(u64, &Event)> =
         all.filter(|(_, event)| selected_kind.is_none_or(|kind| event.kind() == kind)).collect();
     all.sort_by_key(|(node, event)| (event.at_ms, *node));
     let mut merged: Vec<MergedEvent> = Vec::new();
     for (node, event) in all {
-        let recent = merged.iter_mut().rev().take_while(|merged| event.at_ms - merged.event.at_ms <= MERGE_WINDOW_MS);
+        let recent =
+            merged.iter_mut().rev().take_while(|merged| event.at_ms - merged.event.at_ms <= MERGE_WINDOW_MS);
         // If one node reports an event twice, it happened twice.
-        let duplicate = recent.into_iter().find(|merged| merged.event.text == event.text && !merged.observers.contains(&node));
+        let duplicate = recent
+            .into_iter()
+            .find(|merged| merged.event.text == event.text && !merged.observers.contains(&node));
         match duplicate {
             Some(merged) => {
                 merged.observers.insert(node);
@@ -114,7 +120,8 @@ mod tests {
         ];
         let cluster_report = ClusterReport { reports, ..ClusterReport::default() };
         let merged = latest_first(&cluster_report, None);
-        let merged: Vec<_> = merged.iter().map(|merged| (merged.event.at_ms, merged.observers.len())).collect();
+        let merged: Vec<_> =
+            merged.iter().map(|merged| (merged.event.at_ms, merged.observers.len())).collect();
         assert_eq!(merged, [(90_000, 1), (60_000, 1), (1_000, 2)]);
         assert!(latest_first(&cluster_report, Some(EventKind::Order)).is_empty());
     }

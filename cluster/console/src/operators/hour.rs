@@ -43,7 +43,11 @@ pub(super) fn rate(samples: &[Sample], count: impl Fn(&Sample) -> u64) -> u64 {
 /// Formats a value given in tenths. A small bank has less than one payment per second.
 pub(super) fn tenths(value: u64) -> String {
     let integer_part = count(value / 10);
-    if value < 100 && !value.is_multiple_of(10) { format!("{integer_part}.{}", value % 10) } else { integer_part }
+    if value < 100 && !value.is_multiple_of(10) {
+        format!("{integer_part}.{}", value % 10)
+    } else {
+        integer_part
+    }
 }
 
 /// Returns the maximum over the samples.
@@ -63,8 +67,9 @@ pub(super) fn combined_chart(
     join: impl Fn(u64, u64) -> u64,
 ) -> Markup {
     let minutes = minutes(reports);
-    let combined_value =
-        |minute: &u64| signed(reports.iter().map(|(_, report)| metric(report, *minute, &extract)).fold(0, &join));
+    let combined_value = |minute: &u64| {
+        signed(reports.iter().map(|(_, report)| metric(report, *minute, &extract)).fold(0, &join))
+    };
     let series = [Series { name: String::new(), values: minutes.iter().map(combined_value).collect() }];
     draw((title, format_value), &minutes, &series)
 }

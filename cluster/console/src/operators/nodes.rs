@@ -1,14 +1,14 @@
 //! The nodes and shards page: membership, leaders, replication lag, the last hour's metrics, and operator
 //! actions.
 
-use super::{hour, capacity};
-use crate::layout::{self, TableColumn, Severity, choice, field, form, message};
-use crate::session::Session;
+use super::{capacity, hour};
 use crate::i18n::Operators;
+use crate::layout::{self, Severity, TableColumn, choice, field, form, message};
+use crate::session::Session;
 use fen_access::role::Permission;
-use fen_api::report::ClusterReport;
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::problems::name;
+use fen_api::report::ClusterReport;
 use fen_api::wire;
 use fen_terms::shown::count;
 use maud::{Markup, html};
@@ -53,7 +53,8 @@ fn nodes(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
     let rows = cluster_status.reply.nodes.iter().map(|node| {
         let health = cluster_status.healths.iter().find(|health| health.node == node.id);
         let error = cluster_status.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id);
-        let release = cluster_status.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
+        let release =
+            cluster_status.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
         let leads = cluster_status.groups.iter().filter(|group| group.leader == node.id);
         let leads: Vec<String> = leads.map(|group| name(group.group)).collect();
         let or_dash = |value: Option<String>| html! { (value.unwrap_or_else(|| "–".to_owned())) };
@@ -68,7 +69,9 @@ fn nodes(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
             or_dash(health.map(|health| format!("{} MiB", count(health.memory_bytes >> 20)))),
             or_dash(health.map(|health| format!("{} GiB", count(health.disk_free_bytes >> 30)))),
             or_dash(health.map(|health| format!("{} ms", health.clock_ahead_ms))),
-            or_dash(health.and_then(|health| Some(format!("{} {}", health.certificate_days?, messages.days)))),
+            or_dash(
+                health.and_then(|health| Some(format!("{} {}", health.certificate_days?, messages.days))),
+            ),
             html! { span.day { (node.client_address) ", " } span.day { (node.peer_address) } },
         ]
     });

@@ -1,15 +1,15 @@
 //! The cluster overview page: whether transfers can commit, and what to do first if something is wrong.
 
-use super::hour;
 use super::capacity::DiskGrowth;
+use super::hour;
 use crate::error::Error;
+use crate::i18n::Operators;
 use crate::layout::{self, Severity, items, message};
 use crate::session::Session;
-use crate::i18n::Operators;
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
-use fen_api::report::{ClusterReport, NodeReport};
 use fen_api::cluster_status::ClusterStatus;
+use fen_api::report::{ClusterReport, NodeReport};
 use fen_book::BusinessDate;
 use fen_book::batches::{BatchEntry, BatchState};
 use fen_terms::Day;
@@ -63,7 +63,12 @@ fn disk_days(cluster_report: &ClusterReport) -> Option<u64> {
 }
 
 /// Renders the current problems, most severe first, each with its remedy.
-fn alerts(session: &Session, messages: &Operators, cluster_status: &ClusterStatus, disk_soon: Option<u64>) -> Markup {
+fn alerts(
+    session: &Session,
+    messages: &Operators,
+    cluster_status: &ClusterStatus,
+    disk_soon: Option<u64>,
+) -> Markup {
     let problems = cluster_status.troubles();
     html! {
         @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {

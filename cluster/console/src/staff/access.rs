@@ -3,15 +3,15 @@
 use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
-use crate::layout::{self, TableColumn, Severity, list};
+use crate::i18n::{Staff, fill};
+use crate::layout::{self, Severity, TableColumn, list};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{Staff, fill};
 use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use fen_access::Operation;
 use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
-use fen_access::request::{AccessReply, ProposalEffect, Request, ProposalView};
+use fen_access::request::{AccessReply, ProposalEffect, ProposalView, Request};
 use fen_api::Client;
 use maud::{Markup, html};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -53,9 +53,8 @@ pub(super) async fn attach_reason(session: &Session, rejected: &Error, reason: &
 pub(super) async fn proposals(session: Session) -> PageResult {
     let messages = &session.messages().staff;
     let Some(client) = cluster(&session) else {
-        return Ok(
-            layout::page(&session, messages.proposals, &html! { p { (messages.no_approvals) } }).into_response()
-        );
+        return Ok(layout::page(&session, messages.proposals, &html! { p { (messages.no_approvals) } })
+            .into_response());
     };
     let AccessReply::Proposals(mut all) = send_request(client, &Request::Proposals).await? else {
         return Err(unexpected_reply(messages));
@@ -159,14 +158,18 @@ pub(super) async fn decide(Path((id, verb)): Path<(u64, String)>, form: PostedFo
         "reason" => Request::Reason { id, reason: form.text("reason").to_owned() },
         _ => return Err(Error::no_page()),
     };
-    let AccessReply::Done { text } = send_request(client, &request).await? else { return Err(unexpected_reply(messages)) };
+    let AccessReply::Done { text } = send_request(client, &request).await? else {
+        return Err(unexpected_reply(messages));
+    };
     Ok(redirect_with_flash(session, &format!("/console/proposals#{id}"), &text))
 }
 
 pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
     let messages = &session.messages().staff;
     let Some(client) = cluster(&session) else {
-        return Ok(layout::page(&session, messages.audit, &html! { p { (messages.no_audit) } }).into_response());
+        return Ok(
+            layout::page(&session, messages.audit, &html! { p { (messages.no_audit) } }).into_response()
+        );
     };
     let text = |name: &str| query_param(&params, name).to_owned();
     let who = match text("who") {
@@ -182,7 +185,8 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
     let (op, from, to) = (text("op"), text("from"), text("to"));
     let query = AuditQuery { who, op, from, to, about, limit, ..AuditQuery::default() };
     let request = Request::AuditOfAll(query);
-    let AccessReply::AuditOfAll { mut lines, silent: unresponsive } = send_request(client, &request).await? else {
+    let AccessReply::AuditOfAll { mut lines, silent: unresponsive } = send_request(client, &request).await?
+    else {
         return Err(unexpected_reply(messages));
     };
     lines.reverse();
@@ -191,7 +195,11 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
     let (changes, reads): (Vec<AuditEntry>, Vec<AuditEntry>) =
         lines.into_iter().partition(AuditEntry::is_change);
     let mut operations: Vec<(String, String)> = vec![(String::new(), messages.every_operation.to_owned())];
-    operations.extend(Operation::ALL.iter().map(|operation| (operation.name().to_owned(), show::display_term(operation.name()))));
+    operations.extend(
+        Operation::ALL
+            .iter()
+            .map(|operation| (operation.name().to_owned(), show::display_term(operation.name()))),
+    );
     let body = html! {
         form method="get" action="/console/audit" {
             (layout::optional(messages.user, "who", "text", query_param(&params, "who")))
@@ -220,8 +228,16 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
 }
 
 fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
-    let columns = [messages.when, messages.user, messages.operation, messages.about, messages.outcome, messages.audit_reason, messages.node]
-        .map(TableColumn::Text);
+    let columns = [
+        messages.when,
+        messages.user,
+        messages.operation,
+        messages.about,
+        messages.outcome,
+        messages.audit_reason,
+        messages.node,
+    ]
+    .map(TableColumn::Text);
     let row = |entry: &AuditEntry| {
         let at = entry.at.get(..19).unwrap_or(&entry.at).replace('T', " ");
         vec![

@@ -3,21 +3,21 @@
 use super::agreements::{self, AccountAgreements, AccountContext};
 use super::cash;
 use super::deposit_products;
-use super::forms::{FieldKind, PageResult, FormInput};
 use super::documents;
+use super::forms::{FieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, path_id, query_param};
 use super::standing;
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
-use crate::layout::{self, TableColumn, Severity, items, list};
+use crate::i18n::{MessageCatalog, Staff, fill};
+use crate::layout::{self, Severity, TableColumn, items, list};
 use crate::session::Session;
-use crate::i18n::{Staff, MessageCatalog, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{AccountFlags, AccountId, Balances, Position, Transfer, TransferFlags, TransferId};
-use fen_connection::{ConnectionError, Connection};
-use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementQuery, StatementLine};
+use fen_connection::{Connection, ConnectionError};
+use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery};
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
@@ -66,7 +66,10 @@ struct StatementPage {
 }
 
 /// Fetches an account's balances and pending transfers.
-fn load_position(connection: &dyn Connection, account: AccountId) -> Result<Option<PositionWithReservations>, ConnectionError> {
+fn load_position(
+    connection: &dyn Connection,
+    account: AccountId,
+) -> Result<Option<PositionWithReservations>, ConnectionError> {
     let Some(position) = connection.position(account)? else { return Ok(None) };
     let ids: Vec<TransferId> = position.pendings.iter().map(|pending| pending.id).collect();
     let reservations = if ids.is_empty() { Vec::new() } else { connection.transfers(ids)? };
@@ -87,11 +90,15 @@ async fn load_view(session: &Session, page: StatementPage) -> Result<Option<Acco
     let (account_state, statement_page, latest, agreed, today) = tokio::try_join!(
         session.query(move |connection| load_position(connection, account)),
         session.query(move |connection| connection.statement(request, page.after)),
-        session.query(move |connection| connection.statement(StatementQuery { limit: CHART_ENTRIES, ..request }, None)),
+        session
+            .query(move |connection| connection
+                .statement(StatementQuery { limit: CHART_ENTRIES, ..request }, None)),
         session.query(move |connection| AccountAgreements::of(connection, account)),
         session.query(move |connection| Ok(connection.day_end_status()?.business_date)),
     )?;
-    let Some(((position, reservations), (statement, next))) = account_state.zip(statement_page) else { return Ok(None) };
+    let Some(((position, reservations), (statement, next))) = account_state.zip(statement_page) else {
+        return Ok(None);
+    };
     let latest = latest.map(|(statement, _)| statement.lines).unwrap_or_default();
     Ok(Some(AccountView { position, statement, next, latest, reservations, agreed, today }))
 }
@@ -118,9 +125,9 @@ fn callers(
 fn period(query: &PageQuery) -> Result<Period, Error> {
     let bound = |name: &str, default: Day| match query_param(query, name) {
         "" => Ok(BusinessDate::new(default.number())),
-        text => Day::parse(text)
-            .map(|day| BusinessDate::new(day.number()))
-            .ok_or_else(|| Error::bad_request(format!("{name}: {}", MessageCatalog::current().staff.invalid_date))),
+        text => Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| {
+            Error::bad_request(format!("{name}: {}", MessageCatalog::current().staff.invalid_date))
+        }),
     };
     if query_param(query, "from").is_empty() && query_param(query, "to").is_empty() {
         return Ok(Period::All);
@@ -128,7 +135,11 @@ fn period(query: &PageQuery) -> Result<Period, Error> {
     Ok(Period::Booked { first: bound("from", Day::MIN)?, last: bound("to", Day::MAX)? })
 }
 
-pub(super) async fn page(session: Session, Path(account_param): Path<String>, query: PageQuery) -> PageResult {
+pub(super) async fn page(
+    session: Session,
+    Path(account_param): Path<String>,
+    query: PageQuery,
+) -> PageResult {
     let (strings, started) = (&session.messages().staff, Instant::now());
     let account = AccountId::new(path_id(&account_param)?);
     let after = Some(query_param(&query, "after").to_owned()).filter(|after| !after.is_empty());
@@ -142,7 +153,8 @@ pub(super) async fn page(session: Session, Path(account_param): Path<String>, qu
         session.slow_lookup((name, started), move |connection| callers(connection, account, &lines))
     );
     let lookup = lookup.ok();
-    let callers = lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(callers, _)| &**callers);
+    let callers =
+        lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(callers, _)| &**callers);
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
     let (entries, instructions) = tokio::join!(
         statement(&session, &view.statement, (&cash, callers)),
@@ -348,8 +360,11 @@ fn reservations(session: &Session, view: &AccountView) -> Markup {
     let rows = pendings.iter().zip(&view.reservations).map(|(pending, transfer)| {
         let side =
             |of: fn(&Transfer) -> AccountId| transfer.as_ref().map(|transfer| show::account(of(transfer)));
-        let until =
-            if pending.expires_at.is_zero() { String::new() } else { format_timestamp(pending.expires_at.get()) };
+        let until = if pending.expires_at.is_zero() {
+            String::new()
+        } else {
+            format_timestamp(pending.expires_at.get())
+        };
         vec![
             html! { @if let Some(transfer) = transfer { (show::transfer(transfer)) } },
             side(|transfer| transfer.debit_account_id).unwrap_or_default(),
@@ -381,8 +396,10 @@ fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {
 
 /// Returns the download links for the displayed period.
 fn statement_files(session: &Session, account: &str, query: &PageQuery) -> [(String, &'static str); 2] {
-    let (from, to, strings) = (query_param(query, "from"), query_param(query, "to"), &session.messages().people);
-    let file = |extension: &str| format!("/console/accounts/{account}/statement.{extension}?from={from}&to={to}");
+    let (from, to, strings) =
+        (query_param(query, "from"), query_param(query, "to"), &session.messages().people);
+    let file =
+        |extension: &str| format!("/console/accounts/{account}/statement.{extension}?from={from}&to={to}");
     [(file("pdf"), strings.statement_pdf), (file("csv"), strings.statement_csv)]
 }
 

@@ -1,23 +1,26 @@
 //! An account's agreements: interest, overdraft limit, spending rule and holds.
 
 use super::deposit_products;
-use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
+use super::forms::{
+    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    rejected, run_action,
+};
 use super::show::{self, path_id};
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, TableColumn, items, table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{Staff, MessageCatalog, fill};
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::{Account, AccountId};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_json::agreement_reply::DepositProductResponse;
 use fen_payments::rules::Rules;
 use fen_terms::shown::{currency, money, unsigned_money};
-use fen_workflows::agreement::{self, DepositResponse, HoldResponse, SpendingRestrictions, RuleResponse};
-use fen_workflows::formatting::{balance, id, parse_id, format_input};
+use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
 use fen_workflows::files;
+use fen_workflows::formatting::{balance, format_input, id, parse_id};
 use fen_workflows::order::{CommandOutcome, execute, short_number};
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -31,7 +34,10 @@ pub(super) struct AccountAgreements {
 
 impl AccountAgreements {
     pub(super) fn of(connection: &dyn Connection, account: AccountId) -> Result<Self, ConnectionError> {
-        let (deposit, purpose) = (agreement::deposit(connection, account)?, agreement::spending_restrictions(connection, account)?);
+        let (deposit, purpose) = (
+            agreement::deposit(connection, account)?,
+            agreement::spending_restrictions(connection, account)?,
+        );
         Ok(Self { deposit, purpose })
     }
 
@@ -70,8 +76,15 @@ enum AgreementForm {
 }
 
 impl AgreementForm {
-    const ALL: [Self; 7] =
-        [Self::OpenDeposit, Self::CloseDeposit, Self::Limit, Self::Rule, Self::EndRule, Self::Hold, Self::ReleaseHold];
+    const ALL: [Self; 7] = [
+        Self::OpenDeposit,
+        Self::CloseDeposit,
+        Self::Limit,
+        Self::Rule,
+        Self::EndRule,
+        Self::Hold,
+        Self::ReleaseHold,
+    ];
 
     /// Returns the name used in the URL and by `fen exec`.
     const fn name(self) -> &'static str {
@@ -123,7 +136,12 @@ pub(super) fn forms(session: &Session, context: &AccountContext<'_>) -> Markup {
     }
 }
 
-fn form(session: &Session, context: &AccountContext<'_>, kind: AgreementForm, previous_input: FormInput<'_>) -> Markup {
+fn form(
+    session: &Session,
+    context: &AccountContext<'_>,
+    kind: AgreementForm,
+    previous_input: FormInput<'_>,
+) -> Markup {
     let (strings, input) = (&session.messages().staff, previous_input);
     let amount = FieldKind::Amount(context.ledger);
     let fields = match kind {
@@ -268,7 +286,8 @@ fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldRe
         TableColumn::Text(strings.action),
     ];
     let row = |hold: &HoldResponse| {
-        let amount = hold.minor().map(|minor| money(context.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
+        let amount =
+            hold.minor().map(|minor| money(context.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
         let release = html! {
             input type="hidden" name="reference" value=(hold.reference);
             button.plain { (strings.release_hold) }
@@ -392,7 +411,8 @@ impl AgreementRequest {
         let payees: Result<Vec<String>, _> = self.values("payees").map(payee).collect();
         let codes = self.values("payee_codes").map(|code| Self::integer::<u16>("payee_codes", code));
         let maximum = self.text("payments_max");
-        let maximum = if maximum.is_empty() { None } else { Some(Self::integer::<u32>("payments_max", maximum)?) };
+        let maximum =
+            if maximum.is_empty() { None } else { Some(Self::integer::<u32>("payments_max", maximum)?) };
         Ok(json!({
             "payees": payees.map_err(|_| FormError::of("payees", strings.invalid_id))?,
             "payee_codes": codes.collect::<Result<Vec<u16>, _>>()?,
@@ -444,7 +464,11 @@ fn set_initial_date(connection: &dyn Connection, command: &mut Value) -> Result<
 }
 
 /// Opens a deposit, so that the account earns interest from now on.
-pub(super) fn open_deposit(connection: &dyn Connection, account: u128, product: &str) -> Result<(), ActionError> {
+pub(super) fn open_deposit(
+    connection: &dyn Connection,
+    account: u128,
+    product: &str,
+) -> Result<(), ActionError> {
     let mut command = json!({"op": "open_deposit", "account_id": account.to_string(), "product_id": product,
         "renews": false});
     set_initial_date(connection, &mut command)?;
@@ -453,9 +477,13 @@ pub(super) fn open_deposit(connection: &dyn Connection, account: u128, product: 
 }
 
 /// Handles a form that creates or ends an agreement.
-pub(super) async fn agree(Path((account, form_name)): Path<(String, String)>, posted: PostedForm) -> PageResult {
+pub(super) async fn agree(
+    Path((account, form_name)): Path<(String, String)>,
+    posted: PostedForm,
+) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
-    let chosen = AgreementForm::ALL.into_iter().find(|kind| kind.name() == form_name).ok_or_else(Error::no_page)?;
+    let chosen =
+        AgreementForm::ALL.into_iter().find(|kind| kind.name() == form_name).ok_or_else(Error::no_page)?;
     let fields = FIELDS.iter().map(|name| (*name, posted.text(name).to_owned())).collect();
     let request = AgreementRequest { kind: chosen, account: path_id(&account)?, form: posted.id()?, fields };
     let number = request.account;
@@ -491,7 +519,8 @@ pub(super) async fn agree(Path((account, form_name)): Path<(String, String)>, po
             let (ledger, limit) =
                 position.map_or((0, 0), |position| (position.account.ledger.get(), position.limit.get()));
             let products = deposit_products::cached(session).await;
-            let context = AccountContext { account: &account, ledger, limit, agreed: &agreed, products: &products };
+            let context =
+                AccountContext { account: &account, ledger, limit, agreed: &agreed, products: &products };
             let form = html! {
                 (show::account_summary(session, number).await)
                 (form(session, &context, chosen, FormInput::resubmitted(&posted, &error)))

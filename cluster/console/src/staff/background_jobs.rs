@@ -10,7 +10,7 @@ use fen_book::batches::BatchEntry;
 use fen_connection::Connection;
 use fen_payments::run_at_low_priority;
 use fen_workflows::day_end::{self, DayEndProgress};
-use fen_workflows::files::{PaymentFiles, LoadedRules};
+use fen_workflows::files::{LoadedRules, PaymentFiles};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -144,7 +144,8 @@ impl BackgroundJobs {
             match closed {
                 Ok(progress) => report_progress(&progress, None),
                 Err(error) => {
-                    let last_progress = jobs.day_end_job().map(|day_end_job| day_end_job.progress).unwrap_or_default();
+                    let last_progress =
+                        jobs.day_end_job().map(|day_end_job| day_end_job.progress).unwrap_or_default();
                     report_progress(&last_progress, Some(JobState::Stopped(error.to_string())));
                 }
             }

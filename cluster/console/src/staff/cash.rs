@@ -7,7 +7,7 @@ use crate::layout;
 use crate::session::Session;
 use crate::sum_cache::Freshness;
 use fen_book::{Account, AccountFlags, AccountId};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_ledger::{AccountSearch, Direction, Period};
 use fen_workflows::formatting::id;
 use maud::{Markup, html};

@@ -1,18 +1,21 @@
 //! The customer page: accounts, loans, and forms to open an account and disburse a loan.
 
-use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
+use super::forms::{
+    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    rejected, run_action,
+};
 use super::show::{self, path_id};
 use super::{agreements, deposit_products, details, lending, products};
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn, list};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{MessageCatalog, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{Account, AccountId};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerDetails, DetailField};
 use fen_terms::Currency;
 use fen_terms::shown::{currency, money, unsigned_money};
@@ -40,7 +43,8 @@ pub(super) async fn page(session: Session, Path(customer_id): Path<String>) -> P
     let strings = &session.messages().staff;
     let customer_id = customer::of(path_id(&customer_id)?);
     let (accounts, loans) = session.query(move |connection| load_accounts(connection, customer_id)).await?;
-    let details = session.query_customers(move |file| file.details(customer_id)).await.ok().flatten().flatten();
+    let details =
+        session.query_customers(move |file| file.details(customer_id)).await.ok().flatten().flatten();
     if accounts.is_empty() && details.is_none() {
         return Err(Error::not_found(fill(strings.no_customer, &[&customer_id])));
     }
@@ -161,8 +165,13 @@ impl AccountOpeningForm {
         let currency = Currency::from_code(&self.currency.to_uppercase());
         let currency = currency.filter(|currency| currency.replaced_by().is_none());
         let ledger = currency.ok_or_else(|| FormError::of("currency", strings.invalid_currency))?.number();
-        if let Some((_, product_ledger)) = self.product.as_ref().filter(|(_, product_ledger)| *product_ledger != ledger) {
-            let message = fill(MessageCatalog::current().people.product_currency_differs, &[&self::currency(*product_ledger)]);
+        if let Some((_, product_ledger)) =
+            self.product.as_ref().filter(|(_, product_ledger)| *product_ledger != ledger)
+        {
+            let message = fill(
+                MessageCatalog::current().people.product_currency_differs,
+                &[&self::currency(*product_ledger)],
+            );
             return Err(FormError::of("product_id", message).into());
         }
         let limit = if self.limit.is_empty() { 0 } else { forms::amount(&self.limit, "limit", ledger)? };
@@ -209,7 +218,9 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     let needs_details = customer.is_none() && session.customers.is_some() && may_open;
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
     let (customer_details, opened) = match customer_details {
-        Ok(customer_details) => (customer_details, run_action(session, move |connection| opening.open(connection)).await?),
+        Ok(customer_details) => {
+            (customer_details, run_action(session, move |connection| opening.open(connection)).await?)
+        }
         Err(error) => (None, Err(error)),
     };
     match opened {

@@ -1,14 +1,14 @@
 //! The day-end page: a preview, the progress and the result of closing a business day.
 
-use super::forms::{self, PageResult, FormError, rejected};
+use super::background_jobs::{BackgroundJobs, DayEndJob, JobState};
 use super::files;
+use super::forms::{self, FormError, PageResult, rejected};
 use super::show;
-use super::background_jobs::{JobState, DayEndJob, BackgroundJobs};
 use crate::error::Error;
-use crate::layout::{self, TableColumn, Severity, items, table};
+use crate::i18n::{Staff, fill};
+use crate::layout::{self, Severity, TableColumn, items, table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{Staff, fill};
 use axum::Extension;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
@@ -104,9 +104,13 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
     let (through, today) =
         (show::date(closing.through), progress.business_date.map(show::date).unwrap_or_default());
     let (tone, message) = match (&closing.state, progress.rejection) {
-        (Some(JobState::Running), _) if today.is_empty() => (Severity::Warning, fill(strings.day_end_started, &[&through])),
+        (Some(JobState::Running), _) if today.is_empty() => {
+            (Severity::Warning, fill(strings.day_end_started, &[&through]))
+        }
         (Some(JobState::Running), _) => (Severity::Warning, fill(strings.closing, &[&through, &today])),
-        (Some(JobState::Stopped(reason)), _) => (Severity::Error, format!("{} {reason}", strings.day_end_stopped)),
+        (Some(JobState::Stopped(reason)), _) => {
+            (Severity::Error, format!("{} {reason}", strings.day_end_stopped))
+        }
         (None, Some(status)) => (Severity::Error, crate::i18n::rejection(status.name()).1),
         (None, None) => (Severity::Success, fill(strings.closed_days, &[&through, &count(progress.loans)])),
     };
@@ -139,12 +143,19 @@ pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: Po
     };
     if today.is_some_and(|today| through < today) {
         // The form was submitted twice, and the day is already closed.
-        return Ok(redirect_with_flash(session, "/console/day-end", &fill(strings.closed_already, &[&show::date(through)])));
+        return Ok(redirect_with_flash(
+            session,
+            "/console/day-end",
+            &fill(strings.closed_already, &[&show::date(through)]),
+        ));
     }
     let directory = files::directory(session)?;
     let rules = files::load_rules(&directory, "");
     let rules = rules.map_err(|error| Error::bad_request(error.message))?;
-    let message =
-        if jobs.close_days(session, directory, rules, through) { strings.day_end_started } else { strings.day_end_running };
+    let message = if jobs.close_days(session, directory, rules, through) {
+        strings.day_end_started
+    } else {
+        strings.day_end_running
+    };
     Ok(redirect_with_flash(session, "/console/day-end", &fill(message, &[&show::date(through)])))
 }

@@ -1,9 +1,9 @@
 //! Deposit products as presented for selection, by rate and term.
 
+use crate::i18n::{MessageCatalog, fill};
 use crate::session::Session;
 use crate::sum_cache::Freshness;
-use crate::i18n::{MessageCatalog, fill};
-use fen_connection::{ConnectionError, Connection, question};
+use fen_connection::{Connection, ConnectionError, question};
 use fen_json::agreement_reply::DepositProductResponse;
 use fen_terms::shown::{currency, decimal};
 use serde_json::Value;
@@ -35,7 +35,10 @@ fn rates(terms: &Value) -> String {
         [first, .., last] => Some(format!("{} – {}", decimal(first), decimal(last))),
         _ => None,
     };
-    single_rate.map(|rate| decimal(&rate)).or_else(rate_range).map_or_else(String::new, |rates| format!("{rates} %"))
+    single_rate
+        .map(|rate| decimal(&rate))
+        .or_else(rate_range)
+        .map_or_else(String::new, |rates| format!("{rates} %"))
 }
 
 /// Formats the product's fixed term, or returns `None` for an instant-access product.

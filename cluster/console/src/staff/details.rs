@@ -1,12 +1,12 @@
 //! Displays, changes and erases a customer's details in the customer file.
 
-use super::forms::{FieldKind, PageResult, FormInput, FormError, rejected};
+use super::forms::{FieldKind, FormError, FormInput, PageResult, rejected};
 use super::show::path_id;
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, People, fill};
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{People, MessageCatalog, fill};
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_customers::{CustomerDetails, DetailField};
@@ -111,10 +111,15 @@ pub(super) async fn change(Path(customer_param): Path<String>, posted: PostedFor
         Ok(details) => {
             let warning = save(session, customer, details).await?;
             posted.mark_processed();
-            Ok(redirect_with_flash(session, &back, format!("{} {warning}", fill(strings.saved, &[&customer])).trim()))
+            Ok(redirect_with_flash(
+                session,
+                &back,
+                format!("{} {warning}", fill(strings.saved, &[&customer])).trim(),
+            ))
         }
         Err(error) => {
-            let form = form(session, customer, &CustomerDetails::default(), FormInput::resubmitted(&posted, &error));
+            let form =
+                form(session, customer, &CustomerDetails::default(), FormInput::resubmitted(&posted, &error));
             Ok(rejected(session, strings.change, &back, &error, &form))
         }
     }
@@ -128,8 +133,9 @@ pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm
     if let Some(page) = posted.already_processed(&back)? {
         return Ok(page);
     }
-    let unsettled =
-        session.query(move |connection| customer::unsettled(connection, &customer::accounts(connection, number)?)).await?;
+    let unsettled = session
+        .query(move |connection| customer::unsettled(connection, &customer::accounts(connection, number)?))
+        .await?;
     let reason = match unsettled {
         None => {
             session.query_customers(move |file| file.erase(number)).await?;

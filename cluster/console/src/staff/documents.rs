@@ -4,14 +4,17 @@
 use super::forms::PageResult;
 use super::show::{PageQuery, path_id, query_param};
 use crate::error::Error;
-use crate::session::Session;
 use crate::i18n::MessageCatalog;
+use crate::session::Session;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
 use fen_book::{AccountId, TransferId};
-use fen_paper::{Fonts, Language, CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, StatementDays};
+use fen_paper::{
+    CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, Language,
+    StatementDays,
+};
 use fen_terms::Day;
 use maud::{Markup, html};
 
@@ -48,8 +51,9 @@ async fn download(
     let customers = session.customers.clone().filter(|_| session.may(Permission::ReadCustomers));
     let written = session.query(move |books| {
         let write = || -> Result<(String, Vec<u8>), DocumentError> {
-            let settings =
-                files.as_deref().map_or_else(|| Ok(DocumentSettings::default()), DocumentSettings::read_from_dir)?;
+            let settings = files
+                .as_deref()
+                .map_or_else(|| Ok(DocumentSettings::default()), DocumentSettings::read_from_dir)?;
             let source = DocumentSource {
                 connection: books,
                 customers: customers.as_deref(),
@@ -84,7 +88,9 @@ fn parse_file_name(file: &str) -> Result<(&str, DocumentFormat), Error> {
 fn days(query: &PageQuery) -> Result<StatementDays, Error> {
     let day = |name| match query_param(query, name) {
         "" => Ok(None),
-        text => Day::parse(text).map(Some).ok_or_else(|| Error::bad_request(MessageCatalog::current().staff.invalid_date)),
+        text => Day::parse(text)
+            .map(Some)
+            .ok_or_else(|| Error::bad_request(MessageCatalog::current().staff.invalid_date)),
     };
     Ok((day("from")?, day("to")?))
 }
@@ -105,7 +111,10 @@ pub(super) async fn account_document(
 }
 
 /// Serves `schedule.pdf`, `schedule.csv` or `reminder.pdf`.
-pub(super) async fn loan_document(session: Session, Path((loan, file)): Path<(String, String)>) -> PageResult {
+pub(super) async fn loan_document(
+    session: Session,
+    Path((loan, file)): Path<(String, String)>,
+) -> PageResult {
     let loan = path_id(&loan)?;
     match parse_file_name(&file)? {
         ("schedule", format) => download(&session, format, move |source| source.schedule(loan)).await,

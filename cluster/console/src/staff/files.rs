@@ -9,15 +9,15 @@ mod templates;
 
 pub(super) use templates::template;
 
-use super::forms::{PageResult, FormError, rejected};
+use super::background_jobs::{BackgroundJobs, JobState};
+use super::forms::{FormError, PageResult, rejected};
 use super::show;
-use super::background_jobs::{JobState, BackgroundJobs};
 use crate::error::Error;
 use crate::host::Host;
-use crate::layout::{self, TableColumn, Severity, items};
+use crate::i18n::{MessageCatalog, Staff, fill};
+use crate::layout::{self, Severity, TableColumn, items};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{Staff, MessageCatalog, fill};
 use axum::Extension;
 use axum::extract::Path;
 use axum::http::header;
@@ -29,13 +29,13 @@ use fen_book::batches::{BatchEntry, BatchOrder, BatchState};
 use fen_connection::ConnectionError;
 use fen_customers::text_key;
 use fen_ledger::StatementLine;
-use fen_payments::run_at_low_priority;
-use fen_payments::values::currency_code;
 use fen_payments::file_store::{FileStoreError, format_sum};
+use fen_payments::run_at_low_priority;
 use fen_payments::uploads::Uploads;
+use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
+use fen_workflows::files::{DuplicatePolicy, FilesError, LoadedRules, PaymentFiles, ReportFormat, reason};
 use fen_workflows::formatting::{id, ratio};
-use fen_workflows::files::{PaymentFiles, FilesError, ReportFormat, DuplicatePolicy, LoadedRules, reason};
 use fen_workflows::order::new_id;
 use maud::{Markup, html};
 use std::path::PathBuf;
@@ -48,7 +48,10 @@ const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Returns the directory in which this console stores files.
 pub(super) fn directory(session: &Session) -> Result<PathBuf, Error> {
-    session.host.files_directory().ok_or_else(|| Error::not_found(MessageCatalog::current().staff.no_files_here))
+    session
+        .host
+        .files_directory()
+        .ok_or_else(|| Error::not_found(MessageCatalog::current().staff.no_files_here))
 }
 
 /// Runs an action on the bank's payment files on a blocking thread. Files can be large, and payments take
@@ -58,7 +61,9 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
     directory: PathBuf,
     work: impl FnOnce(&PaymentFiles<'_>) -> Result<T, FilesError> + Send + 'static,
 ) -> Result<Result<T, FilesError>, Error> {
-    session.query(move |connection| Ok(run_at_low_priority(|| work(&PaymentFiles::new(connection, directory))))).await
+    session
+        .query(move |connection| Ok(run_at_low_priority(|| work(&PaymentFiles::new(connection, directory)))))
+        .await
 }
 
 /// Converts a payment file error to the error that the page displays.
@@ -96,9 +101,14 @@ pub(super) async fn reasons(
     let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
     let manual_purposes = session.query_customers(move |file| file.purposes(&payments));
     let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
-    let (file_purposes, manual_purposes) = (file_purposes?, manual_purposes.ok().flatten().unwrap_or_default());
+    let (file_purposes, manual_purposes) =
+        (file_purposes?, manual_purposes.ok().flatten().unwrap_or_default());
     let manual_purposes = manual_purposes.into_iter().chain(std::iter::repeat(None));
-    Ok(file_purposes.into_iter().zip(manual_purposes).map(|(file_purpose, manual_purposes)| file_purpose.or(manual_purposes)).collect())
+    Ok(file_purposes
+        .into_iter()
+        .zip(manual_purposes)
+        .map(|(file_purpose, manual_purposes)| file_purpose.or(manual_purposes))
+        .collect())
 }
 
 /// Returns the names of the bank's rule sets, in addition to the default one.
@@ -122,9 +132,8 @@ pub(super) fn load_rules(directory: &std::path::Path, name: &str) -> Result<Load
         _ => return Err(FormError::of("rules", MessageCatalog::current().staff.no_such_rules)),
     };
     match std::fs::read(&path) {
-        Ok(bytes) => {
-            LoadedRules::parse(&bytes).map_err(|message| FormError::of("rules", format!("{}: {message}", path.display())))
-        }
+        Ok(bytes) => LoadedRules::parse(&bytes)
+            .map_err(|message| FormError::of("rules", format!("{}: {message}", path.display()))),
         Err(_) if name.is_empty() => Ok(LoadedRules::default()),
         Err(error) => Err(FormError::of("rules", format!("{}: {error}", path.display()))),
     }
@@ -237,10 +246,9 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
     let (bytes, uploads) = (upload.bytes.clone(), Uploads::in_dir(&directory));
     let checked = with_payment_files(session, directory, move |payment_files| {
         let disk = |error| FilesError::Store(FileStoreError::Io(uploads.path(name), error));
-        let checked = uploads
-            .store(name, &bytes)
-            .map_err(disk)
-            .and_then(|stored| payment_files.check(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty())));
+        let checked = uploads.store(name, &bytes).map_err(disk).and_then(|stored| {
+            payment_files.check(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty()))
+        });
         if checked.is_err() {
             // If this fails, the periodic cleanup removes the upload.
             drop(uploads.remove(name));
@@ -263,7 +271,11 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
 
 /// Returns the acting user: the logged-in user or, for an in-process ledger, the name entered in the form.
 pub(super) fn acting_user(posted: &PostedForm) -> String {
-    if posted.session.principal.is_empty() { posted.text("by").to_owned() } else { posted.session.principal.clone() }
+    if posted.session.principal.is_empty() {
+        posted.text("by").to_owned()
+    } else {
+        posted.session.principal.clone()
+    }
 }
 
 /// Renders a name field if no named user is logged in.
@@ -310,10 +322,13 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
             return Ok(None);
         }
         let id = Some(id.as_str()).filter(|id| !id.is_empty());
-        let entered = payment_files.register(&path, &rules, (&by, id), on_repeats).map(|entered| entered.entry);
+        let entered =
+            payment_files.register(&path, &rules, (&by, id), on_repeats).map(|entered| entered.entry);
         match &entered {
             // A retry may succeed, so keep the upload.
-            Err(FilesError::Books(_) | FilesError::Stopped(_) | FilesError::Store(FileStoreError::Io(..))) => {
+            Err(
+                FilesError::Books(_) | FilesError::Stopped(_) | FilesError::Store(FileStoreError::Io(..)),
+            ) => {
                 return entered.map(Some);
             }
             Err(_rejected) => {}
@@ -352,12 +367,17 @@ fn share(session: &Session, directory: PathBuf, entry: BatchEntry) {
             Ok(missing) => missing.join("; "),
             Err(error) => error.to_string(),
         };
-        tracing::warn!(missing, file = entry.file.message_id, "remittance texts were not distributed to all nodes");
+        tracing::warn!(
+            missing,
+            file = entry.file.message_id,
+            "remittance texts were not distributed to all nodes"
+        );
     });
 }
 
 fn key(text: &str) -> Result<u128, Error> {
-    u128::from_str_radix(text, 16).map_err(|_| Error::not_found(MessageCatalog::current().staff.no_file_of_id))
+    u128::from_str_radix(text, 16)
+        .map_err(|_| Error::not_found(MessageCatalog::current().staff.no_file_of_id))
 }
 
 async fn entry_of(session: &Session, file_param: &str) -> Result<BatchEntry, Error> {
@@ -422,7 +442,12 @@ fn name_or_none<'a>(strings: &'a Staff, name: &'a str) -> &'a str {
     if name.is_empty() { strings.system_user } else { name }
 }
 
-fn decisions(session: &Session, entry: &BatchEntry, file_param: &str, job_state: Option<&JobState>) -> Markup {
+fn decisions(
+    session: &Session,
+    entry: &BatchEntry,
+    file_param: &str,
+    job_state: Option<&JobState>,
+) -> Markup {
     let strings = &session.messages().staff;
     let action = |operation: &str| format!("/console/files/{file_param}/{operation}");
     let is_own = !session.principal.is_empty() && session.principal == entry.file.submitted_by;
@@ -477,12 +502,17 @@ pub(super) async fn decide(
     Ok(redirect_with_flash(session, &format!("/console/files/{file_param}"), &notice))
 }
 
-pub(super) async fn status_report(session: Session, Path((file_param, name)): Path<(String, String)>) -> PageResult {
+pub(super) async fn status_report(
+    session: Session,
+    Path((file_param, name)): Path<(String, String)>,
+) -> PageResult {
     // The file is stored locally, so the ledger does not check read permission for it.
     if !session.may(Permission::ReadFiles)
         && let Ok(principal) = session.principal.parse()
     {
-        return Err(Error::forbidden(Rejection::MissingRole { principal, operation: Operation::ReadFiles }.to_string()));
+        return Err(Error::forbidden(
+            Rejection::MissingRole { principal, operation: Operation::ReadFiles }.to_string(),
+        ));
     }
     let entry = entry_of(&session, &file_param).await?;
     let (form, kind) = match name.as_str() {
@@ -492,7 +522,10 @@ pub(super) async fn status_report(session: Session, Path((file_param, name)): Pa
         _ => return Err(Error::no_page()),
     };
     let file = id(entry.file.key);
-    let written = with_payment_files(&session, directory(&session)?, move |payment_files| payment_files.report(&entry, form)).await?;
+    let written = with_payment_files(&session, directory(&session)?, move |payment_files| {
+        payment_files.report(&entry, form)
+    })
+    .await?;
     let bytes = written.map_err(|cause| page_error(&cause))?;
     let headers = [
         (header::CONTENT_TYPE, kind.to_owned()),

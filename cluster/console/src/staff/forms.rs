@@ -2,17 +2,17 @@
 
 use super::show;
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill, rejection};
 use crate::layout::{self, Severity};
 use crate::posted::PostedForm;
 use crate::session::Session;
-use crate::i18n::{MessageCatalog, fill, rejection};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::formatting::{example, grouped_amount};
-use fen_workflows::order::{OrderError, CommandOutcome};
+use fen_workflows::order::{CommandOutcome, OrderError};
 use maud::{Markup, html};
 
 /// The result of a page or form handler.
@@ -98,7 +98,8 @@ pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> S
 
 /// Parses an id field, such as an account or a loan.
 pub(super) fn id(posted: &PostedForm, field: &str) -> Result<u128, FormError> {
-    show::read(posted.text(field)).map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_id))
+    show::read(posted.text(field))
+        .map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_id))
 }
 
 /// Parses a positive amount as entered by a user into minor units.
@@ -119,7 +120,9 @@ pub(super) fn day(text: &str, field: &str) -> Result<Option<Day>, FormError> {
     if text.is_empty() {
         return Ok(None);
     }
-    Day::parse(text).map(Some).ok_or_else(|| FormError::of(field, MessageCatalog::current().staff.invalid_date))
+    Day::parse(text)
+        .map(Some)
+        .ok_or_else(|| FormError::of(field, MessageCatalog::current().staff.invalid_date))
 }
 
 /// The input type of a field.
@@ -156,7 +159,9 @@ impl<'a> FormInput<'a> {
     }
 
     fn error_for(&self, name: &str) -> Option<&'a str> {
-        self.rejected.filter(|(_, error_for)| error_for.field == name).map(|(_, error_for)| error_for.message.as_str())
+        self.rejected
+            .filter(|(_, error_for)| error_for.field == name)
+            .map(|(_, error_for)| error_for.message.as_str())
     }
 
     /// Renders a required field.
@@ -169,7 +174,13 @@ impl<'a> FormInput<'a> {
         self.input((label, name), kind, initial, false)
     }
 
-    fn input(&self, (label, name): (&str, &str), kind: FieldKind, initial: &str, is_required: bool) -> Markup {
+    fn input(
+        &self,
+        (label, name): (&str, &str),
+        kind: FieldKind,
+        initial: &str,
+        is_required: bool,
+    ) -> Markup {
         let value = self.rejected.map_or(initial, |(posted, _)| posted.text(name));
         let (mode, example) = match kind {
             FieldKind::Text => (None, None),
@@ -245,7 +256,13 @@ pub(super) fn is_confirmed(posted: &PostedForm) -> bool {
 }
 
 /// Renders the page for a rejected form: the reason, and the form again with its input.
-pub(super) fn rejected(session: &Session, title: &str, back: &str, error: &FormError, form: &Markup) -> Response {
+pub(super) fn rejected(
+    session: &Session,
+    title: &str,
+    back: &str,
+    error: &FormError,
+    form: &Markup,
+) -> Response {
     let strings = &session.messages().staff;
     let body = html! {
         (layout::message(Severity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (error.message) } }))

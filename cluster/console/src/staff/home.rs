@@ -1,20 +1,20 @@
 //! The home page of each job: pending work and the most common first actions.
 
-use super::forms::{FieldKind, PageResult, FormInput};
+use super::forms::{FieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
 use super::{customer, files, period, portfolio};
 use crate::error::Error;
+use crate::i18n::fill;
 use crate::jobs::BankJob;
-use crate::layout::{self, TableColumn, Severity, items, list, message};
+use crate::layout::{self, Severity, TableColumn, items, list, message};
 use crate::session::Session;
 use crate::sum_cache::Freshness;
-use crate::i18n::fill;
 use axum::response::{IntoResponse, Redirect};
-use fen_access::request::{AccessReply, Request, ProposalView};
+use fen_access::request::{AccessReply, ProposalView, Request};
 use fen_access::role::Permission;
 use fen_book::AccountId;
 use fen_book::batches::{BatchEntry, BatchState};
-use fen_connection::{ConnectionError, Connection, question};
+use fen_connection::{Connection, ConnectionError, question};
 use fen_json::decisions::DecisionResponse;
 use fen_json::loan_reply::LoanSummary;
 use fen_json::report::sums;
@@ -88,7 +88,8 @@ async fn teller(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().people;
     let pending = approvable_proposals(session).await?;
     let may_approve = session.may(Permission::ReleaseFiles);
-    let files = if may_approve { session.query(|connection| connection.batches(None)).await? } else { Vec::new() };
+    let files =
+        if may_approve { session.query(|connection| connection.batches(None)).await? } else { Vec::new() };
     let files = files.iter().filter(|entry| awaits_approval(entry)).count();
     let recent_customers = session.recent_customers.for_user(&session.principal);
     let open_account_form = customer::open_form(session, None, FormInput::default()).await;
@@ -190,13 +191,15 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
 async fn accounts(session: &Session) -> Result<Markup, Error> {
     let (labels, staff) = (&session.messages().people, &session.messages().staff);
     let day = session.query(|connection| connection.day_end_status()).await?;
-    let format_date = |date: Option<_>| html! { (date.map_or_else(|| staff.none_yet.to_owned(), show::date)) };
+    let format_date =
+        |date: Option<_>| html! { (date.map_or_else(|| staff.none_yet.to_owned(), show::date)) };
     let dates = [
         (staff.business_date, format_date(day.business_date)),
         (staff.closed_through, format_date(day.last_closed.map(|(date, _)| date))),
     ];
-    let sum =
-        session.sum("trial balance None", Freshness::UntilChanged, |connection| connection.trial_balance(None)).await?;
+    let sum = session
+        .sum("trial balance None", Freshness::UntilChanged, |connection| connection.trial_balance(None))
+        .await?;
     Ok(html! {
         (items(&dates))
         (show::cached_aggregate("sums", &sum, |lines| {
@@ -213,7 +216,8 @@ async fn payment_files(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().people;
     let mut entries = session.query(|connection| connection.batches(None)).await?;
     entries.sort_by_key(|entry| Reverse(entry.submitted_at));
-    let (pending, others): (Vec<BatchEntry>, Vec<BatchEntry>) = entries.into_iter().partition(awaits_approval);
+    let (pending, others): (Vec<BatchEntry>, Vec<BatchEntry>) =
+        entries.into_iter().partition(awaits_approval);
     let others: Vec<BatchEntry> = others.into_iter().take(RECENT_FILES_MAX).collect();
     Ok(html! {
         @if session.may(Permission::SubmitFiles) && session.host.files_directory().is_some() { (files::upload_form(session)) }

@@ -1,12 +1,15 @@
 //! Disburses a loan from the borrower's page.
 
-use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
+use super::forms::{
+    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    rejected, run_action,
+};
 use super::products::{self, Product};
 use super::show::{self, path_id};
+use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{MessageCatalog, fill};
 use axum::extract::Path;
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
@@ -46,7 +49,8 @@ pub(super) fn form(
     let initial = products.first().filter(|_| products.len() == 1).map_or("", |product| product.id.as_str());
     let chosen = input.text("product", initial);
     let is_listed = chosen.is_empty() || products.iter().any(|product| product.id == chosen);
-    let rate_bases = [("year".to_owned(), strings.a_year.to_owned()), ("day".to_owned(), strings.a_day.to_owned())];
+    let rate_bases =
+        [("year".to_owned(), strings.a_year.to_owned()), ("day".to_owned(), strings.a_day.to_owned())];
     let fields = html! {
         (input.choice(strings.to_account, "account", accounts, accounts.first().map_or("", |(id, _)| id)))
         label { span { (strings.product) }
@@ -117,8 +121,8 @@ impl DisbursementRequest {
             }
         }
         let account = connection.account(AccountId::new(self.account))?;
-        let account =
-            account.ok_or_else(|| FormError::of("account", fill(strings.no_account, &[&id(self.account)])))?;
+        let account = account
+            .ok_or_else(|| FormError::of("account", fill(strings.no_account, &[&id(self.account)])))?;
         let ledger = account.ledger.get();
         let minor = forms::amount(&self.amount, "amount", ledger)?;
         let mut command = json!({"op": "disburse", "id": self.event.to_string(),
@@ -157,7 +161,9 @@ pub(super) async fn disburse(Path(customer_param): Path<String>, posted: PostedF
         Err(error) => Err(error),
     };
     match result {
-        Ok((loan, message)) => Ok(redirect_with_flash(session, &format!("/console/loans/{}", id(loan)), &message)),
+        Ok((loan, message)) => {
+            Ok(redirect_with_flash(session, &format!("/console/loans/{}", id(loan)), &message))
+        }
         Err(mut error) => {
             // The form has a single field for both kinds of rate.
             if ["annual_rate", "daily_rate"].contains(&error.field.as_str()) {
@@ -169,7 +175,13 @@ pub(super) async fn disburse(Path(customer_param): Path<String>, posted: PostedF
             let action = format!("/console/customers/{customer}/loans");
             let input = FormInput::resubmitted(&posted, &error);
             let form = form(session, &action, (&accounts, &products), input);
-            Ok(rejected(session, strings.disburse_loan, &format!("/console/customers/{customer}"), &error, &form))
+            Ok(rejected(
+                session,
+                strings.disburse_loan,
+                &format!("/console/customers/{customer}"),
+                &error,
+                &form,
+            ))
         }
     }
 }

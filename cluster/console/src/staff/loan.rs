@@ -1,24 +1,24 @@
 //! The loan page: the amounts owed and their history, the instalments, the events and the available actions.
 
+use super::documents;
 use super::forms::PageResult;
 use super::loan_actions;
-use super::documents;
 use super::show::{self, path_id};
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
+use crate::i18n::{Staff, fill};
 use crate::layout::{self, TableColumn, items, table};
 use crate::session::Session;
-use crate::i18n::{Staff, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::{AccountId, Transfer, TransferId};
-use fen_connection::{ConnectionError, Connection, LoanEventAmounts};
+use fen_connection::{Connection, ConnectionError, LoanEventAmounts};
 use fen_ledger::Direction;
 use fen_terms::shown::{currency, money};
-use fen_workflows::formatting::{id, has_user_id, parse_id};
-use fen_workflows::loan::{LoanResponse, Minor, InstalmentView};
+use fen_workflows::formatting::{has_user_id, id, parse_id};
+use fen_workflows::loan::{InstalmentView, LoanResponse, Minor};
 use fen_workflows::payment::reverse_event;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -42,7 +42,10 @@ pub(super) fn next_due(loan: &LoanResponse) -> Option<&InstalmentView> {
 }
 
 /// Fetches the current state of a loan.
-pub(super) fn load_loan(connection: &dyn Connection, number: u128) -> Result<Option<LoanWithCurrency>, ConnectionError> {
+pub(super) fn load_loan(
+    connection: &dyn Connection,
+    number: u128,
+) -> Result<Option<LoanWithCurrency>, ConnectionError> {
     let Some(loan) = connection.loan(number)? else { return Ok(None) };
     let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
     let ledger = connection.account(account)?.map_or(0, |account| account.ledger.get());
@@ -64,7 +67,8 @@ fn events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
     for posting in postings {
         let name = fen_ledger::loan_posting(&posting).unwrap_or_default();
         let day = explicit_value_date(&posting).map_or_else(String::new, |day| day.to_string());
-        let is_same = |event: &LoanPageEvent| !has_user_id(posting.id) && event.name == name && event.day == day;
+        let is_same =
+            |event: &LoanPageEvent| !has_user_id(posting.id) && event.name == name && event.day == day;
         match events.last_mut().filter(|event| is_same(event)) {
             Some(event) => event.postings.push(posting),
             None => events.push(LoanPageEvent { id: posting.id.get(), name, day, postings: vec![posting] }),
@@ -95,12 +99,15 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
         Ok(Some((view, events, moved)))
     });
     let found = found.await?;
-    let (view, events, moved) = found.ok_or_else(|| Error::not_found(fill(strings.no_loan, &[&loan_param])))?;
+    let (view, events, moved) =
+        found.ok_or_else(|| Error::not_found(fill(strings.no_loan, &[&loan_param])))?;
     // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
     let name = format!("asked for loan {number}, {}", ids.len());
-    let lookup = session.slow_lookup((name, started), move |connection| connection.asked_by(ids.clone())).await.ok();
-    let requesters = lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(names, _)| names.as_slice());
+    let lookup =
+        session.slow_lookup((name, started), move |connection| connection.asked_by(ids.clone())).await.ok();
+    let requesters =
+        lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(names, _)| names.as_slice());
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
     let body = html! {
         (head(strings, &view))

@@ -1,13 +1,16 @@
 //! The actions that a loan officer or teller can perform on a loan. Each form maps to a `fen exec` command.
 
-use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
+use super::forms::{
+    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    rejected, run_action,
+};
 use super::loan::{LoanWithCurrency, load_loan};
 use super::show::{self, path_id};
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{Staff, MessageCatalog, fill};
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_connection::Connection;
@@ -117,7 +120,8 @@ pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
 fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormInput<'_>) -> Markup {
     let strings = &session.messages().staff;
     let (loan, ledger) = (&view.loan, view.ledger);
-    let kinds = [("fee".to_owned(), strings.fee.to_owned()), ("penalty".to_owned(), strings.penalty.to_owned())];
+    let kinds =
+        [("fee".to_owned(), strings.fee.to_owned()), ("penalty".to_owned(), strings.penalty.to_owned())];
     let amount = |initial: &str| input.field(strings.amount, "amount", FieldKind::Amount(ledger), initial);
     let fields = match kind {
         LoanForm::Repay => return repay_form(session, view, input),
@@ -126,7 +130,9 @@ fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormI
             (amount(""))
             (input.optional(strings.from_account, "from", FieldKind::Id, ""))
         },
-        LoanForm::Sell => html! { (input.field(session.messages().people.buyer, "owner", FieldKind::Id, "")) },
+        LoanForm::Sell => {
+            html! { (input.field(session.messages().people.buyer, "owner", FieldKind::Id, "")) }
+        }
         LoanForm::Recover => {
             html! { (amount("")) (input.optional(strings.from_account, "from", FieldKind::Id, "")) }
         }
@@ -250,7 +256,11 @@ impl LoanActionRequest {
     }
 
     /// Submits the command to the ledger.
-    fn submit(&self, connection: &dyn Connection, view: &LoanWithCurrency) -> Result<CommandOutcome, ActionError> {
+    fn submit(
+        &self,
+        connection: &dyn Connection,
+        view: &LoanWithCurrency,
+    ) -> Result<CommandOutcome, ActionError> {
         let (strings, ledger) = (&MessageCatalog::current().staff, view.ledger);
         let (op, fields) = match self.kind {
             LoanForm::Repay => return Ok(self.repayment(ledger)?.send(connection, view.loan.payoff.0)?),
@@ -259,7 +269,8 @@ impl LoanActionRequest {
                 ("prepay", json!({"amount": self.amount(ledger)?, "account_id": payer}))
             }
             LoanForm::Sell => {
-                let owner = show::read(self.text("owner")).map_err(|_| FormError::of("owner", strings.invalid_id))?;
+                let owner =
+                    show::read(self.text("owner")).map_err(|_| FormError::of("owner", strings.invalid_id))?;
                 ("sell", json!({"owner": owner.to_string()}))
             }
             LoanForm::Recover => {
@@ -351,17 +362,24 @@ fn repayment_message(before: &LoanWithCurrency, after: &LoanWithCurrency) -> Str
 
 /// Returns a warning if a repayment exceeds the amount owed.
 async fn overpayment_warnings(session: &Session, loan: u128, input: &str) -> Result<Vec<Markup>, Error> {
-    let Some(view) = session.query(move |connection| load_loan(connection, loan)).await? else { return Ok(Vec::new()) };
+    let Some(view) = session.query(move |connection| load_loan(connection, loan)).await? else {
+        return Ok(Vec::new());
+    };
     let owed = view.loan.payoff.0.unsigned_abs();
-    let is_overpayment = forms::amount(input, "amount", view.ledger).is_ok_and(|minor| minor > owed && owed > 0);
+    let is_overpayment =
+        forms::amount(input, "amount", view.ledger).is_ok_and(|minor| minor > owed && owed > 0);
     let message =
         || html! { (fill(session.messages().people.more_than_owed, &[&show::money(view.ledger, owed)])) };
     Ok(if is_overpayment { vec![message()] } else { Vec::new() })
 }
 
-pub(super) async fn handle_action(Path((loan_param, name)): Path<(String, String)>, posted: PostedForm) -> PageResult {
+pub(super) async fn handle_action(
+    Path((loan_param, name)): Path<(String, String)>,
+    posted: PostedForm,
+) -> PageResult {
     let session = &posted.session;
-    let action_kind = LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
+    let action_kind =
+        LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
     let loan = path_id(&loan_param)?;
     let input = FIELDS.into_iter().map(|field| (field, posted.text(field).to_owned())).collect();
     let back = format!("/console/loans/{}", id(loan));
@@ -376,7 +394,8 @@ pub(super) async fn handle_action(Path((loan_param, name)): Path<(String, String
     let request = LoanActionRequest { kind: action_kind, form: posted.id()?, loan, input };
     let result = run_action(session, move |connection| request.send(connection)).await;
     if let Err(error) = &result
-        && let Some(pending_approval) = super::access::attach_reason(session, error, posted.text("reason")).await
+        && let Some(pending_approval) =
+            super::access::attach_reason(session, error, posted.text("reason")).await
     {
         return Ok(pending_approval);
     }

@@ -3,11 +3,11 @@
 use super::forms::FormError;
 use super::show;
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill};
 use crate::posted::PostedForm;
 use crate::session::Session;
-use crate::i18n::{MessageCatalog, fill};
 use fen_book::{Account, AccountFlags, AccountId};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerRequest, text_key};
 use fen_ledger::{Period, TransferSearch};
 use fen_terms::shown::currency;
@@ -18,7 +18,11 @@ use maud::{Markup, html};
 const NAME_MATCHES_MAX: usize = 20;
 
 /// Returns the customers' accounts that can receive a payment in a currency.
-fn payable(connection: &dyn Connection, customers: &[u64], ledger: u32) -> Result<Vec<Account>, ConnectionError> {
+fn payable(
+    connection: &dyn Connection,
+    customers: &[u64],
+    ledger: u32,
+) -> Result<Vec<Account>, ConnectionError> {
     let mut found = Vec::new();
     for number in customers {
         let accounts = customer::accounts(connection, *number)?.into_iter();
@@ -35,7 +39,8 @@ pub(super) async fn resolve(posted: &PostedForm) -> Result<Result<u128, FormErro
     let ledger = posted.number("ledger").unwrap_or(0);
     let number = show::read(entered).ok();
     let customers = if let Some(number) = number {
-        let is_account = session.query(move |connection| connection.account(AccountId::new(number))).await?.is_some();
+        let is_account =
+            session.query(move |connection| connection.account(AccountId::new(number))).await?.is_some();
         if is_account || number >> 64 != 0 {
             return Ok(Ok(number));
         }

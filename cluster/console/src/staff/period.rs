@@ -1,10 +1,13 @@
 //! Closes a month or a quarter. Afterwards no entry can have a value date in that period.
 
-use super::forms::{self, FieldKind, PageResult, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
+use super::forms::{
+    self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected,
+    run_action,
+};
+use crate::i18n::fill;
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::fill;
 use fen_access::role::Permission;
 use fen_book::BusinessDate;
 use fen_terms::Day;
@@ -40,7 +43,10 @@ pub(super) async fn close(posted: PostedForm) -> PageResult {
     let closed = match through {
         Ok(day) => {
             run_action(session, move |connection| {
-                Ok(check_outcome(execute(connection, &json!({"op": "close_period", "through": day.to_string()}))?)?)
+                Ok(check_outcome(execute(
+                    connection,
+                    &json!({"op": "close_period", "through": day.to_string()}),
+                )?)?)
             })
             .await?
         }
@@ -49,7 +55,11 @@ pub(super) async fn close(posted: PostedForm) -> PageResult {
     match closed {
         Ok(outcome) => {
             let message = fill(strings.month_closed, &[&posted.text("through")]);
-            Ok(redirect_with_flash(session, "/console/?as=accounts", &confirmation_message(&outcome, &message)))
+            Ok(redirect_with_flash(
+                session,
+                "/console/?as=accounts",
+                &confirmation_message(&outcome, &message),
+            ))
         }
         Err(error) => {
             let form = form(session, None, FormInput::resubmitted(&posted, &error));

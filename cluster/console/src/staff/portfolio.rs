@@ -5,10 +5,10 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
+use crate::i18n::Staff;
 use crate::layout::{self, TableColumn, items, table};
 use crate::session::Session;
 use crate::sum_cache::Freshness;
-use crate::i18n::Staff;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::Transfer;
@@ -88,8 +88,9 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
         if !shows_loans {
             return Ok(None);
         }
-        let found =
-            session.sum("lately", Freshness::UntilChanged, |connection| customer::recent_disbursements(connection, RECENT_DISBURSEMENTS));
+        let found = session.sum("lately", Freshness::UntilChanged, |connection| {
+            customer::recent_disbursements(connection, RECENT_DISBURSEMENTS)
+        });
         found.await.map(Some)
     };
     let (portfolio, recent) = try_join(portfolio, recent).await?;
@@ -110,7 +111,8 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
 /// Renders the number of overdue loans by days past due.
 pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
     let strings = &session.messages().staff;
-    let sum = session.sum("portfolio", Freshness::UntilChanged, |by_currency| by_currency.portfolio()).await?;
+    let sum =
+        session.sum("portfolio", Freshness::UntilChanged, |by_currency| by_currency.portfolio()).await?;
     let columns = [
         TableColumn::Text(strings.currency),
         TableColumn::Text(strings.days_past_due_column),
@@ -148,7 +150,8 @@ pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
 /// Renders the portfolio of one product or of all products.
 fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Markup {
     let mut by_currency: BTreeMap<u32, CurrencyTotals> = BTreeMap::new();
-    let is_selected = |product: &&ProductPortfolio| selected.is_none_or(|selected| product.product_id == selected);
+    let is_selected =
+        |product: &&ProductPortfolio| selected.is_none_or(|selected| product.product_id == selected);
     for product in portfolio.products.iter().filter(is_selected).filter(|product| is_used(product)) {
         by_currency.entry(product.ledger.get()).or_default().add_product(product);
     }
@@ -223,8 +226,10 @@ fn slices(
         name: name.to_owned(),
         values: slices.iter().map(|slice| of(slice).get()).collect(),
     };
-    let series =
-        [series(strings.principal, |slice| slice.principal), series(strings.provisions, |slice| slice.provision)];
+    let series = [
+        series(strings.principal, |slice| slice.principal),
+        series(strings.provisions, |slice| slice.provision),
+    ];
     let columns = [
         TableColumn::Text(head),
         TableColumn::Number(strings.open_loans),

@@ -4,19 +4,19 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, path_id, query_param};
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
-use crate::layout::{self, TableColumn, Severity, items, table};
+use crate::i18n::{MessageCatalog, Staff, fill};
+use crate::layout::{self, Severity, TableColumn, items, table};
 use crate::session::Session;
 use crate::sum_cache::{CachedSum, Freshness};
-use crate::i18n::{Staff, MessageCatalog, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
 use fen_terms::shown::{currency, decimal, money, unsigned_money};
 use fen_terms::{
     Accrual, Amortisation, Currency, DayCount, InterestMethod, Money, Schedule, Terms, schedule,
 };
-use fen_workflows::formatting::{id, format_input};
+use fen_workflows::formatting::{format_input, id};
 use fen_workflows::loan::annual_cost;
 use maud::{Markup, html};
 use serde_json::{Map, Value, json};
@@ -219,9 +219,9 @@ fn format_term(ledger: u32, name: &str, value: &Value) -> String {
             items.iter().map(|item| format_term(ledger, name, item)).collect::<Vec<_>>().join(", ")
         }
         Value::Object(fields) => {
-            let fields = fields
-                .iter()
-                .map(|(name, value)| format!("{}: {}", show::display_term(name), format_term(ledger, name, value)));
+            let fields = fields.iter().map(|(name, value)| {
+                format!("{}: {}", show::display_term(name), format_term(ledger, name, value))
+            });
             fields.collect::<Vec<_>>().join(", ")
         }
         Value::Null | Value::Number(_) => value.to_string(),
@@ -275,7 +275,9 @@ fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<
     let value_of = |(name, default): (&'static str, &str)| {
         let default = if name == "disbursed_on" { today } else { default };
         let text = match query_param(query, name) {
-            "" if query_param(query, "calculate").is_empty() => specified(name).unwrap_or_else(|| default.to_owned()),
+            "" if query_param(query, "calculate").is_empty() => {
+                specified(name).unwrap_or_else(|| default.to_owned())
+            }
             text => text.to_owned(),
         };
         (name, text)
@@ -284,9 +286,13 @@ fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<
 }
 
 /// Builds the terms in the format that `fen schedule` accepts.
-fn as_terms(fields: &[(&'static str, String)], product: Option<&Value>) -> Result<(Terms, Currency), FieldError> {
-    let text =
-        |name: &str| fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str());
+fn as_terms(
+    fields: &[(&'static str, String)],
+    product: Option<&Value>,
+) -> Result<(Terms, Currency), FieldError> {
+    let text = |name: &str| {
+        fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str())
+    };
     let specified = |name: &str| Some(text(name)).filter(|text| !text.is_empty());
     let rate = if text("rate_per") == "day" { "daily_rate" } else { "annual_rate" };
     let unit = Currency::from_code(&text("currency").to_uppercase()).map_or(2, Currency::decimals);
@@ -305,8 +311,8 @@ fn as_terms(fields: &[(&'static str, String)], product: Option<&Value>) -> Resul
         }
     }
     let terms = terms.to_string();
-    let json =
-        fen_json::parse(&terms).map_err(|error| FieldError { field: String::new(), reason: error.to_string() })?;
+    let json = fen_json::parse(&terms)
+        .map_err(|error| FieldError { field: String::new(), reason: error.to_string() })?;
     fen_json::terms::terms(&json)
 }
 
@@ -337,8 +343,9 @@ pub(super) async fn calculator(session: Session, query: PageQuery) -> PageResult
 }
 
 fn calculator_form(strings: &Staff, fields: &[(&'static str, String)], product: &str) -> Markup {
-    let text =
-        |name: &str| fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str());
+    let text = |name: &str| {
+        fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str())
+    };
     let options = |names: Vec<&str>| -> Vec<(String, String)> {
         names.into_iter().map(|name| (name.to_owned(), show::display_term(name))).collect()
     };

@@ -11,15 +11,15 @@ use axum::response::{IntoResponse, Redirect};
 use fen_access::role::Permission;
 use fen_book::batches::BatchEntry;
 use fen_book::{Account, AccountId, Transfer, TransferId};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_customers::{DetailField, FoundCustomer};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Direction, Period, TransferSearch};
-use fen_payments::texts::{SearchCursor, SearchTerms, RemittanceInfo};
+use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
 use fen_terms::shown::currency;
 use fen_workflows::customer;
-use fen_workflows::formatting::{balance, id};
 use fen_workflows::files::{PaymentFiles, on_one_line};
+use fen_workflows::formatting::{balance, id};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 
@@ -40,7 +40,11 @@ struct SearchResults {
     files: Vec<BatchEntry>,
 }
 
-fn find(connection: &dyn Connection, text: &str, may_see_files: bool) -> Result<SearchResults, ConnectionError> {
+fn find(
+    connection: &dyn Connection,
+    text: &str,
+    may_see_files: bool,
+) -> Result<SearchResults, ConnectionError> {
     let mut found = SearchResults::default();
     if may_see_files {
         found.files = connection.batches(Some(text.to_owned()))?;
@@ -182,7 +186,8 @@ async fn by_text(session: &Session, text: &str, from: Option<SearchCursor>) -> R
         let ids = found.payments.iter().map(|(id, _)| TransferId::new(*id)).collect();
         // Rejected items are not in the ledger.
         let posted = connection.transfers(ids)?.into_iter().zip(&found.payments);
-        let payments = posted.filter_map(|(transfer, (_, remittance))| Some((transfer?, remittance_line(remittance))));
+        let payments =
+            posted.filter_map(|(transfer, (_, remittance))| Some((transfer?, remittance_line(remittance))));
         Ok(TextMatches { payments: payments.collect(), next: found.next })
     });
     found.await

@@ -2,18 +2,18 @@
 
 use super::account::format_timestamp;
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, Severity};
 use crate::names::name_of;
 use crate::session::Session;
 use crate::sum_cache::CachedSum;
-use crate::i18n::{MessageCatalog, fill};
 use axum::extract::Query;
 use fen_book::{AccountId, BusinessDate, Transfer, TransferFlags};
 use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::customer;
 pub(super) use fen_workflows::formatting::money_in as money;
-use fen_workflows::formatting::{balance, id, has_user_id, parse_id};
+use fen_workflows::formatting::{balance, has_user_id, id, parse_id};
 use fen_workflows::language::{Language, term};
 use fen_workflows::loan::LoanResponse;
 use maud::{Markup, html};
@@ -45,7 +45,11 @@ pub(super) fn name(account: u128) -> String {
     if customer == u128::from(u64::MAX) {
         return format!("{BANK}/{suffix}");
     }
-    if customer > 0 && (1..=SHORT_SUFFIX_MAX).contains(&suffix) { format!("{customer}/{suffix}") } else { id(account) }
+    if customer > 0 && (1..=SHORT_SUFFIX_MAX).contains(&suffix) {
+        format!("{customer}/{suffix}")
+    } else {
+        id(account)
+    }
 }
 
 /// Parses an id, including the form that [`name`] writes.
@@ -54,7 +58,8 @@ pub(super) fn read(text: &str) -> Result<u128, String> {
     if let Some(suffix) = bank.and_then(|(_, suffix)| suffix.parse::<u64>().ok()) {
         return Ok(u128::from(u64::MAX) << 64 | u128::from(suffix));
     }
-    let parts = text.split_once('/').map(|(customer, suffix)| (customer.parse::<u64>(), suffix.parse::<u64>()));
+    let parts =
+        text.split_once('/').map(|(customer, suffix)| (customer.parse::<u64>(), suffix.parse::<u64>()));
     match parts {
         Some((Ok(customer), Ok(suffix))) => Ok(u128::from(customer) << 64 | u128::from(suffix)),
         Some((Ok(_) | Err(_), Ok(_) | Err(_))) | None => parse_id(text),
@@ -68,7 +73,8 @@ pub(super) fn link(to: &str, label: &str) -> Markup {
 /// Renders an account with its holder's name, or the role of a control account.
 pub(super) fn account(account: AccountId) -> Markup {
     let holder = customer::of(account.get());
-    let is_customer_account = fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)).is_none();
+    let is_customer_account =
+        fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)).is_none();
     html! {
         (account_link(account))
         @if is_customer_account && holder != u64::MAX { (name_of(holder)) }
@@ -78,7 +84,8 @@ pub(super) fn account(account: AccountId) -> Markup {
 /// Renders an account's holder and balance, for rejection and confirmation pages. Empty if the account cannot
 /// be read.
 pub(super) async fn account_summary(session: &Session, number: u128) -> Markup {
-    let found = session.query(move |connection| connection.account(AccountId::new(number))).await.ok().flatten();
+    let found =
+        session.query(move |connection| connection.account(AccountId::new(number))).await.ok().flatten();
     html! { @if let Some(found) = found {
         p { (account(found.id)) ": " (session.messages().staff.balance) " " b { (balance(&found)) " " (currency(found.ledger.get())) } }
     } }
@@ -204,7 +211,8 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         html! { (strings.released) " " (reservation) }
     } else if let Some(event) = fen_ledger::loan_posting(transfer) {
-        let paid_component = [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(component);
+        let paid_component =
+            [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(component);
         html! {
             (strings.loan) " " (loan(transfer.user_data_128)) " " (display_term(event))
             @if let Some(paid_component) = paid_component { ": " (paid_component) }

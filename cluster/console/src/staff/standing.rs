@@ -1,14 +1,14 @@
 //! Standing instructions of an account: recurring payments that run until they are cancelled.
 
-use super::forms::{self, FieldKind, PageResult, FormInput, FormError, rejected};
 use super::files::{self, acting_user, user_field, with_payment_files};
+use super::forms::{self, FieldKind, FormError, FormInput, PageResult, rejected};
 use super::payee;
 use super::show::{self, path_id};
 use crate::error::Error;
+use crate::i18n::{People, fill};
 use crate::layout::{self, TableColumn, list};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{People, fill};
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::AccountId;
@@ -16,8 +16,8 @@ use fen_book::batches::{Instruction, Which};
 use fen_payments::uploads::Uploads;
 use fen_terms::shown::currency;
 use fen_terms::{Day, Period, PeriodUnit};
-use fen_workflows::formatting::{id, format_input};
 use fen_workflows::files::{FilesError, Recurrence};
+use fen_workflows::formatting::{format_input, id};
 use fen_workflows::order::short_number;
 use maud::{Markup, html};
 use serde_json::json;
@@ -50,8 +50,15 @@ pub(super) async fn active_instructions(session: &Session, account: AccountId) -
         return Vec::new();
     }
     let listing = session.query(|books| books.standing(Which::All)).await.unwrap_or_default();
-    let is_open = |instruction: &Instruction| instruction.cancelled_by.is_empty() && instruction.next_after(listing.begun).is_some();
-    listing.found.iter().filter(|instruction| instruction.debit_account_id == account && is_open(instruction)).cloned().collect()
+    let is_open = |instruction: &Instruction| {
+        instruction.cancelled_by.is_empty() && instruction.next_after(listing.begun).is_some()
+    };
+    listing
+        .found
+        .iter()
+        .filter(|instruction| instruction.debit_account_id == account && is_open(instruction))
+        .cloned()
+        .collect()
 }
 
 pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]) -> Markup {
@@ -68,8 +75,9 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
     ];
     let row = |instruction: &Instruction| {
         let amount = instruction.amount.map(|amount| show::money(instruction.ledger.get(), amount.get()));
-        let period =
-            FREQUENCIES.iter().find(|(_, unit, every)| instruction.every == Period { unit: *unit, every: *every });
+        let period = FREQUENCIES
+            .iter()
+            .find(|(_, unit, every)| instruction.every == Period { unit: *unit, every: *every });
         let cancel = html! {
             input type="hidden" name="name" value=(instruction.name);
             (user_field(session))
@@ -112,7 +120,8 @@ fn item(posted: &PostedForm, from: u128, to: u128) -> Result<(String, Recurrence
     let header = json!({"message_id": name, "initiator": "console"});
     let item = json!({"id": name, "act": "transfer", "debit_account": from.to_string(), "credit_account": to.to_string(),
         "amount": format_input(ledger, amount), "currency": currency(ledger), "remittance": posted.text("purpose")});
-    let frequency = FREQUENCIES.iter().find(|(name, ..)| *name == posted.text("every")).unwrap_or(&FREQUENCIES[0]);
+    let frequency =
+        FREQUENCIES.iter().find(|(name, ..)| *name == posted.text("every")).unwrap_or(&FREQUENCIES[0]);
     let recurring = Recurrence {
         every: Period { unit: frequency.1, every: frequency.2 },
         from: forms::day(posted.text("from"), "from")?,
@@ -130,7 +139,8 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
     let reject = async |invalid: &FormError| {
         let ledger = posted.number("ledger").unwrap_or(0);
         let payer = show::account_summary(session, from).await;
-        let form = html! { (payer) (form(session, &account, ledger, FormInput::resubmitted(&posted, invalid))) };
+        let form =
+            html! { (payer) (form(session, &account, ledger, FormInput::resubmitted(&posted, invalid))) };
         Ok(rejected(session, labels.standing_new, &back_url, invalid, &form))
     };
     let (to, (text, recurring)) = match parsed {
@@ -138,7 +148,8 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
         Err(invalid) => return reject(&invalid).await,
     };
     let directory = files::directory(session)?;
-    let import_rules = files::load_rules(&directory, "").map_err(|invalid| Error::bad_request(invalid.message))?;
+    let import_rules =
+        files::load_rules(&directory, "").map_err(|invalid| Error::bad_request(invalid.message))?;
     let uploads = Uploads::in_dir(&directory);
     let from_day = recurring.from.map(|day: Day| day.to_string());
     let result = with_payment_files(session, directory, move |bank| {
@@ -155,7 +166,11 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
         Ok(result) => match result.rejected.first() {
             None => {
                 let confirmation = fill(labels.standing_created, &[&show::name(to)]);
-                Ok(redirect_with_flash(session, &back_url, &format!("{confirmation} {}", from_day.unwrap_or_default())))
+                Ok(redirect_with_flash(
+                    session,
+                    &back_url,
+                    &format!("{confirmation} {}", from_day.unwrap_or_default()),
+                ))
             }
             Some((_, reason)) => reject(&FormError::of("", reason.clone())).await,
         },
@@ -165,13 +180,19 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
 
 pub(super) async fn cancel(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().people);
-    let (name, by, directory) = (posted.text("name").to_owned(), acting_user(&posted), files::directory(session)?);
-    let cancelled = with_payment_files(session, directory, move |bank| bank.cancel_standing(&name, &by)).await?;
+    let (name, by, directory) =
+        (posted.text("name").to_owned(), acting_user(&posted), files::directory(session)?);
+    let cancelled =
+        with_payment_files(session, directory, move |bank| bank.cancel_standing(&name, &by)).await?;
     let back_url = format!("/console/accounts/{}", id(path_id(&account)?));
     match cancelled {
         Ok(_) => Ok(redirect_with_flash(session, &back_url, labels.standing_cancelled)),
-        Err(error) => {
-            Ok(rejected(session, labels.standing_instructions, &back_url, &FormError::of("", error.to_string()), &html! {}))
-        }
+        Err(error) => Ok(rejected(
+            session,
+            labels.standing_instructions,
+            &back_url,
+            &FormError::of("", error.to_string()),
+            &html! {},
+        )),
     }
 }

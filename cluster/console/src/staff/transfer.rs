@@ -2,15 +2,18 @@
 
 use super::account::{format_timestamp, pay_form, reserve_form};
 use super::cash;
-use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
 use super::documents;
+use super::forms::{
+    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    rejected, run_action,
+};
 use super::payee;
 use super::show::{self, path_id};
 use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, items};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::i18n::{MessageCatalog, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
@@ -38,7 +41,11 @@ struct PaymentInput {
 }
 
 impl PaymentInput {
-    fn from_form(posted: &PostedForm, (from, to): (u128, u128), reservation_timeout: Option<u64>) -> Result<Self, FormError> {
+    fn from_form(
+        posted: &PostedForm,
+        (from, to): (u128, u128),
+        reservation_timeout: Option<u64>,
+    ) -> Result<Self, FormError> {
         let reference = if posted.text("reference").is_empty() { 0 } else { forms::id(posted, "reference")? };
         let id = posted.id().unwrap_or_default();
         Ok(Self { id, from, to, amount: posted.text("amount").to_owned(), reference, reservation_timeout })
@@ -79,7 +86,9 @@ async fn send(
 ) -> Result<Result<(PaymentOrder, CommandOutcome), FormError>, Error> {
     posted.id()?;
     match payment_input {
-        Ok(payment_input) => run_action(&posted.session, move |connection| payment_input.send(connection)).await,
+        Ok(payment_input) => {
+            run_action(&posted.session, move |connection| payment_input.send(connection)).await
+        }
         Err(invalid) => Ok(Err(invalid)),
     }
 }
@@ -99,7 +108,8 @@ pub(super) async fn pay(Path(from): Path<String>, posted: PostedForm) -> PageRes
             (labels.from, show::account(AccountId::new(payer))),
             (labels.to, show::account(AccountId::new(*to))),
         ]);
-        if let Some(confirmation) = forms::confirm_first(&posted, (&pages.0, &pages.1), (&summary, &warnings)) {
+        if let Some(confirmation) = forms::confirm_first(&posted, (&pages.0, &pages.1), (&summary, &warnings))
+        {
             return Ok(confirmation);
         }
     }
@@ -118,7 +128,8 @@ pub(super) async fn pay(Path(from): Path<String>, posted: PostedForm) -> PageRes
 pub(super) async fn cash(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
     let (account_id, direction) = (path_id(&account)?, posted.text("way"));
-    let parties = forms::id(&posted, "cash").map(|bank| if direction == "in" { (bank, account_id) } else { (account_id, bank) });
+    let parties = forms::id(&posted, "cash")
+        .map(|bank| if direction == "in" { (bank, account_id) } else { (account_id, bank) });
     let payment_input = parties.and_then(|parties| PaymentInput::from_form(&posted, parties, None));
     let result = send(&posted, payment_input).await?;
     let choices = cash::choices(session, posted.number("ledger").unwrap_or(0)).await;
@@ -136,8 +147,9 @@ pub(super) async fn reserve(Path(from): Path<String>, posted: PostedForm) -> Pag
     };
     let from_id = path_id(&from)?;
     let payee_id = payee::resolve(&posted).await?;
-    let payment_input =
-        hours.and_then(|hours| PaymentInput::from_form(&posted, (from_id, payee_id?), Some(u64::from(hours) * 3_600)));
+    let payment_input = hours.and_then(|hours| {
+        PaymentInput::from_form(&posted, (from_id, payee_id?), Some(u64::from(hours) * 3_600))
+    });
     respond(&posted, &from, send(&posted, payment_input).await?, labels.reserved_for, |input, ledger| {
         (labels.reserve, reserve_form(session, &from, ledger, input))
     })
@@ -154,7 +166,8 @@ async fn respond(
     match result {
         Ok((payment, outcome)) => {
             let formatted_amount = show::money(payment.ledger, payment.amount);
-            let text = fill(template, &[&formatted_amount, &show::name(payment.from), &show::name(payment.to)]);
+            let text =
+                fill(template, &[&formatted_amount, &show::name(payment.from), &show::name(payment.to)]);
             let to = format!("/console/transfers/{}", id(payment.id));
             Ok(redirect_with_flash(&posted.session, &to, &confirmation_message(&outcome, &text)))
         }
@@ -188,9 +201,11 @@ pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageRe
     let Some((transfer, reversal, is_open)) = found.await? else {
         return Err(Error::not_found(fill(labels.no_payment, &[&raw_id])));
     };
-    let purpose = session.query_customers(move |file| file.purposes(&[text_key(number)])).await.ok().flatten();
+    let purpose =
+        session.query_customers(move |file| file.purposes(&[text_key(number)])).await.ok().flatten();
     let purpose = purpose.unwrap_or_default().pop().flatten();
-    let (details, requester) = tokio::join!(details(&session, &transfer), requester(&session, number, started_at));
+    let (details, requester) =
+        tokio::join!(details(&session, &transfer), requester(&session, number, started_at));
     let body = html! {
         (details)
         @if let Some(purpose) = purpose { p { (purpose) } }
@@ -297,7 +312,8 @@ pub(super) async fn post(Path(raw_id): Path<String>, posted: PostedForm) -> Page
         let to = show::name(reserved.credit_account_id.get());
         let mut confirmation = fill(labels.paid, &[&show::money(ledger, minor), &from, &to]);
         if released > 0 {
-            confirmation = confirmation + " " + &fill(labels.rest_released, &[&show::money(ledger, released)]);
+            confirmation =
+                confirmation + " " + &fill(labels.rest_released, &[&show::money(ledger, released)]);
         }
         Ok((paid, confirmation_message(&outcome, &confirmation)))
     });
@@ -312,7 +328,8 @@ pub(super) async fn release(Path(raw_id): Path<String>, posted: PostedForm) -> P
         let (_, release) = payment::release(number);
         let outcome = check_outcome(order::pay(connection, &[release])?)?;
         let formatted_amount = show::money(reserved.ledger.get(), reserved.amount.get());
-        let confirmation = fill(labels.released_of, &[&formatted_amount, &show::name(reserved.debit_account_id.get())]);
+        let confirmation =
+            fill(labels.released_of, &[&formatted_amount, &show::name(reserved.debit_account_id.get())]);
         Ok((number, confirmation_message(&outcome, &confirmation)))
     });
     respond_with_result(&posted, &raw_id, result.await?)
@@ -328,17 +345,26 @@ pub(super) async fn reverse(Path(raw_id): Path<String>, posted: PostedForm) -> P
         let outcome = check_outcome(outcome)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));
-        Ok((reversal, confirmation_message(&outcome, &fill(labels.payment_reversed, &[&formatted_amount, &from, &to]))))
+        Ok((
+            reversal,
+            confirmation_message(&outcome, &fill(labels.payment_reversed, &[&formatted_amount, &from, &to])),
+        ))
     });
     respond_with_result(&posted, &raw_id, result.await?)
 }
 
 /// Redirects to the resulting transfer, or shows why the operation failed.
 #[allow(clippy::unnecessary_wraps, reason = "matches the return type of all form handlers")]
-fn respond_with_result(posted: &PostedForm, raw_id: &str, result: Result<(u128, String), FormError>) -> PageResult {
+fn respond_with_result(
+    posted: &PostedForm,
+    raw_id: &str,
+    result: Result<(u128, String), FormError>,
+) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
     match result {
-        Ok((number, confirmation)) => Ok(redirect_with_flash(session, &format!("/console/transfers/{}", id(number)), &confirmation)),
+        Ok((number, confirmation)) => {
+            Ok(redirect_with_flash(session, &format!("/console/transfers/{}", id(number)), &confirmation))
+        }
         Err(invalid) => {
             let back_url = format!("/console/transfers/{raw_id}");
             Ok(rejected(session, labels.not_done, &back_url, &invalid, &html! {}))

@@ -1,17 +1,17 @@
 //! The trial balance as of any day. Each amount links to its accounts, and each account to its entries.
 
-use super::forms::{FieldKind, PageResult, FormInput};
+use super::forms::{FieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
-use crate::layout::{self, TableColumn, Severity, table};
+use crate::i18n::{MessageCatalog, Staff, fill};
+use crate::layout::{self, Severity, TableColumn, table};
 use crate::session::Session;
 use crate::sum_cache::Freshness;
-use crate::i18n::{Staff, MessageCatalog, fill};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_json::report::sums;
 use fen_ledger::reports::TrialBalanceLine;
 use fen_ledger::search::Bounds;
@@ -47,7 +47,8 @@ pub(super) async fn page(session: Session, requested: PageQuery) -> PageResult {
         return Err(Error::bad_request(fill(labels.future_date, &[&today])));
     }
     let name = format!("trial balance {as_of:?}");
-    let sum = session.sum(name, Freshness::UntilChanged, move |connection| connection.trial_balance(as_of)).await?;
+    let sum =
+        session.sum(name, Freshness::UntilChanged, move |connection| connection.trial_balance(as_of)).await?;
     let body = html! {
         form method="get" action="/console/trial-balance" {
             (FormInput::default().optional(labels.as_of, "as_of", FieldKind::Date, query_param(&requested, "as_of")))
@@ -69,8 +70,11 @@ fn deposit_role(line: &TrialBalanceLine) -> Option<DepositRole> {
 fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
     let sums = sums(lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
-    let (tone, summary) =
-        if is_balanced { (Severity::Success, labels.balanced) } else { (Severity::Error, labels.not_balanced) };
+    let (tone, summary) = if is_balanced {
+        (Severity::Success, labels.balanced)
+    } else {
+        (Severity::Error, labels.not_balanced)
+    };
     let columns = [
         TableColumn::Text(labels.accounts),
         TableColumn::OptionalNumber(labels.count),
@@ -160,7 +164,8 @@ fn map_concurrently<T: Sync, A: Send>(
     let chunk_size = items.len().div_ceil(CONCURRENT_LOOKUPS).max(1);
     std::thread::scope(|scope| {
         let query_chunk = |items: &[T]| items.iter().map(query).collect::<Result<Vec<A>, ConnectionError>>();
-        let worker: Vec<_> = items.chunks(chunk_size).map(|items| scope.spawn(move || query_chunk(items))).collect();
+        let worker: Vec<_> =
+            items.chunks(chunk_size).map(|items| scope.spawn(move || query_chunk(items))).collect();
         let results = worker.into_iter().map(|worker| worker.join().expect("query thread does not panic"));
         Ok(results.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
     })
@@ -175,7 +180,8 @@ pub(super) async fn line(
     let labels = &session.messages().staff;
     let as_of = day(&requested)?;
     let after = Some(query_param(&requested, "after").to_owned()).filter(|after| !after.is_empty());
-    let (found, next) = session.query(move |connection| accounts(connection, (ledger, code), as_of, after)).await?;
+    let (found, next) =
+        session.query(move |connection| accounts(connection, (ledger, code), as_of, after)).await?;
     let day = query_param(&requested, "as_of");
     let columns = [
         TableColumn::Text(labels.account),

@@ -1,7 +1,7 @@
 //! Effects of changes to account agreements: spending rules, holds, dormant accounts, closed periods and
 //! receivables.
 
-use super::{VisibleState, format_amount, account_label};
+use super::{VisibleState, account_label, format_amount};
 use fen_access::request::ProposalEffect;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::sweep::Sweep;
@@ -31,7 +31,9 @@ fn describe_rule(rule: &Value, ledger: u32) -> String {
         parts.push("to specific payees".to_owned());
     }
     parts.extend(rule["until"].as_str().map(|day| format!("until {day}")));
-    parts.extend(rule["rest_to"].as_str().map(|account| format!("then the remainder goes to account {account}")));
+    parts.extend(
+        rule["rest_to"].as_str().map(|account| format!("then the remainder goes to account {account}")),
+    );
     if parts.is_empty() { "a rule".to_owned() } else { parts.join(", ") }
 }
 
@@ -69,11 +71,19 @@ impl VisibleState {
         let (name, ledger) = (account_label(account), self.ledger(account));
         match &order.act {
             AgreementAction::EndRule => {
-                vec![effect(format!("spending rule of {name}"), self.describe_current_rule(account, ledger), "none")]
+                vec![effect(
+                    format!("spending rule of {name}"),
+                    self.describe_current_rule(account, ledger),
+                    "none",
+                )]
             }
             AgreementAction::SetRule(rule) => {
                 let after = describe_rule(&rule_to_json(rule), ledger);
-                vec![effect(format!("spending rule of {name}"), self.describe_current_rule(account, ledger), after)]
+                vec![effect(
+                    format!("spending rule of {name}"),
+                    self.describe_current_rule(account, ledger),
+                    after,
+                )]
             }
             AgreementAction::SetSweep(sweep) => {
                 let subject = format!("end-of-day sweep of {name}");
@@ -132,8 +142,11 @@ impl VisibleState {
         match &order.act {
             ReceivableAction::Confirm { supplier, amount, due_on, .. } => {
                 let ledger = self.ledger(debtor.get()).max(self.ledger(supplier.get()));
-                let subject =
-                    format!("owed by {} to {}, receivable {id}", account_label(debtor.get()), account_label(supplier.get()));
+                let subject = format!(
+                    "owed by {} to {}, receivable {id}",
+                    account_label(debtor.get()),
+                    account_label(supplier.get())
+                );
                 let after = format!("{}, due on {due_on}", format_amount(ledger, signed(*amount)));
                 vec![effect(subject, format_amount(ledger, 0), after)]
             }
@@ -156,15 +169,21 @@ impl VisibleState {
         let ledger = receivable.and_then(|document| u32::try_from(document["ledger"].as_u64()?).ok());
         let ledger = ledger.unwrap_or_else(|| self.ledger(assignment.from.get()));
         let holding_of = |account: AccountId| -> i128 {
-            let holdings = receivable.and_then(|document| document["holdings"].as_array()).into_iter().flatten();
+            let holdings =
+                receivable.and_then(|document| document["holdings"].as_array()).into_iter().flatten();
             let expected = account.to_string();
-            let account_holdings = holdings.filter(|holding| holding["account_id"].as_str() == Some(expected.as_str()));
+            let account_holdings =
+                holdings.filter(|holding| holding["account_id"].as_str() == Some(expected.as_str()));
             account_holdings.filter_map(|holding| holding["amount"].as_str()?.parse::<i128>().ok()).sum()
         };
         let change = |account: AccountId, delta: i128| {
             let before = holding_of(account);
             let subject = format!("holding in receivable {id} of {}", account_label(account.get()));
-            effect(subject, format_amount(ledger, before), format_amount(ledger, before.saturating_add(delta)))
+            effect(
+                subject,
+                format_amount(ledger, before),
+                format_amount(ledger, before.saturating_add(delta)),
+            )
         };
         let amount = signed(assignment.amount);
         vec![change(assignment.from, amount.saturating_neg()), change(assignment.to, amount)]

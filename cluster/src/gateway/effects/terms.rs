@@ -62,7 +62,10 @@ impl Gateway {
 }
 
 /// Returns the effect of a deposit product, which is shown as a whole rather than by term.
-pub(super) fn deposit_product_effects(directory: &Directory, product: &DepositProduct) -> Vec<ProposalEffect> {
+pub(super) fn deposit_product_effects(
+    directory: &Directory,
+    product: &DepositProduct,
+) -> Vec<ProposalEffect> {
     let is_known = directory.products.iter().any(|known| known.id == product.id.to_string());
     let before = if is_known { "the current version" } else { "no product" };
     let subject = format!("deposit product {}", product.id);
@@ -87,7 +90,11 @@ pub(in crate::gateway) fn effects_of_grant(access: &Access, command: &AccessComm
             after.retain(|(known, _)| role.is_some_and(|role| role != *known));
         }
     }
-    vec![ProposalEffect { what: format!("roles of {principal}"), before: describe(&held), after: describe(&after) }]
+    vec![ProposalEffect {
+        what: format!("roles of {principal}"),
+        before: describe(&held),
+        after: describe(&after),
+    }]
 }
 
 fn roles_of<'a>(access: &'a Access, principal: &Principal) -> Vec<(Role, &'a Scope)> {

@@ -129,7 +129,10 @@ impl<B> LimitedBody<B> {
     }
 
     fn release(&mut self) {
-        self.permit.client.unfinished_bytes.fetch_sub(std::mem::take(&mut self.held_bytes), Ordering::Relaxed);
+        self.permit
+            .client
+            .unfinished_bytes
+            .fetch_sub(std::mem::take(&mut self.held_bytes), Ordering::Relaxed);
     }
 
     fn is_timed_out(&mut self, context: &mut Context<'_>) -> bool {

@@ -5,11 +5,11 @@
 //! stall during a call is detected by pings or by the call's deadline. Connections that end abnormally are
 //! counted by reason. Per-address limits are in `client_limits.rs`.
 
-use super::client_limits::{LimitedBody, ClientLimiter, ConnectionPermit};
+use super::client_limits::{ClientLimiter, ConnectionPermit, LimitedBody};
 use crate::gateway::admission::{Peer, PresentedCredential};
 use crate::gateway::metrics_page;
 use axum::Router;
-use fen_net::{NetError, RemoteIdentity, BoxedStream, ClientAcceptor, LogRateLimiter};
+use fen_net::{BoxedStream, ClientAcceptor, LogRateLimiter, NetError, RemoteIdentity};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -100,7 +100,9 @@ impl ClientListener {
             }
             let Some(permit) = limits.admit(from.ip()) else {
                 metrics_page::count_rejected("too_many_of_address");
-                if let Some(occurrences) = log_limiter.count(format!("{} has too many connections", from.ip())) {
+                if let Some(occurrences) =
+                    log_limiter.count(format!("{} has too many connections", from.ip()))
+                {
                     tracing::warn!(%from, times = occurrences, "client connection rejected: too many connections from this address \
                          (clients.connections_max)");
                 }
@@ -113,7 +115,9 @@ impl ClientListener {
                     let is_auth_failure = matches!(error, NetError::Security(_) | NetError::Rejected(_));
                     let kind = || format!("{}: {error}", from.ip());
                     match is_auth_failure.then(kind).and_then(|kind| log_limiter.count(kind)) {
-                        Some(occurrences) => tracing::warn!(%from, fault = %error, times = occurrences, "client rejected"),
+                        Some(occurrences) => {
+                            tracing::warn!(%from, fault = %error, times = occurrences, "client rejected")
+                        }
                         None => {
                             tracing::debug!(%from, fault = %error, "client connection rejected or aborted");
                         }
@@ -141,10 +145,17 @@ fn protocols(timeouts: ClientTimeouts) -> auto::Builder<TokioExecutor> {
 
 impl ConnectionHandler {
     /// Serves one client until it disconnects.
-    async fn serve_connection(mut self, stream: TcpStream, from: IpAddr, permit: Arc<ConnectionPermit>) -> Result<(), NetError> {
+    async fn serve_connection(
+        mut self,
+        stream: TcpStream,
+        from: IpAddr,
+        permit: Arc<ConnectionPermit>,
+    ) -> Result<(), NetError> {
         stream.set_nodelay(true)?;
         let (transport, client) = self.authenticate(Box::new(stream)).await?;
-        let credential = client.as_ref().map_or(PresentedCredential::Plaintext, |client| PresentedCredential::from_tls(client.certificate()));
+        let credential = client.as_ref().map_or(PresentedCredential::Plaintext, |client| {
+            PresentedCredential::from_tls(client.certificate())
+        });
         let peer = Peer { from, credential };
         let bytes_read = Arc::new(AtomicUsize::new(0));
         let io = TokioIo::new(CountingStream { transport, bytes_read: bytes_read.clone() });
@@ -183,7 +194,10 @@ impl ConnectionHandler {
     }
 
     /// Authenticates a client and returns its stream and identity.
-    async fn authenticate(&self, transport: BoxedStream) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
+    async fn authenticate(
+        &self,
+        transport: BoxedStream,
+    ) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
         let Some(acceptor) = &self.acceptor else { return Ok((transport, None)) };
         let accepted = tokio::time::timeout(self.timeouts.handshake, acceptor.accept(transport)).await;
         let (transport, client) = accepted.map_err(|_elapsed| self.timeouts.timeout_error())??;
@@ -260,7 +274,8 @@ mod tests {
     async fn response_to(request: &[u8]) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let timeouts = ClientTimeouts { handshake: Duration::from_millis(100), header: Duration::from_millis(100) };
+        let timeouts =
+            ClientTimeouts { handshake: Duration::from_millis(100), header: Duration::from_millis(100) };
         let read_body = |body: axum::body::Body| async move {
             let read_body = axum::body::to_bytes(body, 1 << 20).await;
             read_body.map_or_else(|error| error.to_string(), |bytes| format!("{} bytes", bytes.len()))
@@ -281,7 +296,8 @@ mod tests {
 
     #[tokio::test]
     async fn client_stalling_in_preface_or_header_is_disconnected() {
-        for request in [&b""[..], b"P", b"PRI * HTTP/2.0\r\n", b"GET /well HTTP/1.1\r\nhost: here and so on"] {
+        for request in [&b""[..], b"P", b"PRI * HTTP/2.0\r\n", b"GET /well HTTP/1.1\r\nhost: here and so on"]
+        {
             assert_eq!(response_to(request).await, "", "{}", request.escape_ascii());
         }
         assert!(response_to(b"GET /well HTTP/1.1\r\nhost: x\r\n\r\n").await.ends_with("well"));

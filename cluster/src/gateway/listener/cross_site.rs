@@ -30,7 +30,10 @@ impl HostNames {
             certificate.map(|pem| fen_net::certificate_names(&pem.certificate)).unwrap_or_default();
         let configured = config.clients.hosts.iter().map(String::as_str).chain(advertised);
         Arc::new(Self(
-            configured.chain(certificate_names.iter().map(String::as_str)).map(str::to_ascii_lowercase).collect(),
+            configured
+                .chain(certificate_names.iter().map(String::as_str))
+                .map(str::to_ascii_lowercase)
+                .collect(),
         ))
     }
 
@@ -72,9 +75,14 @@ impl HostNames {
         }
         // The origin `null` has no host.
         let origin_host = origin.map(|origin| origin.split_once("://").map_or("", |(_, host)| host));
-        let is_own = |origin_host: &str| origin_host.eq_ignore_ascii_case(request_host) || self.0.contains(host_of(origin_host));
+        let is_own = |origin_host: &str| {
+            origin_host.eq_ignore_ascii_case(request_host) || self.0.contains(host_of(origin_host))
+        };
         if let Some(origin_host) = origin_host.filter(|origin_host| !is_own(origin_host)) {
-            return Some((StatusCode::FORBIDDEN, format!("cross-site request from '{origin_host}' is not allowed")));
+            return Some((
+                StatusCode::FORBIDDEN,
+                format!("cross-site request from '{origin_host}' is not allowed"),
+            ));
         }
         let content_type = text(header::CONTENT_TYPE).unwrap_or_default();
         let content_type = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();

@@ -1,8 +1,8 @@
 //! REST endpoints for searches, turnover, exports and proofs. They parse the query string and return the same
 //! JSON as `fen ... --json`. Exports are streamed as CSV for as long as the client keeps reading.
 
-use super::reports::{ReportQuery, parse_id, totals, malformed_reply, invalid_field};
-use super::{PageResponse, PageRequest, routes, error_response};
+use super::reports::{ReportQuery, invalid_field, malformed_reply, parse_id, totals};
+use super::{PageRequest, PageResponse, error_response, routes};
 use crate::error::ServeError;
 use crate::gateway::{Call, ExecuteError, Gateway};
 use crate::shard::caller::Caller;
@@ -58,8 +58,9 @@ impl ReportQuery<'_> {
     }
 
     fn number<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, ExecuteError> {
-        let number =
-            self.text(name).map(|text| text.parse::<T>().map_err(|_| invalid_field(name, "must be a number")));
+        let number = self
+            .text(name)
+            .map(|text| text.parse::<T>().map_err(|_| invalid_field(name, "must be a number")));
         number.transpose()
     }
 }
@@ -202,7 +203,8 @@ fn parse_list<T>(
 pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
         let query = ReportQuery::of(query.as_deref(), routes::EXPORT_TRANSFERS)?;
-        let number = |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be a list of numbers"));
+        let number =
+            |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be a list of numbers"));
         let request = ExportRequest {
             period: query.period()?,
             ledgers: parse_list(query.text("ledger"), |text| number(text).map(LedgerCode::new))?,
@@ -250,7 +252,8 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
     csv_response(&ACCOUNT_COLUMNS, String::new(), move |after: String| {
         let (gateway, request) = (gateway.clone(), wire::AccountSearch { after, ..request.clone() });
         async move {
-            let page = gateway.search_accounts(request, &Call::with_timeout(Some(PAGE_TIMEOUT), false)).await?;
+            let page =
+                gateway.search_accounts(request, &Call::with_timeout(Some(PAGE_TIMEOUT), false)).await?;
             let mut rows = String::new();
             for message in &page.accounts {
                 put_row(&mut rows, &account(&records::account(message).map_err(ServeError::Unavailable)?));

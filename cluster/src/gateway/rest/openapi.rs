@@ -10,10 +10,12 @@ use super::{error, json};
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
-use fen_json::responses::{HasSchema, Minor, object};
 use fen_json::may_exceed_f64;
-use fen_json::reply::{AccountResponse, BalanceLineResponse, BalancesResponse, PositionResponse, TransferResponse};
-use fen_json::report::{Report, ReportRoute, ReportParameters};
+use fen_json::reply::{
+    AccountResponse, BalanceLineResponse, BalancesResponse, PositionResponse, TransferResponse,
+};
+use fen_json::report::{Report, ReportParameters, ReportRoute};
+use fen_json::responses::{HasSchema, Minor, object};
 use serde_json::{Map, Value, json as value};
 use std::sync::LazyLock;
 
@@ -25,9 +27,17 @@ const ABOUT: &str = "A double-entry ledger API for users and tools. Requests and
 
 /// The error responses, each with its name, HTTP status and description.
 const ERROR_RESPONSES: [(&str, &str, &str); 10] = [
-    ("Wrong", "400", "The body is not a valid command, or the cluster cannot accept it as a whole; nothing was applied"),
+    (
+        "Wrong",
+        "400",
+        "The body is not a valid command, or the cluster cannot accept it as a whole; nothing was applied",
+    ),
     ("Unknown", "401", "Not authenticated: use a certificate or `Authorization: Bearer TOKEN`"),
-    ("Forbidden", "403", "The caller's grants do not allow the request, or it is a cross-site browser request"),
+    (
+        "Forbidden",
+        "403",
+        "The caller's grants do not allow the request, or it is a cross-site browser request",
+    ),
     ("Nothing", "404", "No record has this id"),
     ("TooSlow", "408", "The request was not completely received in time"),
     ("TooLarge", "413", "The body exceeds the maximum command size"),
@@ -54,7 +64,8 @@ fn description() -> Value {
         value!({"Retry-After": {"schema": u64::schema()}, "Fen-Retry-Ms": {"schema": u64::schema()}});
     let error_responses = ERROR_RESPONSES.iter().map(|(name, _, summary)| {
         let error = value!({"$ref": "#/components/schemas/Error"});
-        let mut response = value!({"description": summary, "content": {"application/json": {"schema": error}}});
+        let mut response =
+            value!({"description": summary, "content": {"application/json": {"schema": error}}});
         match *name {
             "NotNow" => response["headers"] = headers.clone(),
             "Unknown" => response["headers"] = value!({"WWW-Authenticate": {"schema": String::schema()}}),
@@ -182,8 +193,7 @@ fn query_parameter(parameter: &Parameter) -> Value {
         ParameterKind::LargeInteger => u64::schema(),
         ParameterKind::OneOf(values) => value!({"type": "string", "enum": values}),
     };
-    let mut spec =
-        value!({"name": parameter.name, "in": "query", "description": parameter.description, "schema": schema});
+    let mut spec = value!({"name": parameter.name, "in": "query", "description": parameter.description, "schema": schema});
     if parameter.is_required {
         spec["required"] = value!(true);
     }
@@ -208,7 +218,9 @@ fn route_operation(route: &Route) -> Value {
         RouteResponse::Plain => None,
     };
     let is_possible = |status: &&'static str| match route.response {
-        RouteResponse::Plain => *status == "503" && !route.path.starts_with("/v1/") && route.path != "/metrics",
+        RouteResponse::Plain => {
+            *status == "503" && !route.path.starts_with("/v1/") && route.path != "/metrics"
+        }
         RouteResponse::Found(_) => READ_ERROR_STATUSES.contains(status) || *status == "404",
         RouteResponse::Json(_) | RouteResponse::Stream(_) => {
             (READ_ERROR_STATUSES.contains(status) || route.body.is_some()) && *status != "404"
@@ -234,7 +246,8 @@ fn report_operation(report: &ReportRoute) -> Value {
         ["TimeoutMs", "Read"].map(|name| value!({"$ref": format!("#/components/parameters/{name}")}));
     let parameters: Vec<Value> = path_parameter(report.path, None).into_iter().chain(headers).collect();
     let error_responses = ERROR_RESPONSES.iter().map(|(_, status, _)| *status);
-    let error_responses = error_responses.filter(|status| READ_ERROR_STATUSES.contains(status) || is_single && *status == "404");
+    let error_responses = error_responses
+        .filter(|status| READ_ERROR_STATUSES.contains(status) || is_single && *status == "404");
     value!({"operationId": operation_id(report), "summary": report.description.trim(), "parameters": parameters,
         "responses": responses("Success", Some(("application/json", schema)), error_responses)})
 }

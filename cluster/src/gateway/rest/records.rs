@@ -6,7 +6,7 @@
 //! is the leader, `Fen-Leader` identifies it.
 
 use super::body::FullBody;
-use super::{call_from_headers, json, error_response};
+use super::{call_from_headers, error_response, json};
 use crate::gateway::{ExecuteError, Gateway};
 use crate::shard::kind;
 use axum::extract::State;
@@ -17,7 +17,11 @@ use fen_book::{CreateAccountStatus, CreateTransferStatus};
 use serde_json::{Map, Value, json as value};
 
 /// Creates accounts.
-pub(super) async fn accounts(State(gateway): State<Gateway>, headers: HeaderMap, records: FullBody) -> Response {
+pub(super) async fn accounts(
+    State(gateway): State<Gateway>,
+    headers: HeaderMap,
+    records: FullBody,
+) -> Response {
     submit(&gateway, kind::CREATE_ACCOUNTS, &headers, records).await
 }
 

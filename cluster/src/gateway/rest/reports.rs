@@ -2,7 +2,7 @@
 //! `fen ... --json`.
 
 use super::routes::{self, Parameter};
-use super::{PageResponse, PageRequest, Place, error, json, error_response};
+use super::{PageRequest, PageResponse, Place, error, error_response, json};
 use crate::error::ServeError;
 use crate::gateway::{Call, ExecuteError, Gateway};
 use axum::body::{Body, Bytes};
@@ -11,7 +11,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use fen_api::{AGE_KEY, feed, records, reports, statements, wire};
 use fen_book::BusinessDate;
-use fen_json::{Json, FieldError, report};
+use fen_json::{FieldError, Json, report};
 use fen_ledger::Period;
 use fen_terms::Day;
 use futures_util::stream;
@@ -51,7 +51,10 @@ impl<'a> ReportQuery<'a> {
             Some((name, _)) if known.is_empty() => {
                 Err(invalid_field(name, "is not a known parameter: this path takes none"))
             }
-            Some((name, _)) => Err(invalid_field(name, format!("is not a known parameter; expected one of {}", known.join(", ")))),
+            Some((name, _)) => Err(invalid_field(
+                name,
+                format!("is not a known parameter; expected one of {}", known.join(", ")),
+            )),
             None => Ok(Self { pairs }),
         }
     }
@@ -62,8 +65,8 @@ impl<'a> ReportQuery<'a> {
 
     pub(super) fn day(&self, name: &str) -> Result<Option<BusinessDate>, ExecuteError> {
         let Some(text) = self.text(name) else { return Ok(None) };
-        let day =
-            Day::parse(text).ok_or_else(|| invalid_field(name, format!("'{text}' is not a date like 2026-03-02")))?;
+        let day = Day::parse(text)
+            .ok_or_else(|| invalid_field(name, format!("'{text}' is not a date like 2026-03-02")))?;
         Ok(Some(BusinessDate::new(day.number())))
     }
 
@@ -101,7 +104,8 @@ impl<'a> ReportQuery<'a> {
 /// Parses the requested number of lines.
 pub(super) fn parse_limit(text: Option<&str>) -> Result<u32, ExecuteError> {
     let max = fen_ledger::statement::LINES_MAX;
-    let parse_limit = text.map_or(Ok(DEFAULT_LIMIT), str::parse).ok().filter(|parse_limit| (1..=max).contains(parse_limit));
+    let parse_limit =
+        text.map_or(Ok(DEFAULT_LIMIT), str::parse).ok().filter(|parse_limit| (1..=max).contains(parse_limit));
     parse_limit.ok_or_else(|| invalid_field("limit", format!("must be a number from 1 to {max}")))
 }
 

@@ -5,15 +5,15 @@
 //! `fen_json::report`.
 
 use CallAccess::{ByContent, Unrestricted};
-use ParameterKind::{Date, Flag, OneOf, SmallInteger, Text, LargeInteger};
+use ParameterKind::{Date, Flag, LargeInteger, OneOf, SmallInteger, Text};
 use fen_access::Operation as Op;
-use fen_json::responses::{HasSchema, object};
 use fen_json::loans::LOAN_OPS;
 use fen_json::reply::{BalanceLineResponse, PositionResponse, TransferResponse};
 use fen_json::report::{
-    DayEndResponse, AccountPageResponse, TransferPageResponse, LoanStatementResponse, PortfolioResponse, StatementResponse,
-    TrialBalanceResponse, TurnoversResponse,
+    AccountPageResponse, DayEndResponse, LoanStatementResponse, PortfolioResponse, StatementResponse,
+    TransferPageResponse, TrialBalanceResponse, TurnoversResponse,
 };
+use fen_json::responses::{HasSchema, object};
 use serde_json::{Value, json};
 
 /// How a call is authorised, based on its name.
@@ -67,14 +67,20 @@ const BY: Parameter = optional(
     "Which date of an entry the range applies to; defaults to booked",
 );
 const NEWEST: Parameter = optional("newest", Flag, "Newest first");
-const LIMIT: Parameter = optional("limit", SmallInteger, "Maximum number of results, 1 to 8189; defaults to 100");
+const LIMIT: Parameter =
+    optional("limit", SmallInteger, "Maximum number of results, 1 to 8189; defaults to 100");
 const AFTER: Parameter = optional("after", Text, "The `next` cursor of the previous page");
-const WHO: Parameter = optional("who", Flag, "Adds asked_by: the caller who submitted each transfer and the one who approved it");
+const WHO: Parameter = optional(
+    "who",
+    Flag,
+    "Adds asked_by: the caller who submitted each transfer and the one who approved it",
+);
 const LEDGER: Parameter = optional("ledger", LargeInteger, "Currency or asset");
 const CODE: Parameter = optional("code", SmallInteger, "The code of transfers and accounts");
 const LEDGERS: Parameter = optional("ledger", Text, "Currency or asset, a range");
 const CODES: Parameter = optional("code", Text, "A range");
-const IDS: Parameter = optional("id", Text, "Range of ids: LOW..HIGH (inclusive), LOW.., ..HIGH, or a single value");
+const IDS: Parameter =
+    optional("id", Text, "Range of ids: LOW..HIGH (inclusive), LOW.., ..HIGH, or a single value");
 const REFERENCE: Parameter = optional("reference", Text, "user_data_128, a range");
 const DATA_64: Parameter = optional("user_data_64", Text, "A range");
 const DATA_32: Parameter = optional("user_data_32", Text, "A range");
@@ -83,7 +89,8 @@ const WITHOUT: Parameter = optional("without", Text, "Flags that must not be set
 
 pub(super) const STATEMENT: &[Parameter] = &[FROM, TO, BY, NEWEST, LIMIT, AFTER, WHO];
 pub(super) const LOAN_STATEMENT: &[Parameter] = &[NEWEST, LIMIT, WHO];
-pub(super) const GENERAL_LEDGER: &[Parameter] = &[optional("as_of", Date, "A business date; defaults to now")];
+pub(super) const GENERAL_LEDGER: &[Parameter] =
+    &[optional("as_of", Date, "A business date; defaults to now")];
 pub(super) const FEED: &[Parameter] = &[
     optional(
         "from",
@@ -133,8 +140,10 @@ pub(super) const EXPORT_TRANSFERS: &[Parameter] = &[
     optional("account", Text, "Accounts, separated by commas"),
 ];
 pub(super) const EXPORT_ACCOUNTS: &[Parameter] = &[FROM, TO, LEDGERS, CODES];
-pub(super) const HEADS: &[Parameter] =
-    &[optional("shard", LargeInteger, "One shard only"), optional("books", Flag, "Also return the digest of the entire ledger state")];
+pub(super) const HEADS: &[Parameter] = &[
+    optional("shard", LargeInteger, "One shard only"),
+    optional("books", Flag, "Also return the digest of the entire ledger state"),
+];
 pub(super) const INCLUSION: &[Parameter] = &[
     required("shard", LargeInteger, "The shard"),
     required("transfer", Text, "The transfer id"),
@@ -208,7 +217,16 @@ const fn post(
     response: RouteResponse,
     body: fn() -> RouteBody,
 ) -> Route {
-    Route { method: "post", path, name, summary, access: ByContent, parameters: &[], response, body: Some(body) }
+    Route {
+        method: "post",
+        path,
+        name,
+        summary,
+        access: ByContent,
+        parameters: &[],
+        response,
+        body: Some(body),
+    }
 }
 
 const fn requires(operation: Op) -> CallAccess {
@@ -249,7 +267,9 @@ fn binary() -> Value {
 fn events(event: &str, extra_fields: &Value, example: &Value) -> RouteBody {
     let mut schema = json!({"type": "object", "required": ["events"], "properties": {
         "events": {"type": "array", "items": {"$ref": format!("#/components/schemas/{event}")}}}});
-    if let (Some(fields), Some(extra_fields)) = (schema["properties"].as_object_mut(), extra_fields.as_object()) {
+    if let (Some(fields), Some(extra_fields)) =
+        (schema["properties"].as_object_mut(), extra_fields.as_object())
+    {
         fields.extend(extra_fields.clone());
     }
     (JSON, schema, json!({ "events": [example] }))
@@ -508,7 +528,13 @@ pub(crate) const ROUTES: &[Route] = &[
         CONSISTENCY,
         RouteResponse::Json(any_object),
     ),
-    get(("/v1/openapi.json", "getDescription"), "Returns this API description", Unrestricted, NUMBERS, RouteResponse::Plain),
+    get(
+        ("/v1/openapi.json", "getDescription"),
+        "Returns this API description",
+        Unrestricted,
+        NUMBERS,
+        RouteResponse::Plain,
+    ),
     get(("/metrics", "getMetrics"), "Returns Prometheus metrics", Unrestricted, &[], RouteResponse::Plain),
     get(
         ("/healthz", "isAlive"),

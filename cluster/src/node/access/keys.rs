@@ -63,7 +63,12 @@ pub(super) fn issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
     }
     let (count_sender, refresh_count) = watch::channel(0);
     let refresh_trigger = Arc::new(Notify::new());
-    tokio::spawn(refresh_loop(Arc::downgrade(&issuer), config.clone(), refresh_trigger.clone(), count_sender));
+    tokio::spawn(refresh_loop(
+        Arc::downgrade(&issuer),
+        config.clone(),
+        refresh_trigger.clone(),
+        count_sender,
+    ));
     Ok(WatchedIssuer { issuer, refresh_trigger, refresh_count })
 }
 
@@ -73,12 +78,18 @@ fn address(keys: &str) -> Option<Uri> {
     matches!(address.scheme_str(), Some("http" | "https")).then_some(address)
 }
 
-async fn refresh_loop(issuer: Weak<Issuer>, config: TokensConfig, refresh_trigger: Arc<Notify>, count_sender: watch::Sender<u64>) {
+async fn refresh_loop(
+    issuer: Weak<Issuer>,
+    config: TokensConfig,
+    refresh_trigger: Arc<Notify>,
+    count_sender: watch::Sender<u64>,
+) {
     loop {
         let started_at = Instant::now();
         let read = match address(&config.keys) {
             Some(address) => {
-                let request = tokio::time::timeout(FETCH_TIMEOUT, fetch(&address, config.keys_authority.as_deref()));
+                let request =
+                    tokio::time::timeout(FETCH_TIMEOUT, fetch(&address, config.keys_authority.as_deref()));
                 request.await.unwrap_or_else(|_elapsed| Err("request timed out".to_owned()))
             }
             None => std::fs::read_to_string(&config.keys).map_err(|error| error.to_string()),
@@ -110,7 +121,9 @@ async fn fetch(address: &Uri, ca_file: Option<&Path>) -> Result<String, String> 
     if !is_tls {
         return get(address, stream).await;
     }
-    let ca_file = ca_file.ok_or("https requires keys_authority: the PEM file of the CA that signed the issuer's certificate")?;
+    let ca_file = ca_file.ok_or(
+        "https requires keys_authority: the PEM file of the CA that signed the issuer's certificate",
+    )?;
     let pem = std::fs::read(ca_file).map_err(|error| format!("{}: {error}", ca_file.display()))?;
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(&pem) {

@@ -1,6 +1,9 @@
 //! Fetches a snapshot of all shards into the backup directory, skipping the files that are already there.
 
-use super::{BackupError, ProgressCallback, BackupDirectory, Manifest, Progress, ShardPart, VerificationScope, VERSION, file_error};
+use super::{
+    BackupDirectory, BackupError, Manifest, Progress, ProgressCallback, ShardPart, VERSION,
+    VerificationScope, file_error,
+};
 use crate::shard::snapshot::{Contents, PagePart, SegmentPart, pack_page_id};
 use bytes::Bytes;
 use fen_api::wire::{self, backup_piece_request::What};
@@ -51,7 +54,10 @@ impl SnapshotSource for Client {
         Self::begin_backup(self).await
     }
 
-    async fn read_backup(&self, request: &wire::BackupPieceRequest) -> Result<wire::BackupPiece, ClientError> {
+    async fn read_backup(
+        &self,
+        request: &wire::BackupPieceRequest,
+    ) -> Result<wire::BackupPiece, ClientError> {
         Self::read_backup(self, request).await
     }
 }
@@ -99,7 +105,16 @@ pub async fn take_checked(
                 let (is_checked, errors) = (started.is_checked, started.faults);
                 let corrupt = backup_directory.corrupt_files(fetch.scope)?;
                 let corrupt = corrupt.iter().map(|path| path.display().to_string()).collect();
-                break (manifest, BackupOutcome { name: String::new(), progress, is_checked, errors, corrupt_files: corrupt });
+                break (
+                    manifest,
+                    BackupOutcome {
+                        name: String::new(),
+                        progress,
+                        is_checked,
+                        errors,
+                        corrupt_files: corrupt,
+                    },
+                );
             }
             // The node that held the snapshot is no longer the leader, or is unreachable.
             Err(BackupError::Client(ClientError::Refused(_) | ClientError::Unreachable { .. }))
@@ -126,7 +141,11 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         (self.on_progress)(*progress);
     }
 
-    async fn read_chunk(&self, part: &wire::BackupPart, selector: What) -> Result<wire::BackupPiece, BackupError> {
+    async fn read_chunk(
+        &self,
+        part: &wire::BackupPart,
+        selector: What,
+    ) -> Result<wire::BackupPiece, BackupError> {
         let (group, node) = (part.group, part.node);
         let request = wire::BackupPieceRequest { picture: self.snapshot, group, node, what: Some(selector) };
         let read_chunk = self.client.read_backup(&request).await?;
@@ -156,12 +175,17 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         let listed = self.read_all(part, What::ContentsFrom).await?;
         let contents = Contents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
         let segments: u64 = contents.segments.iter().map(|segment| segment.size).sum();
-        self.update_progress(|progress| progress.bytes += segments + (contents.pages.len() * PAGE_BYTES) as u64);
+        self.update_progress(|progress| {
+            progress.bytes += segments + (contents.pages.len() * PAGE_BYTES) as u64
+        });
         for segment in &contents.segments {
             self.segment(part, segment).await?;
         }
         self.pages(part, &contents.pages).await?;
-        Ok(ShardPart { group: part.group, contents: self.backup_directory.store_contents(&listed, self.scope)? })
+        Ok(ShardPart {
+            group: part.group,
+            contents: self.backup_directory.store_contents(&listed, self.scope)?,
+        })
     }
 
     /// Returns whether a file is present. Its contents are verified if it is due; otherwise only its name and

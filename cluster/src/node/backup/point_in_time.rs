@@ -9,18 +9,19 @@
 //! of one history. Where a backup or a log is of a release
 //! that did not know log times, or a shard was added behind the backup, that is refused with what helps.
 
-use super::{BackupError, BackupDirectory, Manifest, file_error};
+use super::{BackupDirectory, BackupError, Manifest, file_error};
 use crate::directory::DirectoryBackup;
 use crate::log_time::{self, Cut};
-use crate::node::log_archive::{self, Catalogue, Chain, ArchivePosition, log_time_of};
-use crate::shard::skipped::{FailedCommand, ShardFailures};
+use crate::node::log_archive::{self, ArchivePosition, Catalogue, Chain, log_time_of};
 use crate::shard::shard_dir::ShardDir;
+use crate::shard::skipped::{FailedCommand, ShardFailures};
 use crate::shard::snapshot::Contents;
 use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, read_meta};
 use bytes::Bytes;
 use fen_net::Release;
 use fen_raft::{
-    Recipient, Checkpoint, CommittedEntry, EntryBatch, Executor, GroupId, LogPosition, SnapshotMark, LatencyModel, StateMachine,
+    Checkpoint, CommittedEntry, EntryBatch, Executor, GroupId, LatencyModel, LogPosition, Recipient,
+    SnapshotMark, StateMachine,
 };
 use fen_store::disk::{Disk, RealDisk};
 use fen_store::disk_space::DiskSpace;
@@ -48,8 +49,10 @@ impl RestorePoint {
     pub fn parse_time(text: &str) -> Result<u64, String> {
         let time: Option<jiff::Timestamp> = text.trim().parse().ok();
         time.and_then(|time| u64::try_from(time.as_nanosecond()).ok()).ok_or_else(|| {
-            format!("'{text}' is not a valid timestamp: write it with its time zone, such as \
-                 2026-12-20T14:30:05+08:00")
+            format!(
+                "'{text}' is not a valid timestamp: write it with its time zone, such as \
+                 2026-12-20T14:30:05+08:00"
+            )
         })
     }
 
@@ -68,7 +71,9 @@ impl From<ArchiveError> for BackupError {
     fn from(error: ArchiveError) -> Self {
         match error {
             ArchiveError::Io { file: path, source } => Self::File { path, source },
-            error @ (ArchiveError::Corrupt { .. } | ArchiveError::NewerFormat { .. }) => reject(error.to_string()),
+            error @ (ArchiveError::Corrupt { .. } | ArchiveError::NewerFormat { .. }) => {
+                reject(error.to_string())
+            }
         }
     }
 }
@@ -87,13 +92,17 @@ pub(super) type LogStarts = BTreeMap<u32, LogStart>;
 
 /// Returns the positions at which the logs continue after a backup, or `None` if the backup does not record
 /// them and so cannot be rolled forward.
-pub(super) fn starts(backup_dir: &BackupDirectory, manifest: &Manifest) -> Result<Option<LogStarts>, BackupError> {
+pub(super) fn starts(
+    backup_dir: &BackupDirectory,
+    manifest: &Manifest,
+) -> Result<Option<LogStarts>, BackupError> {
     let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
     let stored = stored.map_err(|error| reject(error.to_string()))?;
     let directory = stored.directory();
     let has_log_times = directory.behaviour >= log_time::SINCE
         && directory.shards.iter().all(|shard| shard.behaviour >= log_time::SINCE);
-    let Some((index, latest)) = stored.log_position().filter(|(_, latest)| has_log_times && *latest > 0) else {
+    let Some((index, latest)) = stored.log_position().filter(|(_, latest)| has_log_times && *latest > 0)
+    else {
         return Ok(None);
     };
     let mut starts = LogStarts::from([(GroupId::DIRECTORY.0, LogStart { index, latest })]);
@@ -122,7 +131,10 @@ pub(super) fn archive_disk(path: &Path) -> Result<RealDisk, BackupError> {
 }
 
 /// Returns the latest backup taken before the target time.
-pub(super) fn backup_before(backup_dir: &BackupDirectory, target: &RestorePoint) -> Result<String, BackupError> {
+pub(super) fn backup_before(
+    backup_dir: &BackupDirectory,
+    target: &RestorePoint,
+) -> Result<String, BackupError> {
     let (mut any_has_log_times, names) = (false, backup_dir.backups()?);
     if names.is_empty() {
         return Err(reject(format!("{}: no completed backup found", backup_dir.path.display())));
@@ -203,15 +215,23 @@ pub(super) fn verify_file(
 
 impl ArchivedLogs {
     /// Finds the part of each log up to the target time, and checks that it is complete.
-    pub(super) fn open(backup_dir: &BackupDirectory, manifest: &Manifest, target: &RestorePoint) -> Result<Self, BackupError> {
+    pub(super) fn open(
+        backup_dir: &BackupDirectory,
+        manifest: &Manifest,
+        target: &RestorePoint,
+    ) -> Result<Self, BackupError> {
         let starts = starts(backup_dir, manifest)?.ok_or_else(|| {
-            reject("this backup cannot be rolled forward: omit --until, or take a new backup after `fen \
-                 cluster upgrade`")
+            reject(
+                "this backup cannot be rolled forward: omit --until, or take a new backup after `fen \
+                 cluster upgrade`",
+            )
         })?;
         let until = target.nanoseconds;
         if let Some(start) = starts.values().find(|start| start.latest > until) {
             let time = RestorePoint::format_time(start.latest);
-            return Err(reject(format!("the backup is from {time}, which is after the target time: specify an earlier backup")));
+            return Err(reject(format!(
+                "the backup is from {time}, which is after the target time: specify an earlier backup"
+            )));
         }
         let cluster =
             u128::from_str_radix(&manifest.cluster, 16).map_err(|error| reject(error.to_string()))?;
@@ -221,7 +241,8 @@ impl ArchivedLogs {
         for (group, start) in &starts {
             contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.owner(*group), *start)?);
         }
-        let first_to_end = contiguous.iter().map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
+        let first_to_end =
+            contiguous.iter().map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
         if let Some((group, end)) = first_to_end.filter(|(_, end)| *end <= until) {
             return Err(reject(format!(
                 "{}: the log of {} ends at {}, so no later point in time can be restored",
@@ -281,7 +302,10 @@ impl ArchivedLogs {
     }
 
     /// Returns the entry batches for a group's state machine, one list per file.
-    fn entry_batches(&self, group: u32) -> impl Iterator<Item = Result<Vec<(LogPosition, EntryBatch)>, BackupError>> {
+    fn entry_batches(
+        &self,
+        group: u32,
+    ) -> impl Iterator<Item = Result<Vec<(LogPosition, EntryBatch)>, BackupError>> {
         let part = self.parts.get(&group);
         part.into_iter().flat_map(|part| part.files.iter().map(move |file| (part, file))).map(
             move |(part, file)| {
@@ -308,7 +332,9 @@ impl ArchivedLogs {
     pub(super) fn directory(&self, stored: DirectoryBackup) -> Result<DirectoryBackup, BackupError> {
         let shards: Vec<u32> = stored.directory().shards.iter().map(|shard| shard.group).collect();
         let log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
-        let stored = stored.replay(&log).map_err(|error| reject(format!("cannot replay the cluster directory's log: {error}")))?;
+        let stored = stored
+            .replay(&log)
+            .map_err(|error| reject(format!("cannot replay the cluster directory's log: {error}")))?;
         let replayed = stored.directory();
         if replayed.active_split().is_some() || !replayed.shards.iter().map(|shard| shard.group).eq(shards) {
             return Err(reject(
@@ -330,7 +356,8 @@ impl ArchivedLogs {
         group: u32,
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
-        let replay_error = |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
+        let replay_error =
+            |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
         let sizes = self.parts.get(&group).into_iter().flat_map(|part| &part.files).map(|file| file.bytes);
         for (entry_batches, bytes) in self.entry_batches(group).zip(sizes) {
             for (position, entry_batch) in entry_batches? {
@@ -350,7 +377,8 @@ impl ArchivedLogs {
         (mark, skipped): (SnapshotMark, Vec<FailedCommand>),
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
-        let replay_error = |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
+        let replay_error =
+            |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
         // Use no threads, so that nothing holds the directory open when this returns.
         let executor = Executor::Tasks(Arc::new(NoDelay));
         let (supported_behaviour, disk_space) = (Release::CURRENT.behaviour, DiskSpace::default());
@@ -358,7 +386,13 @@ impl ArchivedLogs {
         let mut skipped = skipped;
         let mut machine = loop {
             failures.set_skip_list(skipped.clone());
-            let machine = ShardMachine::open(group, supported_behaviour, executor.clone(), shard_dir.clone(), &disk_space);
+            let machine = ShardMachine::open(
+                group,
+                supported_behaviour,
+                executor.clone(),
+                shard_dir.clone(),
+                &disk_space,
+            );
             let mut machine = machine.map_err(replay_error)?.with_failures(failures.clone());
             let applied = self.apply_to(&mut machine, group, on_progress);
             // The cluster listed this failure after the target time, or never got that far.
@@ -408,7 +442,10 @@ mod tests {
         assert_eq!(RestorePoint::parse_time(" 1970-01-01 00:00:01.5Z "), Ok(1_500_000_000));
         assert_eq!(RestorePoint::format_time(1_500_999_999), "1970-01-01T00:00:01.500Z");
         for invalid in ["", "yesterday", "2026-12-20T14:30:05", "1969-12-31T23:59:59Z"] {
-            assert!(RestorePoint::parse_time(invalid).unwrap_err().contains("write it with its zone"), "{invalid}");
+            assert!(
+                RestorePoint::parse_time(invalid).unwrap_err().contains("write it with its zone"),
+                "{invalid}"
+            );
         }
     }
 }

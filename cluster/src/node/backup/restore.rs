@@ -9,13 +9,13 @@
 //! is verified against its hash.
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint};
-use super::{BackupError, ProgressCallback, BackupDirectory, Manifest, Progress, file_error, peers};
+use super::{BackupDirectory, BackupError, Manifest, Progress, ProgressCallback, file_error, peers};
 use crate::config::Config;
 use crate::directory::{DirectoryBackup, NodeEntry, Standby};
-use crate::shard::skipped::FailedCommand;
 use crate::shard::shard_dir::ShardDir;
+use crate::shard::skipped::FailedCommand;
 use crate::shard::snapshot::Contents;
-use crate::shard::{TIME_PAGE, shard_dir, set_followed, set_meta};
+use crate::shard::{TIME_PAGE, set_followed, set_meta, shard_dir};
 use bytes::Bytes;
 use fen_api::wire;
 use fen_ledger::checkpoint;
@@ -117,13 +117,16 @@ fn restore_all(
     };
     let manifest = backup_dir.read_manifest(&backup)?;
     let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
-    let stored = stored.map_err(|error| BackupError::Rejected(format!("{backup}: cannot read its cluster directory: {error}")))?;
+    let stored = stored.map_err(|error| {
+        BackupError::Rejected(format!("{backup}: cannot read its cluster directory: {error}"))
+    })?;
     let logs = target.map(|target| ArchivedLogs::open(backup_dir, &manifest, target)).transpose()?;
     let stored = match &logs {
         Some(logs) => logs.directory(stored)?,
         None => stored,
     };
-    let standby = standby_source.map(|standby_source| standby(backup_dir, &manifest, standby_source)).transpose()?;
+    let standby =
+        standby_source.map(|standby_source| standby(backup_dir, &manifest, standby_source)).transpose()?;
     let nodes = nodes(configs, &manifest)?;
     let selected: Vec<&Config> =
         configs.iter().filter(|config| only.is_none_or(|only| only == config.node)).collect();
@@ -136,7 +139,8 @@ fn restore_all(
     let positions = standby.as_ref().map(|standby| standby.places.clone()).unwrap_or_default();
     let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
     let (logs, progress) = (logs.as_ref(), Progress::default());
-    let mut job = RestoreJob { backup_dir, configs, logs, skipped_commands, positions, on_progress, progress };
+    let mut job =
+        RestoreJob { backup_dir, configs, logs, skipped_commands, positions, on_progress, progress };
     let mut contents = Vec::new();
     for part in &manifest.shards {
         let bytes = Bytes::from(backup_dir.read_contents(&part.contents)?);
@@ -164,7 +168,8 @@ fn restore_all(
 fn nodes(configs: &[Config], manifest: &Manifest) -> Result<BTreeMap<u64, NodeEntry>, BackupError> {
     let reject = |reason: String| Err(BackupError::Rejected(reason));
     let entry = |config: &Config| {
-        let wire::Node { id, peer_address, client_address } = config.entry().map_err(BackupError::Rejected)?;
+        let wire::Node { id, peer_address, client_address } =
+            config.entry().map_err(BackupError::Rejected)?;
         Ok((id, NodeEntry { peer_address, client_address }))
     };
     let nodes: BTreeMap<u64, NodeEntry> = configs.iter().map(entry).collect::<Result<_, BackupError>>()?;
@@ -234,18 +239,24 @@ impl RestoreJob<'_> {
         }
         for (group, contents) in shards {
             let shard_entry = directory.directory().shard(GroupId(*group));
-            let Some(restore_shard) = shard_entry.filter(|restore_shard| restore_shard.holders.contains(&config.node)) else { continue };
+            let Some(restore_shard) =
+                shard_entry.filter(|restore_shard| restore_shard.holders.contains(&config.node))
+            else {
+                continue;
+            };
             let members = self.members(&restore_shard.holders);
             let base = shard_dir(*group);
-            self.restore_shard(&disk, (*group, base.as_path()), contents, &members).map_err(|error| match error {
-                BackupError::File { path, source } if Path::new(&path) == base => {
-                    file_error(&data.join(&base))(source)
+            self.restore_shard(&disk, (*group, base.as_path()), contents, &members).map_err(|error| {
+                match error {
+                    BackupError::File { path, source } if Path::new(&path) == base => {
+                        file_error(&data.join(&base))(source)
+                    }
+                    // This includes errors in backup files, which already name their path.
+                    BackupError::File { .. }
+                    | BackupError::Corrupt(_)
+                    | BackupError::Rejected(_)
+                    | BackupError::Client(_) => error,
                 }
-                // This includes errors in backup files, which already name their path.
-                BackupError::File { .. }
-                | BackupError::Corrupt(_)
-                | BackupError::Rejected(_)
-                | BackupError::Client(_) => error,
             })?;
         }
         let all: Vec<u64> = self.configs.iter().map(|config| config.node).collect();

@@ -4,7 +4,7 @@
 //! again on every run until it is repaired or no backup needs it, so the nightly job keeps failing until
 //! then.
 
-use super::{BackupError, BackupDirectory, ShardPart, hash_of, write_atomically};
+use super::{BackupDirectory, BackupError, ShardPart, hash_of, write_atomically};
 use crate::shard::snapshot::Contents;
 use fen_encryption::keys;
 use fen_store::segment::{self, SegmentHash};
@@ -37,8 +37,9 @@ impl VerificationScope {
         match self {
             Self::All => true,
             Self::Daily(day) => {
-                let sum =
-                    BackupDirectory::name(path).bytes().fold(0, |sum, byte| sum * 31 % 1_000_003 + u64::from(byte));
+                let sum = BackupDirectory::name(path)
+                    .bytes()
+                    .fold(0, |sum, byte| sum * 31 % 1_000_003 + u64::from(byte));
                 sum % Self::DAYS == day
             }
         }
@@ -53,9 +54,12 @@ impl BackupDirectory {
         let previously_corrupt = fs::read_to_string(&list).unwrap_or_default();
         let previously_corrupt: BTreeSet<&str> = previously_corrupt.lines().collect();
         let (referenced_files, mut corrupt_files) = self.referenced_files()?;
-        let is_due = |path: &PathBuf| scope.includes(path) || previously_corrupt.contains(Self::name(path).as_str());
+        let is_due =
+            |path: &PathBuf| scope.includes(path) || previously_corrupt.contains(Self::name(path).as_str());
         corrupt_files.extend(
-            referenced_files.into_iter().filter(|path| !path.exists() || is_due(path) && !self.matches_hash(path)),
+            referenced_files
+                .into_iter()
+                .filter(|path| !path.exists() || is_due(path) && !self.matches_hash(path)),
         );
         let names: Vec<String> = corrupt_files.iter().map(|path| Self::name(path)).collect();
         if !names.is_empty() {

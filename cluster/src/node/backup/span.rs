@@ -1,9 +1,9 @@
 //! Determines the points in time that a backup directory and a log archive can restore, and which archive
 //! files no backup needs.
 
-use super::point_in_time::{ArchivedLog, RestorePoint, LogStart, archive_disk, starts, verify_file};
-use super::{BackupError, BackupDirectory};
-use crate::node::log_archive::{Catalogue, Chain, ArchivePosition, has_diverged};
+use super::point_in_time::{ArchivedLog, LogStart, RestorePoint, archive_disk, starts, verify_file};
+use super::{BackupDirectory, BackupError};
+use crate::node::log_archive::{ArchivePosition, Catalogue, Chain, has_diverged};
 use fen_raft::GroupId;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{LogOwner, LogRange};
@@ -41,7 +41,12 @@ struct Verifier {
 
 impl Verifier {
     /// The log time before which one group can be restored from a backup.
-    fn restorable_until(&mut self, disk: &dyn Disk, owner: LogOwner, start: LogStart) -> Result<u64, BackupError> {
+    fn restorable_until(
+        &mut self,
+        disk: &dyn Disk,
+        owner: LogOwner,
+        start: LogStart,
+    ) -> Result<u64, BackupError> {
         let log = ArchivedLog::find(disk, owner, start)?;
         let mut chain = Chain::after(GroupId(owner.group), start.index, start.latest);
         let mut until = start.latest;
@@ -71,7 +76,11 @@ impl Verifier {
 ///
 /// # Errors
 /// Returns an error if a file cannot be read or no backup can be rolled forward from an archive.
-pub fn span(backup_dir: impl Into<BackupDirectory>, archive: &Path, prune: bool) -> Result<RestorableSpan, BackupError> {
+pub fn span(
+    backup_dir: impl Into<BackupDirectory>,
+    archive: &Path,
+    prune: bool,
+) -> Result<RestorableSpan, BackupError> {
     let backup_dir: BackupDirectory = backup_dir.into();
     let mut manifests = Vec::new();
     for name in backup_dir.backups()? {
@@ -93,8 +102,11 @@ pub fn span(backup_dir: impl Into<BackupDirectory>, archive: &Path, prune: bool)
             let first = needed.entry(*group).or_insert(start.index);
             *first = (*first).min(start.index);
             from = from.max(start.latest);
-            until =
-                until.min(verifier.restorable_until(&disk, LogOwner { cluster: id, group: *group }, *start)?);
+            until = until.min(verifier.restorable_until(
+                &disk,
+                LogOwner { cluster: id, group: *group },
+                *start,
+            )?);
         }
         span.add((from, until.saturating_sub(1).max(from)));
     }
@@ -106,7 +118,8 @@ pub fn span(backup_dir: impl Into<BackupDirectory>, archive: &Path, prune: bool)
     }
     for group in needed.keys() {
         let owner = LogOwner { cluster: id, group: *group };
-        if has_diverged(&disk, owner, ArchivePosition::read(&disk, owner)?.map_or(0, |reached| reached.next))? {
+        if has_diverged(&disk, owner, ArchivePosition::read(&disk, owner)?.map_or(0, |reached| reached.next))?
+        {
             span.diverged.push(*group);
         }
     }
@@ -140,7 +153,9 @@ impl RestorableSpan {
 
     /// Returns the ranges formatted for display.
     pub fn formatted_ranges(&self) -> Vec<(String, String)> {
-        let format_range = |(from, until): &(u64, u64)| (RestorePoint::format_time(*from), RestorePoint::format_time(*until));
+        let format_range = |(from, until): &(u64, u64)| {
+            (RestorePoint::format_time(*from), RestorePoint::format_time(*until))
+        };
         self.ranges.iter().map(format_range).collect()
     }
 }

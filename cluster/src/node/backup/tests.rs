@@ -8,7 +8,7 @@ use crate::shard::kind;
 use crate::shard::machine::tests::{BANK, account, apply, customer, machine, pay};
 use fen_book::{Transfer, TransferFlags};
 use fen_net::{INITIAL_BEHAVIOUR, NodeId, Release};
-use fen_raft::{Checkpoint, SnapshotMark, Peer, StateMachine as _};
+use fen_raft::{Checkpoint, Peer, SnapshotMark, StateMachine as _};
 use zerocopy::IntoBytes as _;
 
 /// Returns the snapshot that a small shard sends to another replica or a backup under this behaviour version.
@@ -43,7 +43,10 @@ fn snapshot_and_backup_bytes_are_stable_per_format_version() {
         assert_eq!(&bytes[..7], b"FENPICT");
         let (format_version, tables) = (char::from(bytes[7]), fen_ledger::shard::CHECKPOINT_VERSION);
         let book = fen_book::snapshot::SNAPSHOT_VERSION;
-        fen_kept::formats::assert_unchanged(&format!("snapshot {format_version}.{tables}.{book}.{behaviour}"), &[&bytes]);
+        fen_kept::formats::assert_unchanged(
+            &format!("snapshot {format_version}.{tables}.{book}.{behaviour}"),
+            &[&bytes],
+        );
     }
     let manifest = Manifest {
         version: VERSION,

@@ -8,18 +8,18 @@
 //! restart and election. Failures are recorded, counted and retried in the next round. Logs are retained in
 //! the meantime, up to their limit.
 
+use super::boundaries::{EntryInfo, next_file};
 use super::chain::digest;
 use super::continuity::{self, ArchiveEnd, Continuity};
 use super::interval;
 use super::merging::merge_completed;
-use super::boundaries::{EntryInfo, next_file};
-use super::{Catalogue, ArchivePosition, to_archive_entry, group_dir, path_of};
-use crate::peer_request::PeerRequest;
+use super::{ArchivePosition, Catalogue, group_dir, path_of, to_archive_entry};
 use crate::clock::ProposalClock;
 use crate::config::ArchiveConfig;
 use crate::directory::{IDLE, idle_entry_batch};
 use crate::entry_batch::{self, PackedCommand};
 use crate::node::router::Router;
+use crate::peer_request::PeerRequest;
 use crate::shard::kind::PULSE;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
@@ -147,7 +147,8 @@ impl Archiver {
                 continue;
             }
             let mut take_state = |group: GroupId| states.remove(&group.0).unwrap_or_default();
-            let directory = join_all(directory.iter().map(|group| self.archive_group(take_state(group.id()), group)));
+            let directory =
+                join_all(directory.iter().map(|group| self.archive_group(take_state(group.id()), group)));
             let shards = proposers.iter().map(Proposer::group);
             let shards = join_all(shards.map(|group| self.archive_group(take_state(group.id()), group)));
             let (directory, shards) = tokio::join!(directory, shards);
@@ -157,7 +158,11 @@ impl Archiver {
         }
     }
 
-    async fn archive_group<M: StateMachine>(&self, mut state: GroupArchiveState, group: &ReplicationGroup<M>) -> (u32, GroupArchiveState) {
+    async fn archive_group<M: StateMachine>(
+        &self,
+        mut state: GroupArchiveState,
+        group: &ReplicationGroup<M>,
+    ) -> (u32, GroupArchiveState) {
         if self.is_low_on_space() {
             // Payments take priority over the archive: let the next purge remove whatever the group itself
             // does not need.
@@ -177,11 +182,15 @@ impl Archiver {
         state.failing_since = (!error.is_empty()).then(|| state.failing_since.unwrap_or_else(Instant::now));
         let unarchived_since = state.first_unarchived.map(|(_, since)| since);
         // A replica that does not write can only observe whether others make progress.
-        let others_stalled_since = state.stalled_since.filter(|since| since.elapsed() > self.windows(OVERDUE_WINDOWS));
+        let others_stalled_since =
+            state.stalled_since.filter(|since| since.elapsed() > self.windows(OVERDUE_WINDOWS));
         let since = if group.status().is_leader { unarchived_since } else { others_stalled_since };
         // If the archive cannot even be read, its lag is unknown.
-        state.status =
-            ArchiveStatus { lagging_since: since.or(state.failing_since), error, is_diverged: state.is_diverged };
+        state.status = ArchiveStatus {
+            lagging_since: since.or(state.failing_since),
+            error,
+            is_diverged: state.is_diverged,
+        };
         (group.id().0, state)
     }
 
@@ -196,11 +205,18 @@ impl Archiver {
     }
 
     /// Runs one round for one group. Returns an error message on failure.
-    async fn run_round<M: StateMachine>(&self, state: &mut GroupArchiveState, group: &ReplicationGroup<M>) -> Result<(), String> {
+    async fn run_round<M: StateMachine>(
+        &self,
+        state: &mut GroupArchiveState,
+        group: &ReplicationGroup<M>,
+    ) -> Result<(), String> {
         let status = group.status();
         // The leader checks in every round: a clone of the cluster may be writing to the same archive.
         let is_known = state.last_check.is_some_and(|(term, at)| {
-            term == status.term && state.gap_since.is_none() && !status.is_leader && at.elapsed() < self.windows(1)
+            term == status.term
+                && state.gap_since.is_none()
+                && !status.is_leader
+                && at.elapsed() < self.windows(1)
         });
         if !is_known {
             self.refresh_position(state, group.id()).await?;
@@ -245,7 +261,8 @@ impl Archiver {
             Continuity::Same { previous } => {
                 if group.id() == GroupId::DIRECTORY {
                     let (disk, writer, window) = (self.disk.clone(), self.router.node().0, self.windows(1));
-                    self.run_blocking(move || interval::publish(&*disk, owner.cluster, window, writer)).await?;
+                    self.run_blocking(move || interval::publish(&*disk, owner.cluster, window, writer))
+                        .await?;
                 }
                 (state.is_verified, state.is_diverged, state.previous) = (true, false, previous);
                 Ok(())
@@ -287,18 +304,16 @@ impl Archiver {
                 return Ok(recorded);
             }
             // The position file is lost, so derive the position from the log files.
-            let last = Catalogue::open(&*disk, owner)?
-                .ranges()
-                .iter()
-                .map(|range| (range.last, range.time))
-                .max();
+            let last =
+                Catalogue::open(&*disk, owner)?.ranges().iter().map(|range| (range.last, range.time)).max();
             Ok::<_, ArchiveError>(last.map(|(last, time)| ArchivePosition { next: last + 1, time }))
         };
         let found = self.run_blocking(read_position).await?;
         state.has_files |= found.is_some();
         state.stalled_since.get_or_insert_with(Instant::now);
         // A former leader's position may arrive late, but it is still valid.
-        let is_newer = |found: &ArchivePosition| (found.next, found.time) > (state.position.next, state.position.time);
+        let is_newer =
+            |found: &ArchivePosition| (found.next, found.time) > (state.position.next, state.position.time);
         if let Some(found) = found.filter(is_newer) {
             (state.position, state.gap_since, state.stalled_since) = (found, None, Some(Instant::now()));
             state.is_verified = false;
@@ -323,18 +338,21 @@ impl Archiver {
             state.last_entry = Some(first_seen(last.position.index, state.last_entry));
             pending.extend(chunk);
             Self::track_unarchived(state, id, &pending);
-            while let Some(count) = next_file(pending.iter().map(|entry| entry_info(id, entry)), self.window) {
+            while let Some(count) = next_file(pending.iter().map(|entry| entry_info(id, entry)), self.window)
+            {
                 let file: Vec<CommittedEntry> = pending.drain(..count).collect();
                 let last = file.last().map(digest);
                 let written = self.write_file(id, state.previous, file).await?;
                 state.previous = last;
-                state.position = ArchivePosition { next: written.last + 1, time: written.time.max(state.position.time) };
+                state.position =
+                    ArchivePosition { next: written.last + 1, time: written.time.max(state.position.time) };
                 state.has_files = true;
                 Self::track_unarchived(state, id, &pending);
             }
         }
         let idle = pending.iter().take_while(|entry| entry_info(id, entry).is_idle);
-        state.position.time = idle.map(|entry| to_archive_entry(id, entry).time).fold(state.position.time, u64::max);
+        state.position.time =
+            idle.map(|entry| to_archive_entry(id, entry).time).fold(state.position.time, u64::max);
         if state.position != before {
             state.stalled_since = Some(Instant::now());
             let (disk, owner, writer, position) =
@@ -351,7 +369,11 @@ impl Archiver {
 
     /// Finds the first entry of the next file. Entries missing from this node's log may still be on another
     /// replica.
-    fn check_for_gap<M: StateMachine>(&self, state: &mut GroupArchiveState, group: &ReplicationGroup<M>) -> Result<(), String> {
+    fn check_for_gap<M: StateMachine>(
+        &self,
+        state: &mut GroupArchiveState,
+        group: &ReplicationGroup<M>,
+    ) -> Result<(), String> {
         let first_index = group.first_log_index();
         if first_index <= state.position.next {
             state.gap_since = None;
@@ -384,7 +406,8 @@ impl Archiver {
     ) -> Result<LogRange, String> {
         let (disk, owner, writer) = (self.disk.clone(), self.owner(group), self.router.node().0);
         let write = move || {
-            let entries: Vec<files::Entry<'_>> = entries.iter().map(|entry| to_archive_entry(group, entry)).collect();
+            let entries: Vec<files::Entry<'_>> =
+                entries.iter().map(|entry| to_archive_entry(group, entry)).collect();
             let (range, bytes) = files::encode_after(owner, previous, &entries);
             let path = path_of(owner, &range);
             let bucket = group_dir(owner).join(files::directory_of(range.first));
@@ -441,5 +464,10 @@ fn entry_info(group: GroupId, entry: &CommittedEntry) -> EntryInfo {
         GroupId::DIRECTORY => entry_batch.body.first() == Some(&IDLE),
         _shard => entry_batch::is_idle(&entry_batch.body),
     });
-    EntryInfo { index: entry.position.index, timestamp: entry.timestamp, bytes: entry.body.len() as u64, is_idle }
+    EntryInfo {
+        index: entry.position.index,
+        timestamp: entry.timestamp,
+        bytes: entry.body.len() as u64,
+        is_idle,
+    }
 }

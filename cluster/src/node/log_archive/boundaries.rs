@@ -34,14 +34,19 @@ pub(super) struct EntryInfo {
 pub(super) fn next_file(entries: impl IntoIterator<Item = EntryInfo>, window: u64) -> Option<usize> {
     let (mut bytes, mut active_window) = (0, None);
     for (count, entry) in entries.into_iter().enumerate() {
-        let is_later = entry.timestamp != 0 && active_window.is_some_and(|active_window| entry.timestamp / window != active_window);
+        let is_later = entry.timestamp != 0
+            && active_window.is_some_and(|active_window| entry.timestamp / window != active_window);
         let is_full = entry.index.is_multiple_of(BLOCK_ENTRIES) || bytes + entry.bytes > BYTES_MAX;
         if count > 0 && (is_later || is_full) {
             return Some(count);
         }
         bytes += entry.bytes;
         if !entry.is_idle {
-            active_window = Some(if entry.timestamp == 0 { active_window.unwrap_or(0) } else { entry.timestamp / window });
+            active_window = Some(if entry.timestamp == 0 {
+                active_window.unwrap_or(0)
+            } else {
+                entry.timestamp / window
+            });
         }
     }
     None

@@ -85,7 +85,9 @@ impl Catalogue {
             let path = bucket.join(&name);
             match files::read_summary(disk, &path, owner) {
                 Ok(range) if (range.first, range.last) == (first, last) => self.ranges.push(range),
-                Ok(_other) => self.corrupt.push(format!("{}: the file name does not match its content", path.display())),
+                Ok(_other) => {
+                    self.corrupt.push(format!("{}: the file name does not match its content", path.display()))
+                }
                 Err(error @ ArchiveError::Io { .. }) => return Err(error),
                 Err(error) => self.corrupt.push(error.to_string()),
             }
@@ -100,10 +102,8 @@ impl Catalogue {
         let open_bucket: u64 = open_bucket.unwrap_or(0);
         let is_full = |range: &&LogRange| bucket_number(range.first) < open_bucket;
         let full = self.ranges.iter().filter(is_full);
-        let full: FullBuckets = (
-            open_bucket,
-            full.map(|range| (range.first, range.last, range.time, range.bytes)).collect(),
-        );
+        let full: FullBuckets =
+            (open_bucket, full.map(|range| (range.first, range.last, range.time, range.bytes)).collect());
         files::put(disk, &directory.join("catalogue"), &cold::pack(VERSION, &full, checksum), writer)
     }
 

@@ -72,7 +72,8 @@ impl Chain {
         let (Some(first), Some(last)) = (file.entries.first(), file.entries.last()) else { return Ok(()) };
         if let Some((tip, tip_digest)) = self.tip
             && first.position.index == tip.index + 1
-            && (first.position.term < tip.term || file.previous.is_some_and(|previous| previous != tip_digest))
+            && (first.position.term < tip.term
+                || file.previous.is_some_and(|previous| previous != tip_digest))
         {
             return Err(ForkError { index: first.position.index });
         }

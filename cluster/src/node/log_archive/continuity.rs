@@ -4,7 +4,7 @@
 //! writes a `diverged` marker with the index at which the archive ends, so that standbys and `fen cluster archive` can report it. The
 //! marker expires when the archive grows past that index, which only its own history can cause.
 
-use super::catalogue::{last_file, checksum};
+use super::catalogue::{checksum, last_file};
 use super::chain::digest;
 use super::file_ops::read_file;
 use super::{group_dir, read};
@@ -91,7 +91,8 @@ impl ArchiveEnd {
         let is_same = if last < group.first_log_index() {
             // The entry is purged. At most its term is left to compare.
             let purged = group.status().purged.filter(|purged| purged.index == last);
-            !self.is_marked && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.position)
+            !self.is_marked
+                && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.position)
         } else if let Some(own) = entry_at(group, last).await? {
             archived.map_or(!self.is_marked, |archived| digest(archived) == digest(&own))
         } else {

@@ -9,9 +9,9 @@
 //! merge, because a file's name determines its contents. A corrupt file and its neighbours are left
 //! unchanged.
 
+use super::boundaries::{BLOCK_ENTRIES, BYTES_MAX};
 use super::chain::{Chain, LinkedEntries, digest};
 use super::file_ops::{read_file, remove};
-use super::boundaries::{BYTES_MAX, BLOCK_ENTRIES};
 use super::{Catalogue, from_archive_entry, group_dir, path_of};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, Entry, LogOwner, LogRange, directory_of};
@@ -31,9 +31,8 @@ pub(super) fn merge_completed(
     let is_full = directory_of(next) != bucket;
     let first = if is_full { 0 } else { next - BLOCK_ENTRIES };
     let catalogue = Catalogue::open(disk, owner)?;
-    let is_candidate = |range: &&LogRange| {
-        directory_of(range.first) == bucket && range.first >= first && range.last < next
-    };
+    let is_candidate =
+        |range: &&LogRange| directory_of(range.first) == bucket && range.first >= first && range.last < next;
     let Some(first_index) = catalogue.ranges().iter().find(is_candidate).map(|range| range.first) else {
         return Ok(());
     };
@@ -41,9 +40,8 @@ pub(super) fn merge_completed(
         catalogue.chain_from(first_index).into_iter().take_while(|file| is_candidate(&file)).collect();
     for run in runs(&chain) {
         let Some(merged) = merge(disk, owner, run, writer)? else { continue };
-        let is_replaced = |range: &&LogRange| {
-            **range != merged && range.first >= merged.first && range.last <= merged.last
-        };
+        let is_replaced =
+            |range: &&LogRange| **range != merged && range.first >= merged.first && range.last <= merged.last;
         for range in catalogue.ranges().iter().filter(is_replaced) {
             remove(disk, &path_of(owner, range))?;
         }
@@ -87,7 +85,8 @@ fn merge(
             Ok((_, decoded)) => {
                 let previous = files::previous(owner, bytes, &file.name())?;
                 // Merging drops the links between the parts, so it must not hide a broken one.
-                let linked = LinkedEntries { previous, entries: decoded.iter().map(from_archive_entry).collect() };
+                let linked =
+                    LinkedEntries { previous, entries: decoded.iter().map(from_archive_entry).collect() };
                 if let Err(error) = chain.extend(&linked) {
                     tracing::warn!(%error, "log archive files are not merged");
                     return Ok(None);
@@ -183,7 +182,8 @@ mod tests {
     fn files_of_two_histories_are_not_merged() {
         let disk = MemoryDisk::new();
         write_files(&disk, (1, BLOCK_ENTRIES - 1), 2_000);
-        let entry = Entry { index: BLOCK_ENTRIES - 1, term: 1, kind: 2, timestamp: 5, time: 0, body: b"other" };
+        let entry =
+            Entry { index: BLOCK_ENTRIES - 1, term: 1, kind: 2, timestamp: 5, time: 0, body: b"other" };
         let (last, bytes) = files::encode_after(OWNER, std::num::NonZeroU64::new(1), &[entry]);
         files::put(&disk, &path_of(OWNER, &last), &bytes, 1).unwrap();
         merge_completed(&disk, OWNER, &last, 1).unwrap();

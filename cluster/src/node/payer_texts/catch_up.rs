@@ -4,10 +4,10 @@
 //! **Invariants.** Erasures from any node are applied before anything is copied. Texts that arrive in between
 //! are fetched in the next round. No payment depends on this, so an unresponsive node is skipped until then.
 
-use super::{ERASED, WITH_LOANS, CHUNK_BYTES_MAX, PLAIN, digest, parse_erased_range};
-use crate::peer_request::TextsRequest;
+use super::{CHUNK_BYTES_MAX, ERASED, PLAIN, WITH_LOANS, digest, parse_erased_range};
 use crate::error::ServeError;
 use crate::node::router::Router;
+use crate::peer_request::TextsRequest;
 use fen_api::{records, wire};
 use fen_net::NodeId;
 use std::collections::BTreeSet;
@@ -57,8 +57,10 @@ impl SyncPeer<'_> {
         let local_digest = digest(&local);
         let (mut missing, mut after) = (Vec::new(), String::new());
         loop {
-            let lines =
-                self.router.request_texts(self.node, self.address, &TextsRequest::Names(local_digest, after.clone())).await?;
+            let lines = self
+                .router
+                .request_texts(self.node, self.address, &TextsRequest::Names(local_digest, after.clone()))
+                .await?;
             let lines = String::from_utf8_lossy(&lines).into_owned();
             let Some(last) = lines.lines().next_back() else { break };
             after = String::from(last);
@@ -102,8 +104,10 @@ impl SyncPeer<'_> {
         loop {
             let length = CHUNK_BYTES_MAX as u64;
             let query = wire::TextsQuery { key: records::halves(key), of_loans: false, offset, length };
-            let response = self.router.request_texts(self.node, self.address, &TextsRequest::Read(query)).await?;
-            let chunk: wire::TextsPiece = crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let response =
+                self.router.request_texts(self.node, self.address, &TextsRequest::Read(query)).await?;
+            let chunk: wire::TextsPiece =
+                crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             // The peer has erased them in the meantime.
             if chunk.content.is_empty() {
                 return Ok(());

@@ -12,10 +12,10 @@
 //! customers.
 
 use super::Round;
-use crate::peer_request::PeerRequest;
 use crate::directory::{DirectoryChange, ShardSplit, SplitOutcome};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::peer_request::PeerRequest;
 use crate::shard::books::split_command::{SplitCommand, kind};
 use bytes::Bytes;
 use fen_net::NodeId;
@@ -49,8 +49,9 @@ impl Round<'_> {
             self.submit_split_command(parent_id, kind::RELEASE, group, shard_split).await?;
             let response = self.call(parent_id, &PeerRequest::ReadIndex).await?;
             let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
-            let at =
-                at.map_err(|_| ServeError::Unavailable("cannot read the parent shard's log index".to_owned()))?;
+            let at = at.map_err(|_| {
+                ServeError::Unavailable("cannot read the parent shard's log index".to_owned())
+            })?;
             self.change(&DirectoryChange::SplitReleased { group, at }).await;
             return Ok(format!("shard {parent} has released its customers"));
         }

@@ -1,11 +1,11 @@
 //! Serves requests to the cluster directory when this node is its leader.
 
 use super::Router;
-use crate::peer_request::{PeerRequest, MembershipRequest};
 use crate::clock::ProposalClock;
 use crate::directory::{
     DirectoryChange, registry_entry_batch, registry_entry_batch_at, registry_entry_batch_by,
 };
+use crate::peer_request::{MembershipRequest, PeerRequest};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use crate::shard::snapshot::CHUNK_BYTES_MAX;
@@ -34,7 +34,10 @@ impl Router {
             PeerRequest::Change(change) => {
                 DirectoryChange::decode(&change).map_err(GroupError::Rejected)?;
                 // A directory change has no timestamp of its own, so the field holds the entry's log time.
-                Ok(group.propose(EntryBatch { timestamp: self.clocks.next_log_time(), body: change }).await?.0)
+                Ok(group
+                    .propose(EntryBatch { timestamp: self.clocks.next_log_time(), body: change })
+                    .await?
+                    .0)
             }
             PeerRequest::Batch(command) => {
                 if let Some(reason) = self.read_only_reason() {
@@ -62,7 +65,8 @@ impl Router {
             }
             PeerRequest::Snapshot(snapshot_request) => {
                 let snapshot = group.read(|machine| machine.snapshot()).await?;
-                let offset = usize::try_from(snapshot_request.offset).unwrap_or(usize::MAX).min(snapshot.len());
+                let offset =
+                    usize::try_from(snapshot_request.offset).unwrap_or(usize::MAX).min(snapshot.len());
                 let content = snapshot[offset..snapshot.len().min(offset + CHUNK_BYTES_MAX)].to_vec();
                 let chunk = wire::BackupPiece { content, size: snapshot.len() as u64 };
                 Ok(Bytes::from(chunk.encode_to_vec()))
@@ -83,7 +87,8 @@ impl Router {
             }
             PeerRequest::Report => {
                 let reply = self.recent.report().await;
-                let reply = reply.ok_or_else(|| GroupError::Rejected("the node is still starting".to_owned()))?;
+                let reply =
+                    reply.ok_or_else(|| GroupError::Rejected("the node is still starting".to_owned()))?;
                 Ok(Bytes::from(reply.encode_to_vec()))
             }
             PeerRequest::Plan => {
@@ -97,7 +102,9 @@ impl Router {
                 group.read_index().await?;
                 let to = to.ids.first().copied().map(NodeId);
                 let to = to.filter(|to| group.status().voters.contains(to)).ok_or_else(|| {
-                    GroupError::Rejected("the leadership transfer target is not a voter of the cluster directory".to_owned())
+                    GroupError::Rejected(
+                        "the leadership transfer target is not a voter of the cluster directory".to_owned(),
+                    )
                 })?;
                 group.transfer_leadership(to).await?;
                 Ok(Bytes::new())
@@ -115,7 +122,10 @@ impl Router {
             | PeerRequest::StaleRead(_)
             | PeerRequest::FollowerRead(_)
             | PeerRequest::Membership(
-                MembershipRequest::Status | MembershipRequest::AddLearner(_) | MembershipRequest::SetVoters(_) | MembershipRequest::RemoveLearners(_),
+                MembershipRequest::Status
+                | MembershipRequest::AddLearner(_)
+                | MembershipRequest::SetVoters(_)
+                | MembershipRequest::RemoveLearners(_),
             ) => Err(GroupError::Rejected("the directory is not a shard".to_owned())),
         }
     }
@@ -137,7 +147,11 @@ fn list_standing(batches: &Batches, query: &wire::StandingQuery) -> wire::Standi
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
     let next_on = if query.after.is_empty() { list_standing.next_on() } else { None };
     wire::StandingList {
-        instructions: list_standing.after(&query.after, selection).take(limit).map(instruction_message).collect(),
+        instructions: list_standing
+            .after(&query.after, selection)
+            .take(limit)
+            .map(instruction_message)
+            .collect(),
         begun: list_standing.begun().get(),
         next_on: next_on.map(BusinessDate::get),
     }

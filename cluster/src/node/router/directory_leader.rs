@@ -2,11 +2,11 @@
 //! leader.
 
 use super::{PEER_TIMEOUT, Router};
-use crate::peer_request::PeerRequest;
 use crate::error::ServeError;
 use crate::node::access::with_caller;
+use crate::peer_request::PeerRequest;
 use bytes::Bytes;
-use fen_net::{StreamKind, NodeId};
+use fen_net::{NodeId, StreamKind};
 use fen_raft::{GroupError, GroupId, Peer};
 use tokio::time::Instant;
 
@@ -21,7 +21,9 @@ impl Router {
     ) -> Result<Bytes, GroupError> {
         let leads = self.directory_group().is_some_and(|group| group.status().is_leader);
         let local_deadline = if leads { deadline } else { deadline.min(Instant::now() + PEER_TIMEOUT) };
-        if let Ok(served) = tokio::time::timeout_at(local_deadline, self.serve_directory(request.clone())).await {
+        if let Ok(served) =
+            tokio::time::timeout_at(local_deadline, self.serve_directory(request.clone())).await
+        {
             return served;
         }
         let directory = self.directory();
@@ -44,7 +46,12 @@ impl Router {
             Err(ServeError::NotLeader(Some(leader))) if leader != node && leader != self.node => {
                 let directory = self.directory();
                 let entry = directory.node(leader).ok_or(ServeError::NotLeader(Some(leader)))?;
-                self.request_directory_node(leader, &entry.peer_address, self.encode_request(&with_caller(request))).await
+                self.request_directory_node(
+                    leader,
+                    &entry.peer_address,
+                    self.encode_request(&with_caller(request)),
+                )
+                .await
             }
             response => response,
         }

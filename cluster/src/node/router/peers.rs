@@ -2,18 +2,18 @@
 //! sender.
 
 use super::Router;
-use crate::peer_request::{self, PeerRequest};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
 use crate::node::access::reauthorise;
+use crate::peer_request::{self, PeerRequest};
 use crate::shard::caller::{Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps::kind::is_from_another_shard;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
 use fen_api::report::NodeReport;
-use fen_net::{StreamKind, NodeId};
-use fen_raft::{GroupId, ForwardHandler};
+use fen_net::{NodeId, StreamKind};
+use fen_raft::{ForwardHandler, GroupId};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -94,8 +94,11 @@ impl Router {
             return Ok(self.recent().report().await);
         }
         let link = self.links.link(node, address, StreamKind::Forward);
-        let result = fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Report.encode(), REPORT_TIMEOUT).await;
-        match peer_request::decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?) {
+        let result =
+            fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Report.encode(), REPORT_TIMEOUT).await;
+        match peer_request::decode_response(
+            result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
+        ) {
             Ok(response) => peer_request::decode_message(response).map(Some).map_err(ServeError::Unavailable),
             Err(ServeError::Rejected(_)) => Ok(None),
             Err(error) => Err(error),
@@ -147,17 +150,24 @@ impl ForwardHandler for Router {
                 // The step depends on an entry of another log but carries no log time: the sender has not yet
                 // learned that all nodes support log times.
                 Ok(peer_request)
-                    if log_time.is_none() && is_caused_by_another_shard(&peer_request) && router.uses_log_time() =>
+                    if log_time.is_none()
+                        && is_caused_by_another_shard(&peer_request)
+                        && router.uses_log_time() =>
                 {
                     Err(ServeError::Busy)
                 }
                 Ok(PeerRequest::Texts(peer_request)) => router.serve_texts(peer_request).await,
                 Ok(PeerRequest::Console(peer_request)) => Box::pin(router.serve_console(&peer_request)).await,
-                Ok(PeerRequest::Customers(peer_request)) => Box::pin(router.serve_customers(peer_request)).await,
+                Ok(PeerRequest::Customers(peer_request)) => {
+                    Box::pin(router.serve_customers(peer_request)).await
+                }
                 Ok(PeerRequest::OnBehalfOf(caller_context, peer_request)) => {
                     match reauthorise(&router.directory(), &caller_context, &peer_request) {
                         Ok(()) => {
-                            let caller = Caller::from_peer(LoggedIdentity::new(caller_context.caller, caller_context.grants_version));
+                            let caller = Caller::from_peer(LoggedIdentity::new(
+                                caller_context.caller,
+                                caller_context.grants_version,
+                            ));
                             Box::pin(Arc::new(caller).scope(router.serve_peer(group, *peer_request))).await
                         }
                         Err(error) => Err(error),
@@ -182,9 +192,17 @@ mod tests {
         };
         let expected = Some("node 1 refuses this node: it was replaced".to_owned());
         assert_eq!(no_quorum_message(&[1, 2, 3], &rejections(&[1, 3])), expected);
-        assert_eq!(no_quorum_message(&[1, 2, 3], &rejections(&[1])), None, "the other replicas can elect a leader");
+        assert_eq!(
+            no_quorum_message(&[1, 2, 3], &rejections(&[1])),
+            None,
+            "the other replicas can elect a leader"
+        );
         assert_eq!(no_quorum_message(&[1, 2], &rejections(&[1])), expected);
-        assert_eq!(no_quorum_message(&[2, 3, 4], &rejections(&[1, 5])), None, "the rejecting nodes are not replicas");
+        assert_eq!(
+            no_quorum_message(&[2, 3, 4], &rejections(&[1, 5])),
+            None,
+            "the rejecting nodes are not replicas"
+        );
         assert_eq!(no_quorum_message(&[], &rejections(&[1])), None);
     }
 }

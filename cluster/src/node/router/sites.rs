@@ -1,11 +1,11 @@
 //! Write admission with two sites: neither a standby site nor a fenced site accepts writes.
 
 use super::Router;
-use crate::peer_request::PeerRequest;
 use crate::directory::SiteFence;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::standby::SiteState;
+use crate::peer_request::PeerRequest;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
 use fen_net::NodeId;

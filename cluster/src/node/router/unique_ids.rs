@@ -18,9 +18,9 @@
 //! does not know yet holds only its parent's ids during that short time.
 
 use super::Router;
-use crate::peer_request::{PeerRequest, ShardQuestion};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::peer_request::{PeerRequest, ShardQuestion};
 use crate::shard::new_ids::{self, IdKind, IdState, NewId};
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
@@ -82,7 +82,9 @@ impl Router {
             let mut checks = Vec::new();
             for other in others {
                 checks.extend(
-                    queries.iter().map(|query| self.is_free(local_group, GroupId(other.group), query, deadline)),
+                    queries
+                        .iter()
+                        .map(|query| self.is_free(local_group, GroupId(other.group), query, deadline)),
                 );
             }
             let are_free = try_join_all(checks).await?;

@@ -110,8 +110,13 @@ impl FenceWatch {
         let Some(disk) = self.archive.clone().filter(|_| self.state().fence().is_none()) else { return };
         let path = cluster_dir(self.cluster).join(FENCE);
         // An unavailable archive is reported by its writer.
-        if let Ok(Ok(Some(fence))) = self.executor.run_blocking(move || read::<SiteFence>(&*disk, &path)).await {
-            tracing::error!(reason = fence.message(), "site is fenced: this node has stopped serving clients");
+        if let Ok(Ok(Some(fence))) =
+            self.executor.run_blocking(move || read::<SiteFence>(&*disk, &path)).await
+        {
+            tracing::error!(
+                reason = fence.message(),
+                "site is fenced: this node has stopped serving clients"
+            );
             self.state().set_fence(fence);
         }
     }

@@ -12,12 +12,12 @@ use super::progress::{self, Progress};
 use super::promotion::{Decision, Evidence};
 use super::source_log::SourceLog;
 use super::{SiteState, fence};
-use crate::peer_request::PeerRequest;
 use crate::directory::{Directory, DirectoryChange, FollowedEntry, IDLE, SiteChange, SiteFence, Standby};
 use crate::entry_batch::followed;
 use crate::error::ServeError;
 use crate::node::log_archive;
 use crate::node::router::Router;
+use crate::peer_request::PeerRequest;
 use crate::shard::machine::followed::FollowedEntries;
 use data_encoding::HEXLOWER;
 use fen_api::cluster_status::name;
@@ -146,7 +146,8 @@ impl Follower {
         let (disk, cluster) = self.source(standby)?;
         let (is_promoted, term) = (standby.promoted_at.is_some(), directory.term + 1);
         // A previous leader has already started the final step of the failover.
-        if is_promoted && self.shard_positions(directory).await?.values().any(|(position, _)| *position == 0) {
+        if is_promoted && self.shard_positions(directory).await?.values().any(|(position, _)| *position == 0)
+        {
             self.fence_other_site(&disk, cluster, standby, term).await?;
             let stopped_at = self.stopped_at(&disk, cluster).await;
             return self.take_over(standby, directory, stopped_at).await;
@@ -220,7 +221,9 @@ impl Follower {
         };
         let writer = self.router.node().0;
         // A read-only archive can still be followed; `fen cluster fence` then needs the standby's address.
-        if let Err(error) = self.run_blocking(move || progress::write(&*disk, cluster, &progress, writer)).await {
+        if let Err(error) =
+            self.run_blocking(move || progress::write(&*disk, cluster, &progress, writer)).await
+        {
             tracing::debug!(%error, "cannot report the standby's progress to the primary");
         }
     }
@@ -248,7 +251,10 @@ impl Follower {
         let (disk, fence, writer) = (disk.clone(), new_fence.clone(), self.router.node().0);
         match self.run_blocking(move || fence::put(&*disk, cluster, &fence, writer)).await {
             Ok(existing) if existing.site != new_fence.site => {
-                return Err(format!("site {} has already taken over: this site remains a standby", existing.site));
+                return Err(format!(
+                    "site {} has already taken over: this site remains a standby",
+                    existing.site
+                ));
             }
             Ok(_fence) => self.fence_error.clear(),
             Err(error) => {
@@ -354,7 +360,12 @@ impl Follower {
     }
 
     /// Applies a round: each shard's part first, then the cluster directory's.
-    async fn apply_round(&self, run_round: &Round, standby: &Standby, directory: &Directory) -> Result<(), String> {
+    async fn apply_round(
+        &self,
+        run_round: &Round,
+        standby: &Standby,
+        directory: &Directory,
+    ) -> Result<(), String> {
         let shards = directory.shards.iter().map(|shard| shard.group);
         let appends = shards.map(async |group| {
             let part = run_round.parts.get(&group).map_or(&[][..], Vec::as_slice);
@@ -366,9 +377,7 @@ impl Follower {
             if position == expected {
                 return Ok((group, position));
             }
-            Err(format!(
-                "shard {group}: at entry {position} of the replicated log, expected {expected}"
-            ))
+            Err(format!("shard {group}: at entry {position} of the replicated log, expected {expected}"))
         });
         let shard_positions = try_join_all(appends).await?.into_iter().collect();
         let part = run_round.parts.get(&0).map_or(&[][..], Vec::as_slice);
@@ -456,7 +465,8 @@ fn split_into_chunks(part: &[CommittedEntry]) -> Vec<FollowedEntries> {
     let (mut split_into_chunks, mut bytes) = (vec![FollowedEntries::default()], 0);
     for entry in part {
         let entry_batch = entry.entry_batch();
-        let body = followed(entry_batch.as_ref().map(|entry_batch| &entry_batch.body[..]), entry.position.index);
+        let body =
+            followed(entry_batch.as_ref().map(|entry_batch| &entry_batch.body[..]), entry.position.index);
         if bytes + body.len() > PIECE_BYTES && bytes > 0 {
             split_into_chunks.push(FollowedEntries::default());
             bytes = 0;

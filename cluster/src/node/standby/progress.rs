@@ -3,7 +3,7 @@
 //! The primary shows the reports in its status, and `fen cluster fence` waits for one before a planned switchover. They arrive only if
 //! both sites share the archive. A copy in one direction carries none.
 
-use super::{fence, cluster_dir};
+use super::{cluster_dir, fence};
 use crate::node::log_archive;
 use crate::node::router::Router;
 use data_encoding::HEXLOWER;

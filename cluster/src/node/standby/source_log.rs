@@ -6,7 +6,7 @@
 //! concurrently; they are then read in a later round.
 
 use crate::log_time::Cut;
-use crate::node::log_archive::{self, Chain, ArchivePosition, group_dir, log_time_of};
+use crate::node::log_archive::{self, ArchivePosition, Chain, group_dir, log_time_of};
 use fen_raft::{CommittedEntry, GroupId};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveError, LogOwner, LogRange, directory_of};
@@ -218,7 +218,8 @@ mod tests {
     /// Writes an archive file of entries with the given log times.
     fn write_file(disk: &MemoryDisk, first: u64, times: &[u64]) {
         let bodies: Vec<_> = times.iter().map(|time| Packer::default().finish_at(*time)).collect();
-        let entry = |(index, (body, time))| files::Entry { index, term: 1, kind: 2, timestamp: 5, time, body };
+        let entry =
+            |(index, (body, time))| files::Entry { index, term: 1, kind: 2, timestamp: 5, time, body };
         let entries: Vec<_> = (first..)
             .zip(bodies.iter().map(|body| &body[..]).zip(times.iter().copied()))
             .map(entry)
@@ -251,7 +252,10 @@ mod tests {
         assert_eq!((log.complete_until(), log.missing()), (50, Some(9)), "entries 9 to 11 have not arrived");
         write_file(&disk, 9, &[60, 70, 75]);
         log.read_new(&disk).unwrap();
-        assert_eq!((log.complete_until(), indexes(&log.take(89)), log.last_released()), (90, vec![8, 9, 10, 11], 11));
+        assert_eq!(
+            (log.complete_until(), indexes(&log.take(89)), log.last_released()),
+            (90, vec![8, 9, 10, 11], 11)
+        );
         assert_eq!(log.missing(), None);
     }
 

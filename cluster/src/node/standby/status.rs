@@ -57,5 +57,14 @@ impl NodeContext {
 pub(crate) fn failover_status(failover: &Takeover, term: u64) -> wire::TakeoverStatus {
     let Takeover { site, cluster, at, feed, fence_fault: fence_error, stopped_at } = failover.clone();
     let (is_fence_confirmed, is_lossless) = (stopped_at.is_some(), stopped_at.is_some_and(|stop| at >= stop));
-    wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault: fence_error, is_fence_confirmed, is_lossless }
+    wire::TakeoverStatus {
+        site,
+        cluster,
+        at,
+        feed,
+        term,
+        fence_fault: fence_error,
+        is_fence_confirmed,
+        is_lossless,
+    }
 }

@@ -113,7 +113,8 @@ impl SlotGuard<'_> {
             Path::Within(slot) => self.slot_ownership.accepts_writes_in_slot(slot),
             Path::Between(payer, payee) => {
                 self.slot_ownership.accepts_writes_in_slot(payer)
-                    && (steps::unmark_cross_shard(event).is_some() || self.slot_ownership.accepts_writes_in_slot(payee))
+                    && (steps::unmark_cross_shard(event).is_some()
+                        || self.slot_ownership.accepts_writes_in_slot(payee))
             }
             Path::WithPending => self.owns_pending(event.pending_id),
         }

@@ -9,10 +9,11 @@
 //! authorised on the shard that received it. Tested here and by the simulator, which changes grants while
 //! clients pay.
 
-use super::{WRONG_SHARD, ShardLedger, invalid_entry};
+use super::{ShardLedger, WRONG_SHARD, invalid_entry};
 use crate::command_subjects::{
-    CommandFacts, CommandAuthoriser, MovedAmount, LedgerAndProduct, OrderDetails, ReservationDetails, amount_of_order, customer,
-    moved_by_agreements, moved_by_ends, moved_by_orders, moved_by_records, classify_loan_event,
+    CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
+    amount_of_order, classify_loan_event, customer, moved_by_agreements, moved_by_ends, moved_by_orders,
+    moved_by_records,
 };
 use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED, kind};
 use bytes::Bytes;
@@ -63,7 +64,11 @@ pub(crate) struct CallerEntry {
 
 impl CallerEntry {
     pub(crate) fn encode(grants_version: u32, name: &str) -> Bytes {
-        if name.is_empty() { Bytes::new() } else { [&grants_version.to_le_bytes(), name.as_bytes()].concat().into() }
+        if name.is_empty() {
+            Bytes::new()
+        } else {
+            [&grants_version.to_le_bytes(), name.as_bytes()].concat().into()
+        }
     }
 
     pub(super) fn decode(body: &[u8]) -> Result<Self, String> {
@@ -92,7 +97,8 @@ pub(crate) fn forbidden(rejection: &Rejection) -> Bytes {
 /// Returns the rejection message if the response is a rejection.
 pub fn parse_rejection(response: &[u8]) -> Option<String> {
     let (first, message) = response.split_first()?;
-    let is_rejection = *first == FORBIDDEN && !message.is_empty() && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
+    let is_rejection =
+        *first == FORBIDDEN && !message.is_empty() && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
     is_rejection.then(|| String::from_utf8_lossy(message).trim_end().to_owned())
 }
 
@@ -189,10 +195,14 @@ impl ShardLedger {
         }
         if number == book::LOANS {
             return Ok(match LoanCommand::decode(body) {
-                Ok(LoanCommand::Orders(orders)) => Some(self.admit(|authorize| authorize.check_loan_events(&orders))),
+                Ok(LoanCommand::Orders(orders)) => {
+                    Some(self.admit(|authorize| authorize.check_loan_events(&orders)))
+                }
                 // The cluster also closes days on its own, once an operator has requested it.
                 Ok(LoanCommand::DayEnd { .. }) if !self.caller.name.is_empty() => {
-                    Some(self.admit(|authorize| authorize.holders.check_role(authorize.principal, Operation::CloseDay).map(|_| ())))
+                    Some(self.admit(|authorize| {
+                        authorize.holders.check_role(authorize.principal, Operation::CloseDay).map(|_| ())
+                    }))
                 }
                 // Products come from the cluster directory. An undecodable command has no effect.
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => None,
@@ -208,7 +218,9 @@ impl ShardLedger {
             Command::Agreements(command) => match AgreementCommand::decode(command) {
                 // Gateways never accept a settlement from a client.
                 Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_settlement) => None,
-                Ok(AgreementCommand::Orders(orders)) => Some(self.admit(|authorize| authorize.check_agreements(&orders))),
+                Ok(AgreementCommand::Orders(orders)) => {
+                    Some(self.admit(|authorize| authorize.check_agreements(&orders)))
+                }
                 Ok(AgreementCommand::Lend(loans)) => Some(self.admit(|authorize| {
                     let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
                     authorize.check_agreements(&decisions)?;
@@ -261,8 +273,11 @@ impl ShardLedger {
             }
             book::AGREEMENTS => match AgreementCommand::decode(body) {
                 Ok(AgreementCommand::Orders(orders)) => {
-                    usage_of.moved =
-                        if has_daily_limit { indexed(moved_by_agreements(&orders, self)) } else { Vec::new() };
+                    usage_of.moved = if has_daily_limit {
+                        indexed(moved_by_agreements(&orders, self))
+                    } else {
+                        Vec::new()
+                    };
                     usage_of.limits = orders.iter().filter_map(|order| self.limits_of(order)).collect();
                 }
                 Ok(AgreementCommand::Lend(loans)) if has_daily_limit => {
@@ -290,7 +305,11 @@ impl ShardLedger {
     fn limits_of(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
         let AgreementAction::SetCustomer(_) = &order.act else { return None };
         let (principal, customer) = (self.parsed_caller.1.requester.as_ref()?, customer(order.account_id));
-        let can_lend = self.grants.holders().get(principal).is_some_and(|permissions| permissions.has_permission(Permission::Lend));
+        let can_lend = self
+            .grants
+            .holders()
+            .get(principal)
+            .is_some_and(|permissions| permissions.has_permission(Permission::Lend));
         let had_none = self.record_of_customer(order.account_id).is_none();
         Some((customer, !can_lend && (had_none || self.grants.is_limited_by_teller(customer))))
     }
@@ -351,7 +370,9 @@ fn applied_events(number: u16, response: &[u8]) -> Vec<bool> {
     match number {
         kind::OUT => {
             let results = steps::results(response).unwrap_or_default();
-            let is_new = |progress| !matches!(progress, steps::Disposition::AlreadyInFlight | steps::Disposition::Known);
+            let is_new = |progress| {
+                !matches!(progress, steps::Disposition::AlreadyInFlight | steps::Disposition::Known)
+            };
             results.into_iter().map(|(result, progress)| result.status == 0 && is_new(progress)).collect()
         }
         book::CREATE_TRANSFERS => {

@@ -2,12 +2,12 @@
 //! according to the target shard's decision. See `crossing.rs`.
 
 use super::{ClearingAccounts, RESOLVES_PENDING, ShardLedger, invalid_entry};
-use crate::shard::cross_shard_transfer::steps::{self, LegDecision, Disposition};
 use crate::shard::cross_shard_transfer::outcome_board::Milestone;
+use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
 use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
 use bytes::{Bytes, BytesMut};
-use fen_api::replies;
 use fen_api::records::{self, PackedResult};
+use fen_api::replies;
 use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
 use fen_book::purpose::RemotePayee;
 use fen_book::purpose::rule::SpendingRule;
@@ -111,15 +111,20 @@ impl ShardLedger {
         for (step, event) in steps.iter().zip(events) {
             let waiting_outcome =
                 Outcome { timestamp: self.shard.book().clock(), status: Status::PendingTransferNotFound };
-            let mut next = || outcomes.next().ok_or_else(|| invalid_entry("every event must have an outcome"));
+            let mut next =
+                || outcomes.next().ok_or_else(|| invalid_entry("every event must have an outcome"));
             let (outcome, state) = match step {
-                SourceStep::Wait(pending) if self.is_awaiting_decision(*pending) => (waiting_outcome, Disposition::RetryAfterDecision),
+                SourceStep::Wait(pending) if self.is_awaiting_decision(*pending) => {
+                    (waiting_outcome, Disposition::RetryAfterDecision)
+                }
                 // Already decided, or just rejected, so no notification will follow.
                 SourceStep::Wait(_) => (waiting_outcome, Disposition::RetryNow),
                 SourceStep::NeedsCode => {
                     (Outcome { status: Status::PayeeNotAllowed, ..waiting_outcome }, Disposition::NeedsCode)
                 }
-                SourceStep::Closed(status) => (Outcome { status: *status, ..waiting_outcome }, Disposition::Final),
+                SourceStep::Closed(status) => {
+                    (Outcome { status: *status, ..waiting_outcome }, Disposition::Final)
+                }
                 SourceStep::Plain => (next()?.1, Disposition::Final),
                 SourceStep::Send(target) => self.on_sent(event, (*target, caller), next()?.1)?,
                 SourceStep::Reserve(target) => self.on_reserved(event, *target, next()?.1)?,
@@ -159,11 +164,12 @@ impl ShardLedger {
             return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
         }
         let event = &Transfer { pending_id: self.carried_over_id(event.pending_id)?, ..*event };
-        let standalone_step = if self.is_awaiting_decision(event.pending_id) || created_in_batch.contains(&event.pending_id) {
-            Some(SourceStep::Wait(event.pending_id))
-        } else {
-            self.closed_account_status(event).map(SourceStep::Closed)
-        };
+        let standalone_step =
+            if self.is_awaiting_decision(event.pending_id) || created_in_batch.contains(&event.pending_id) {
+                Some(SourceStep::Wait(event.pending_id))
+            } else {
+                self.closed_account_status(event).map(SourceStep::Closed)
+            };
         if let Some(step) = standalone_step {
             let linked = |event: &Transfer| event.flags.contains(TransferFlags::LINKED);
             let before = index.checked_sub(1).and_then(|before| events.get(before));
@@ -187,7 +193,8 @@ impl ShardLedger {
         if self.behaviour() < ONE_RECORD_SINCE || !end.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
             return None;
         }
-        let open = self.cross_shard_transfers.get(end.pending_id).filter(|open| open.stage() == Stage::Reserved)?;
+        let open =
+            self.cross_shard_transfers.get(end.pending_id).filter(|open| open.stage() == Stage::Reserved)?;
         let closes = |flag| open.transfer.flags.contains(flag);
         if closes(TransferFlags::CLOSING_DEBIT) {
             return Some(Status::DebitAccountAlreadyClosed);
@@ -271,7 +278,11 @@ impl ShardLedger {
         if payee.is_zero() || is_local() {
             return Ok(None);
         }
-        if self.cross_shard_transfers.get(end.pending_id).is_some_and(|open| open.transfer.credit_account_id != payee) {
+        if self
+            .cross_shard_transfers
+            .get(end.pending_id)
+            .is_some_and(|open| open.transfer.credit_account_id != payee)
+        {
             return Ok(None);
         }
         let hold = self.find(end.pending_id)?;
@@ -287,7 +298,8 @@ impl ShardLedger {
         (target, caller): (u32, u32),
         outcome: Outcome<Status>,
     ) -> io::Result<(Outcome<Status>, Disposition)> {
-        let (requested, _) = steps::unmark_cross_shard(event).ok_or_else(|| invalid_entry("a cross-shard payment must have a target"))?;
+        let (requested, _) = steps::unmark_cross_shard(event)
+            .ok_or_else(|| invalid_entry("a cross-shard payment must have a target"))?;
         if outcome.status == Status::Created {
             let balancing = TransferFlags::BALANCING_DEBIT;
             let on_reserved = Some(requested.id).filter(|_| requested.flags.contains(balancing));
@@ -306,10 +318,15 @@ impl ShardLedger {
     /// Handles a payment whose id already exists: it is in flight, it predates single-record payments, or the
     /// book's result is final.
     #[cold]
-    fn on_duplicate_send(&self, requested: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Disposition)> {
+    fn on_duplicate_send(
+        &self,
+        requested: &Transfer,
+        outcome: Outcome<Status>,
+    ) -> io::Result<(Outcome<Status>, Disposition)> {
         if let Some(open) = self.cross_shard_transfers.get(requested.id) {
             let existing = steps::plain(&open.transfer);
-            let existing = Transfer { flags: existing.flags.without(TransferFlags::TO_ELSEWHERE), ..existing };
+            let existing =
+                Transfer { flags: existing.flags.without(TransferFlags::TO_ELSEWHERE), ..existing };
             let status = fen_book::first_difference(&steps::plain(requested), &existing);
             let state = if status.is_none() && open.stage() == Stage::Out {
                 Disposition::AlreadyInFlight
@@ -336,12 +353,15 @@ impl ShardLedger {
         target: u32,
         outcome: Outcome<Status>,
     ) -> io::Result<(Outcome<Status>, Disposition)> {
-        let (requested, _) = steps::unmark_cross_shard(event).ok_or_else(|| invalid_entry("a cross-shard reservation must have a target"))?;
+        let (requested, _) = steps::unmark_cross_shard(event)
+            .ok_or_else(|| invalid_entry("a cross-shard reservation must have a target"))?;
         let requested = &requested;
         if outcome.status == Status::Created {
-            let hold = self.find(requested.id)?.ok_or_else(|| invalid_entry("a reservation must have a record"))?;
+            let hold =
+                self.find(requested.id)?.ok_or_else(|| invalid_entry("a reservation must have a record"))?;
             let (amount, timestamp) = (hold.amount, hold.timestamp);
-            self.cross_shard_transfers.insert(CrossShardTransfer::out(Transfer { amount, timestamp, ..*requested }, target));
+            self.cross_shard_transfers
+                .insert(CrossShardTransfer::out(Transfer { amount, timestamp, ..*requested }, target));
             return Ok((outcome, Disposition::InFlight));
         }
         let outcome = self.match_moved_payee(requested, outcome)?;
@@ -360,7 +380,11 @@ impl ShardLedger {
 
     /// Recognises a retry whose payee has moved to another shard since the reservation. The clearing account
     /// then differs, but the transfer is the same.
-    fn match_moved_payee(&self, requested: &Transfer, outcome: Outcome<Status>) -> io::Result<Outcome<Status>> {
+    fn match_moved_payee(
+        &self,
+        requested: &Transfer,
+        outcome: Outcome<Status>,
+    ) -> io::Result<Outcome<Status>> {
         if outcome.status != Status::ExistsWithDifferentCreditAccountId {
             return Ok(outcome);
         }
@@ -374,10 +398,15 @@ impl ShardLedger {
     }
 
     /// Handles the outcome of posting or voiding a cross-shard reservation.
-    fn on_resolved(&mut self, end: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Disposition)> {
+    fn on_resolved(
+        &mut self,
+        end: &Transfer,
+        outcome: Outcome<Status>,
+    ) -> io::Result<(Outcome<Status>, Disposition)> {
         if outcome.status == Status::Created {
             let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-            let record = self.find(end.id)?.ok_or_else(|| invalid_entry("a post or void must have a record"))?;
+            let record =
+                self.find(end.id)?.ok_or_else(|| invalid_entry("a post or void must have a record"))?;
             let stage = if posts { Stage::Posting } else { Stage::Voiding };
             let amount = if posts { record.amount } else { Amount::ZERO };
             self.cross_shard_transfers.advance(end.pending_id, stage, amount);
@@ -400,10 +429,14 @@ impl ShardLedger {
             let open = self.cross_shard_transfers.get(decision.id);
             let open = open.filter(|open| open.stage() == Stage::Out && self.owns_payer(open));
             let Some(open) = open else {
-                results.push((PackedResult { timestamp: self.shard.book().clock(), status: 0 }, Disposition::Known));
+                results.push((
+                    PackedResult { timestamp: self.shard.book().clock(), status: 0 },
+                    Disposition::Known,
+                ));
                 continue;
             };
-            let status = decision.status().ok_or_else(|| invalid_entry("decision status from a later release"))?;
+            let status =
+                decision.status().ok_or_else(|| invalid_entry("decision status from a later release"))?;
             let result = PackedResult { timestamp: open.transfer.timestamp, status: status.number() };
             if open.has_one_record() {
                 let amount = if status == Status::Created { Ok(decision.amount) } else { Err(status) };
@@ -482,9 +515,13 @@ impl ShardLedger {
             self.shard.moves_between_shards();
             let events = &decisions.events[first..last];
             let outcomes = self.post_transfers(proposal, events)?;
-            for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes) {
+            for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes)
+            {
                 if outcome.status != Status::Created {
-                    return Err(invalid_entry(format!("cannot apply the decision for a cross-shard payment: {}", outcome.status)));
+                    return Err(invalid_entry(format!(
+                        "cannot apply the decision for a cross-shard payment: {}",
+                        outcome.status
+                    )));
                 }
                 let (result, _) = &mut results[*index];
                 result.timestamp = outcome.timestamp;
@@ -547,7 +584,9 @@ impl ShardLedger {
             | Command::Behave(_)
             | Command::Caller(_)
             | Command::Unreadable { .. }
-            | Command::Pulse => return Err(invalid_entry("expected a command that posts or voids a reservation")),
+            | Command::Pulse => {
+                return Err(invalid_entry("expected a command that posts or voids a reservation"));
+            }
         };
         Ok(replies::pack(&reply))
     }

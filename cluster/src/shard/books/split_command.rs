@@ -13,14 +13,14 @@
 
 use super::{ClearingAccounts, ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
-use crate::shard::slot_ownership::{ExcludedBalances, Epoch, Leaving, ShardSplit, SlotOwnership};
+use crate::shard::slot_ownership::{Epoch, ExcludedBalances, Leaving, ShardSplit, SlotOwnership};
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::home::{Home, Slots, home};
 use fen_book::purpose::PaymentStep;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Command, CreateTransferStatus as Status, EVENTS_MAX,
-    Side, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    Side, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
 use std::io;
@@ -75,7 +75,8 @@ impl ShardLedger {
     }
 
     pub(super) fn apply_split_command(&mut self, proposal: u64, number: u16, body: &[u8]) -> io::Result<()> {
-        let command = SplitCommand::read_from_bytes(body).map_err(|_| invalid_entry("invalid size of a shard split command"))?;
+        let command = SplitCommand::read_from_bytes(body)
+            .map_err(|_| invalid_entry("invalid size of a shard split command"))?;
         match number {
             kind::RELEASE => self.release_slots(proposal, &command),
             kind::TAKE_OVER => self.take_over(proposal),
@@ -135,7 +136,8 @@ impl ShardLedger {
             let pending = pendings.get(transfer.id)?;
             Some((step_id(transfer.id, Step::Hold), self.shard.book().counted_at(pending)))
         };
-        let counted_times: BTreeMap<TransferId, Timestamp> = between.iter().filter_map(counted_times).collect();
+        let counted_times: BTreeMap<TransferId, Timestamp> =
+            between.iter().filter_map(counted_times).collect();
         let release = |(transfer, _): &(Transfer, Option<Timestamp>)| Transfer {
             id: step_id(transfer.id, Step::Release),
             pending_id: transfer.id,
@@ -159,8 +161,8 @@ impl ShardLedger {
             let moves = command.moving.holds(transfer.debit_account_id);
             let (source, target) =
                 if moves { (command.other, self.number) } else { (self.number, command.other) };
-            let account =
-                clearing_account(source, target, transfer.ledger).ok_or_else(|| invalid_entry("no clearing account for this pair of shards"))?;
+            let account = clearing_account(source, target, transfer.ledger)
+                .ok_or_else(|| invalid_entry("no clearing account for this pair of shards"))?;
             clearing.add(account, transfer.ledger);
             let requested = Transfer {
                 id: step_id(transfer.id, Step::Hold),
@@ -169,7 +171,10 @@ impl ShardLedger {
                 timestamp: Timestamp::ZERO,
                 ..*transfer
             };
-            carried.push((super::source::hold(&requested, account), CrossShardTransfer::out(requested, target).with_source(source)));
+            carried.push((
+                super::source::hold(&requested, account),
+                CrossShardTransfer::out(requested, target).with_source(source),
+            ));
         }
         self.open_clearing(proposal, &clearing)?;
         let holds: Vec<Transfer> = carried.iter().map(|(hold, _)| *hold).collect();
@@ -189,8 +194,10 @@ impl ShardLedger {
                 voids.push(Transfer { id, pending_id: hold.id, flags, ..Transfer::default() });
                 continue;
             }
-            let timestamp =
-                self.find(hold.id)?.ok_or_else(|| invalid_entry("a reservation must have a record"))?.timestamp;
+            let timestamp = self
+                .find(hold.id)?
+                .ok_or_else(|| invalid_entry("a reservation must have a record"))?
+                .timestamp;
             self.cross_shard_transfers.insert(cross_shard.reserved_at(timestamp));
         }
         self.post_in_chunks(proposal, &voids)?;
@@ -249,7 +256,9 @@ impl ShardLedger {
         self.shard.split_loans(&served, Side::Child);
         let source = slot_ownership.shard;
         let dropped = self.cross_shard_transfers.retain(|cross_shard| {
-            served.holds(cross_shard.transfer.debit_account_id).then(|| cross_shard.with_source(cross_shard.source(source)))
+            served
+                .holds(cross_shard.transfer.debit_account_id)
+                .then(|| cross_shard.with_source(cross_shard.source(source)))
         });
         self.shard.forget_sent(&dropped);
         let since = self.split_timestamp(proposal)?;
@@ -260,7 +269,8 @@ impl ShardLedger {
             last_stamp: book.tail().last_transfer_stamp().get(),
             since,
         };
-        let excluded_balances = self.excluded_balances(&served, |account| (account.debits_posted, account.credits_posted));
+        let excluded_balances =
+            self.excluded_balances(&served, |account| (account.debits_posted, account.credits_posted));
         let epochs = vec![Epoch { since, served, apart: excluded_balances }];
         let parted_from = 0;
         let (shard, leaving, shard_split) = (self.number, None, Some(shard_split));
@@ -284,7 +294,8 @@ impl ShardLedger {
         let mut events = Vec::new();
         let mut clearing = ClearingAccounts::default();
         for (slot, account) in bank_accounts(accounts) {
-            let is_constrained = |flag| account.flags.contains(flag) && !account.flags.contains(AccountFlags::CLOSED);
+            let is_constrained =
+                |flag| account.flags.contains(flag) && !account.flags.contains(AccountFlags::CLOSED);
             let limit = accounts.limit(slot);
             let available = |funds: Amount, pending: Amount, posted: Amount| {
                 Amount::new(funds.get().saturating_add(limit.get()))
@@ -292,10 +303,12 @@ impl ShardLedger {
             };
             let Some(other) = clearing_account(parent, self.number, account.ledger) else { continue };
             let (sides, amount) = if is_constrained(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
-                let available = available(account.credits_posted, account.debits_pending, account.debits_posted);
+                let available =
+                    available(account.credits_posted, account.debits_pending, account.debits_posted);
                 ((account.id, other), available)
             } else if is_constrained(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS) {
-                let available = available(account.debits_posted, account.credits_pending, account.credits_posted);
+                let available =
+                    available(account.debits_posted, account.credits_pending, account.credits_posted);
                 ((other, account.id), available)
             } else {
                 continue;
@@ -334,8 +347,11 @@ impl ShardLedger {
         let since = self.split_timestamp(proposal)?;
         let served = slot_ownership.served.without(&leaving.slots);
         self.shard.split_loans(&leaving.slots, Side::Parent);
-        let has_moved = |cross_shard: &CrossShardTransfer| leaving.slots.holds(cross_shard.transfer.debit_account_id);
-        let moved = self.cross_shard_transfers.retain(|cross_shard| (!has_moved(cross_shard)).then_some(*cross_shard));
+        let has_moved =
+            |cross_shard: &CrossShardTransfer| leaving.slots.holds(cross_shard.transfer.debit_account_id);
+        let moved = self
+            .cross_shard_transfers
+            .retain(|cross_shard| (!has_moved(cross_shard)).then_some(*cross_shard));
         self.shard.forget_sent(&moved);
         let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);
         let before: BTreeMap<u128, [u128; 4]> = before.iter().copied().collect();
@@ -353,7 +369,11 @@ impl ShardLedger {
 
     /// Returns the share of the bank's own accounts that other shards report: the amounts posted up to the
     /// split, and all reservations that other shards decide.
-    fn excluded_balances(&self, served: &Slots, posted: impl Fn(&Account) -> (Amount, Amount)) -> Vec<ExcludedBalances> {
+    fn excluded_balances(
+        &self,
+        served: &Slots,
+        posted: impl Fn(&Account) -> (Amount, Amount),
+    ) -> Vec<ExcludedBalances> {
         let book = self.shard.book();
         let mut local_pending: BTreeMap<AccountId, [u128; 2]> = BTreeMap::new();
         for pending in book.pendings().by_age() {
@@ -380,14 +400,17 @@ impl ShardLedger {
             (account.id.get(), balances)
         };
         let parts = bank_accounts(book.accounts()).map(|(_, account)| apply_split_command(account));
-        let mut excluded_balances: Vec<ExcludedBalances> = parts.filter(|(_, balances)| *balances != [0; 4]).collect();
+        let mut excluded_balances: Vec<ExcludedBalances> =
+            parts.filter(|(_, balances)| *balances != [0; 4]).collect();
         excluded_balances.sort_unstable();
         excluded_balances
     }
 }
 
 /// Returns the bank's own accounts.
-fn bank_accounts(accounts: &fen_book::accounts::Accounts) -> impl Iterator<Item = (fen_book::AccountSlot, &Account)> {
+fn bank_accounts(
+    accounts: &fen_book::accounts::Accounts,
+) -> impl Iterator<Item = (fen_book::AccountSlot, &Account)> {
     let slots = (0..u32::try_from(accounts.len()).unwrap_or(u32::MAX)).map(fen_book::AccountSlot::new);
     let all = slots.map(move |slot| (slot, accounts.get(slot)));
     all.filter(|(_, account)| home(account.id) == Home::Everywhere)

@@ -2,7 +2,7 @@
 //! `crossing.rs`.
 
 use super::{ClearingAccounts, ShardLedger, invalid_entry};
-use crate::shard::cross_shard_transfer::steps::{self, LegEnd, LegDecision};
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd};
 use bytes::{Bytes, BytesMut};
 use fen_api::replies;
 use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
@@ -99,7 +99,12 @@ impl ShardLedger {
     }
 
     /// Returns the decision for a payment that arrived under its own id. Retries get the same decision.
-    fn arrival_decision(&self, requested: &Transfer, id: TransferId, status: Status) -> io::Result<LegDecision> {
+    fn arrival_decision(
+        &self,
+        requested: &Transfer,
+        id: TransferId,
+        status: Status,
+    ) -> io::Result<LegDecision> {
         let balancing = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
         if status == Status::Created && !requested.flags.intersects(balancing) {
             return Ok(LegDecision::new(requested.id, status, requested.amount));
@@ -109,7 +114,9 @@ impl ShardLedger {
         }
         let rejected = |status| LegDecision::new(requested.id, status, Amount::ZERO);
         Ok(match self.find(id)? {
-            Some(record) if record.flags.contains(TransferFlags::BURNED) => rejected(stored_rejection(&record)),
+            Some(record) if record.flags.contains(TransferFlags::BURNED) => {
+                rejected(stored_rejection(&record))
+            }
             Some(record)
                 if matches!(status, Status::Created | Status::Exists)
                     && is_clearing(record.debit_account_id) =>

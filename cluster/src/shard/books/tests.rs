@@ -7,7 +7,7 @@ mod operations;
 
 use super::split_command::{SplitCommand, kind as split_order};
 use super::*;
-use crate::shard::cross_shard_transfer::steps::{LegEnd, Disposition, kind};
+use crate::shard::cross_shard_transfer::steps::{Disposition, LegEnd, kind};
 use crate::shard::cross_shard_transfer::table::Stage;
 use fen_api::records;
 use fen_book::command::kind as book_kind;
@@ -108,7 +108,8 @@ struct Bank {
 impl Bank {
     fn new() -> Self {
         let (store, journal) = shard_on(&(Arc::new(MemoryDisk::new()) as Arc<dyn Disk>), "first");
-        let first = ShardLedger::new(1, Shard::restore(&store, journal).unwrap(), CrossShardTable::default(), None);
+        let first =
+            ShardLedger::new(1, Shard::restore(&store, journal).unwrap(), CrossShardTable::default(), None);
         let mut bank = Self { shards: vec![first], now: SECOND, submitted: BTreeMap::new() };
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
         let account =
@@ -139,7 +140,8 @@ impl Bank {
         let original = self.submitted.get(&event.pending_id).copied().unwrap_or(event);
         let shard = usize::from(self.shards.len() > 1 && moving().has(keeper(&original).unwrap()));
         let payee = self.home(original.credit_account_id);
-        let is_customer = fen_book::home::home(original.credit_account_id) != fen_book::home::Home::Everywhere;
+        let is_customer =
+            fen_book::home::home(original.credit_account_id) != fen_book::home::Home::Everywhere;
         let is_cross_shard = event.pending_id.is_zero() && is_customer && payee != shard;
         let sent = if is_cross_shard { steps::mark_cross_shard(&event, number(payee)) } else { event };
         self.submitted.entry(event.id).or_insert(event);
@@ -177,7 +179,11 @@ impl Bank {
                 let is_post = open.stage() == Stage::Posting;
                 let end = if is_post { LegEnd::post(id, open.posted) } else { LegEnd::void(id) };
                 let response = self.apply(target, kind::END, &steps::encode_step(pair, &[end]));
-                assert_eq!(records::unpack_results(&response).unwrap()[0].status, 0, "the leg can be posted or voided");
+                assert_eq!(
+                    records::unpack_results(&response).unwrap()[0].status,
+                    0,
+                    "the leg can be posted or voided"
+                );
                 self.apply(source, kind::ENDED, id.as_bytes());
             }
         }
@@ -223,7 +229,9 @@ impl Bank {
 
     fn sum(&self, account: AccountId) -> [u128; 4] {
         let mut sum = [0; 4];
-        for account in self.shards.iter().flat_map(ShardLedger::accounts).filter(|candidate| candidate.id == account) {
+        for account in
+            self.shards.iter().flat_map(ShardLedger::accounts).filter(|candidate| candidate.id == account)
+        {
             let parts = [
                 account.debits_pending,
                 account.debits_posted,
@@ -410,7 +418,10 @@ fn split_shards_match_an_unsplit_ledger() {
     for (day, number) in ["2026-01-21", "2026-02-03", "2026-02-28"].into_iter().zip(0_u128..) {
         for bank in [&mut unsplit, &mut split] {
             for customer_number in [moves[0], stays[0]] {
-                bank.loans(Some(customer_number), &repay(5_000 + 100 * number + customer_number, customer_number, 1_500));
+                bank.loans(
+                    Some(customer_number),
+                    &repay(5_000 + 100 * number + customer_number, customer_number, 1_500),
+                );
             }
             bank.loans(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
         }
@@ -464,7 +475,9 @@ fn reservation_expiring_during_split_is_released_on_both_shards() {
         }
         bank.settle();
         assert!(
-            bank.shards.iter().all(|shard| shard.cross_shard_transfers().is_empty() && shard.next_expiry().is_none())
+            bank.shards
+                .iter()
+                .all(|shard| shard.cross_shard_transfers().is_empty() && shard.next_expiry().is_none())
         );
         assert_eq!([bank.sum(payer), bank.sum(payee)], [[0, 0, 0, 100_000]; 2]);
     }

@@ -84,6 +84,10 @@ mod tests {
         let clock = slew.next(0, 100 * SECOND);
         assert_eq!(slew.next(clock, 40 * SECOND), clock);
         assert_eq!(slew.next(clock, 42 * SECOND), clock + SECOND);
-        assert_eq!(slew.wall_time_at(clock, clock + 90 * SECOND), clock + 90 * SECOND, "the clocks converge before then");
+        assert_eq!(
+            slew.wall_time_at(clock, clock + 90 * SECOND),
+            clock + 90 * SECOND,
+            "the clocks converge before then"
+        );
     }
 }

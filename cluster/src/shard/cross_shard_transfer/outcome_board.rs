@@ -170,7 +170,14 @@ impl OutcomeBoard {
         waiting.inboxes.insert(number, inbox.clone());
         let register = |(position, (id, milestone)): (usize, &(TransferId, Milestone))| {
             let (previous, next) = (None, None);
-            waiting.insert(AwaitedMilestone { id: *id, milestone: *milestone, listener: number, position, previous, next })
+            waiting.insert(AwaitedMilestone {
+                id: *id,
+                milestone: *milestone,
+                listener: number,
+                position,
+                previous,
+                next,
+            })
         };
         let rows = milestones.iter().enumerate().map(register).collect();
         OutcomeListener { waiting: self.waiting.clone(), number, rows, inbox }
@@ -263,7 +270,8 @@ mod tests {
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
         let third = board.listen(&[decision(2), decision(1)]);
         drop(first);
-        let deliver_one = |milestone, number, status| board.deliver(vec![(milestone, id(number), result(status))]);
+        let deliver_one =
+            |milestone, number, status| board.deliver(vec![(milestone, id(number), result(status))]);
         deliver_one(Milestone::Decision, 1, 5);
         deliver_one(Milestone::End, 2, 6);
         deliver_one(Milestone::Decision, 2, 0);
@@ -277,7 +285,8 @@ mod tests {
     fn listeners_for_one_event_share_an_index_slot() {
         let (board, hold) = (OutcomeBoard::default(), TransferId::new(5));
         let milestones = vec![(hold, Milestone::Decision); 8_189];
-        let listeners = [board.listen(&milestones), board.listen(&milestones[..3]), board.listen(&milestones)];
+        let listeners =
+            [board.listen(&milestones), board.listen(&milestones[..3]), board.listen(&milestones)];
         assert_eq!(locked(&board.waiting).index.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.
         let [first, second, third] = listeners;

@@ -34,7 +34,8 @@ impl RequesterNames {
             return *number;
         }
         self.names.push(name.to_owned());
-        let number = u32::try_from(self.names.len()).expect("there are no more requesters than open payments");
+        let number =
+            u32::try_from(self.names.len()).expect("there are no more requesters than open payments");
         self.numbers.insert(name.to_owned(), number);
         number
     }

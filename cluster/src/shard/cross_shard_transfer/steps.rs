@@ -93,7 +93,11 @@ pub const HEADER_BYTES: usize = 16;
 
 /// Marks a transfer as cross-shard, for submission to the source's log.
 pub fn mark_cross_shard(transfer: &Transfer, target: u32) -> Transfer {
-    Transfer { flags: transfer.flags.with(CROSS_SHARD), timestamp: Timestamp::new(u64::from(target)), ..*transfer }
+    Transfer {
+        flags: transfer.flags.with(CROSS_SHARD),
+        timestamp: Timestamp::new(u64::from(target)),
+        ..*transfer
+    }
 }
 
 /// The bit offset of the payee's account code in the mark, and the flag that indicates its presence.
@@ -116,7 +120,8 @@ pub fn payee_code_of(marked: &Transfer) -> Option<Code> {
 /// Returns the original transfer and its target shard, if it is marked as cross-shard.
 pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
     let target = u32::try_from(transfer.timestamp.get() & u64::from(u32::MAX)).ok()?;
-    let original = Transfer { flags: transfer.flags.without(CROSS_SHARD), timestamp: Timestamp::ZERO, ..*transfer };
+    let original =
+        Transfer { flags: transfer.flags.without(CROSS_SHARD), timestamp: Timestamp::ZERO, ..*transfer };
     transfer.flags.contains(CROSS_SHARD).then_some((original, target))
 }
 

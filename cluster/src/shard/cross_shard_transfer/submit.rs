@@ -3,8 +3,8 @@
 
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::shard::cross_shard_transfer::steps::{self, Disposition, kind};
 use crate::shard::cross_shard_transfer::outcome_board::{Milestone, OutcomeBoard, OutcomeListener};
+use crate::shard::cross_shard_transfer::steps::{self, Disposition, kind};
 use crate::shard::cross_shard_transfer::table::OPEN_MAX;
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
@@ -45,7 +45,8 @@ struct AwaitedOutcomes {
 
 impl AwaitedOutcomes {
     fn listen(board: &OutcomeBoard, events: &[Transfer], submitted: &[usize]) -> Self {
-        let (mut positions, mut all) = (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
+        let (mut positions, mut all) =
+            (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
         for index in submitted {
             milestones(&events[*index], |id, milestone| {
                 positions.push((*index, milestone));
@@ -131,7 +132,8 @@ async fn run_batch(
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
         let mut outcomes = AwaitedOutcomes::listen(board, events, &remaining);
-        let body = if remaining.len() == events.len() { batch.clone() } else { records_of(events, &remaining) };
+        let body =
+            if remaining.len() == events.len() { batch.clone() } else { records_of(events, &remaining) };
         let command = PackedCommand { kind: kind::OUT, body };
         let results = steps::results(&proposer.submit(command).await?).ok_or_else(malformed)?;
         if results.len() != remaining.len() {
@@ -150,7 +152,8 @@ async fn run_batch(
                     continue;
                 }
                 (Disposition::InFlight | Disposition::AlreadyInFlight, true) => Milestone::End,
-                (Disposition::InFlight | Disposition::AlreadyInFlight, false) | (Disposition::RetryAfterDecision, _) => Milestone::Decision,
+                (Disposition::InFlight | Disposition::AlreadyInFlight, false)
+                | (Disposition::RetryAfterDecision, _) => Milestone::Decision,
             };
             let outcome = tokio::select! {
                 biased;

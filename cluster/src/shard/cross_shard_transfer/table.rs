@@ -61,8 +61,11 @@ const _: () = assert!(size_of::<CrossShardTransfer>() == 160);
 impl CrossShardTransfer {
     /// Creates the entry for a transfer that was just reserved on its source shard.
     pub fn out(transfer: Transfer, target: u32) -> Self {
-        let expiry =
-            if transfer.timeout.is_zero() { None } else { transfer.timestamp.checked_after(transfer.timeout) };
+        let expiry = if transfer.timeout.is_zero() {
+            None
+        } else {
+            transfer.timestamp.checked_after(transfer.timeout)
+        };
         let expires_at = expiry.map_or(0, fen_book::Timestamp::get);
         let stage = Stage::Out as u8;
         Self { transfer, posted: Amount::ZERO, expires_at, target, stage, reserved: 0, source: [0; 2] }
@@ -239,7 +242,8 @@ impl CrossShardTable {
         assert!(self.find(id).is_none(), "a cross-shard transfer is opened only once");
         let slot = self.free.pop().unwrap_or_else(|| {
             self.rows.push(None);
-            u32::try_from(self.rows.len() - 1).expect("a shard has fewer than 2^32 open cross-shard transfers")
+            u32::try_from(self.rows.len() - 1)
+                .expect("a shard has fewer than 2^32 open cross-shard transfers")
         });
         self.rows[row_index(slot)] = Some(CrossShardRow { entry, sequence: 0 });
         self.index.insert(hash_of(id.get()), slot);
@@ -271,7 +275,10 @@ impl CrossShardTable {
 
     /// Replaces each transfer with the result of `keep`. Removes those for which it returns `None`, and
     /// returns their ids.
-    pub fn retain(&mut self, keep: impl Fn(&CrossShardTransfer) -> Option<CrossShardTransfer>) -> Vec<TransferId> {
+    pub fn retain(
+        &mut self,
+        keep: impl Fn(&CrossShardTransfer) -> Option<CrossShardTransfer>,
+    ) -> Vec<TransferId> {
         let mut removed = Vec::new();
         let mut retained = Vec::new();
         for entry in self.iter() {
@@ -313,8 +320,9 @@ impl CrossShardTable {
         // Compact the queue, so that one long-waiting transfer does not retain the stale entries behind it.
         if self.due.len() > 2 * self.due_len + STALE_ENTRIES_MIN {
             let rows = &self.rows;
-            let is_queued =
-                |(sequence, slot): &(u64, u32)| rows[row_index(*slot)].as_ref().is_some_and(|row| row.sequence == *sequence);
+            let is_queued = |(sequence, slot): &(u64, u32)| {
+                rows[row_index(*slot)].as_ref().is_some_and(|row| row.sequence == *sequence)
+            };
             self.due.retain(is_queued);
         }
     }

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
-use super::steps::{self, LegEnd, LegDecision, Disposition, kind};
+use super::steps::{self, Disposition, LegDecision, LegEnd, kind};
 use super::table::{CrossShardTable, Stage};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
@@ -12,7 +12,7 @@ use fen_book::clearing::{Step, as_submitted, clearing_account, step_id};
 use fen_book::command::kind as book_kind;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Code, CreateTransferStatus as Status, LedgerCode,
-    Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_ledger::shard::Shard;
 use fen_store::checkpoint::PageStore;
@@ -58,8 +58,14 @@ impl Environment {
         let books = |number: u32| {
             let directory = number.to_string();
             let store = PageStore::open(disk.clone(), &Path::new(&directory).join("checkpoint")).unwrap();
-            let journal = Arc::new(Journal::open(disk.clone(), &Path::new(&directory).join("journal")).unwrap());
-            ShardLedger::new(number, Shard::restore(&store, journal).unwrap(), CrossShardTable::default(), None)
+            let journal =
+                Arc::new(Journal::open(disk.clone(), &Path::new(&directory).join("journal")).unwrap());
+            ShardLedger::new(
+                number,
+                Shard::restore(&store, journal).unwrap(),
+                CrossShardTable::default(),
+                None,
+            )
         };
         for number in 1..=SHARDS {
             for name in ["checkpoint", "journal"] {
@@ -209,14 +215,23 @@ impl Environment {
             };
             match leg {
                 None => {
-                    let released = self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
-                    assert!(released.is_some() && posts(released).is_none(), "rejected: the payer's funds are released");
+                    let released =
+                        self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
+                    assert!(
+                        released.is_some() && posts(released).is_none(),
+                        "rejected: the payer's funds are released"
+                    );
                 }
                 Some(leg) if leg.flags.contains(TransferFlags::PENDING) => {
-                    let resolution = self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
+                    let resolution =
+                        self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
                     assert_eq!(posts(resolution), posts(ended), "both ends of a reservation agree");
                 }
-                Some(leg) => assert_eq!(posts(settled), Some(leg.amount), "posted once, with the same amount on both sides"),
+                Some(leg) => assert_eq!(
+                    posts(settled),
+                    Some(leg.amount),
+                    "posted once, with the same amount on both sides"
+                ),
             }
         }
     }
@@ -289,7 +304,8 @@ fn run_scenario(mut seed: u64) {
                 environment.out(source, &[steps::mark_cross_shard(&transfer, target)]);
             }
             3 => {
-                let Some((source, _, transfer)) = sent.get(next_random(&mut seed) as usize % (sent.len() + 1)).copied()
+                let Some((source, _, transfer)) =
+                    sent.get(next_random(&mut seed) as usize % (sent.len() + 1)).copied()
                 else {
                     continue;
                 };
@@ -303,8 +319,11 @@ fn run_scenario(mut seed: u64) {
                 } else {
                     (TransferFlags::VOID_PENDING_TRANSFER, 0)
                 };
-                let credit =
-                    if next_random(&mut seed).is_multiple_of(2) { AccountId::ZERO } else { transfer.credit_account_id };
+                let credit = if next_random(&mut seed).is_multiple_of(2) {
+                    AccountId::ZERO
+                } else {
+                    transfer.credit_account_id
+                };
                 let end = Transfer {
                     pending_id: transfer.id,
                     ..plain(end_id, transfer.debit_account_id, credit, amount)
@@ -317,17 +336,24 @@ fn run_scenario(mut seed: u64) {
                 environment.apply(shard, book_kind::PULSE, &[]);
             }
             _step => {
-                let (source, index, delivery) = (next_random(&mut seed) % SHARDS + 1, next_random(&mut seed), next_random(&mut seed));
+                let (source, index, delivery) =
+                    (next_random(&mut seed) % SHARDS + 1, next_random(&mut seed), next_random(&mut seed));
                 environment.step(source, index as usize, delivery);
             }
         }
     }
     environment.settle();
     for source in 1..=SHARDS {
-        let open: Vec<Transfer> = environment.shard_books(source).cross_shard_transfers().iter().map(|open| open.transfer).collect();
+        let open: Vec<Transfer> = environment
+            .shard_books(source)
+            .cross_shard_transfers()
+            .iter()
+            .map(|open| open.transfer)
+            .collect();
         for transfer in open {
             end_id += 1;
-            let void = Transfer { pending_id: transfer.id, id: TransferId::new(end_id), ..Transfer::default() };
+            let void =
+                Transfer { pending_id: transfer.id, id: TransferId::new(end_id), ..Transfer::default() };
             let results = environment.out(source, &[flagged(TransferFlags::VOID_PENDING_TRANSFER, void)]);
             assert!(matches!(results[0].0, Status::Created | Status::PendingTransferExpired), "{results:?}");
         }
@@ -382,7 +408,8 @@ fn rejections_match_local_statuses_and_are_final() {
     for (transfer, status) in cases {
         assert_eq!(run_to_decision(&mut environment, 1, 2, transfer), status);
         let retry = environment.out(1, &[steps::mark_cross_shard(&transfer, 2)])[0];
-        let recorded = environment.shard_books(2).leg_decision(transfer.id, step_id(transfer.id, Step::Leg)).unwrap();
+        let recorded =
+            environment.shard_books(2).leg_decision(transfer.id, step_id(transfer.id, Step::Leg)).unwrap();
         if status == Status::Created {
             assert_eq!(retry, (Status::Exists, Disposition::Known));
             // The payee has moved in the meantime.
@@ -405,8 +432,10 @@ fn rejections_match_local_statuses_and_are_final() {
     let decision = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[stale]));
     let decision = steps::copy::<LegDecision>(&decision).unwrap()[0];
     assert_eq!(decision.status(), Some(Status::CreditAccountNotFound));
-    let (payer, payee) =
-        (environment.shard_books(1).shard().book().account(anna), environment.shard_books(2).shard().book().account(bea));
+    let (payer, payee) = (
+        environment.shard_books(1).shard().book().account(anna),
+        environment.shard_books(2).shard().book().account(bea),
+    );
     assert_eq!((payer.unwrap().debits_posted.get(), payee.unwrap().credits_posted.get()), (100, 1_100));
 }
 
@@ -420,18 +449,26 @@ fn reservation_is_held_and_ended_on_both_shards() {
     };
     // A post in the same batch as its reservation waits for it.
     let post = end(2, TransferFlags::POST_PENDING_TRANSFER, 150);
-    let progress: Vec<Disposition> =
-        environment.out(1, &[steps::mark_cross_shard(&pending, 2), post]).into_iter().map(|(_, progress)| progress).collect();
+    let progress: Vec<Disposition> = environment
+        .out(1, &[steps::mark_cross_shard(&pending, 2), post])
+        .into_iter()
+        .map(|(_, progress)| progress)
+        .collect();
     assert_eq!(progress, [Disposition::InFlight, Disposition::RetryAfterDecision]);
     assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
     let reserved = |environment: &Environment| {
-        let (payer, payee) =
-            (environment.shard_books(1).shard().book().account(anna), environment.shard_books(2).shard().book().account(bea));
+        let (payer, payee) = (
+            environment.shard_books(1).shard().book().account(anna),
+            environment.shard_books(2).shard().book().account(bea),
+        );
         (payer.unwrap().debits_pending.get(), payee.unwrap().credits_pending.get())
     };
     assert_eq!(reserved(&environment), (400, 400));
     let too_much = end(3, TransferFlags::POST_PENDING_TRANSFER, 401);
-    assert_eq!(environment.out(1, &[too_much])[0], (Status::ExceedsPendingTransferAmount, Disposition::Final));
+    assert_eq!(
+        environment.out(1, &[too_much])[0],
+        (Status::ExceedsPendingTransferAmount, Disposition::Final)
+    );
     assert_eq!(environment.out(1, &[post])[0], (Status::Created, Disposition::InFlight));
     assert_eq!(environment.out(1, &[post])[0], (Status::Exists, Disposition::AlreadyInFlight));
     environment.settle();
@@ -445,8 +482,10 @@ fn reservation_is_held_and_ended_on_both_shards() {
 #[test]
 fn reserve_and_void_batch_can_be_retried_at_any_stage() {
     let mut environment = Environment::new();
-    let hold =
-        steps::mark_cross_shard(&flagged(TransferFlags::PENDING, plain(900, customer(1, 0), customer(2, 0), 100)), 2);
+    let hold = steps::mark_cross_shard(
+        &flagged(TransferFlags::PENDING, plain(900, customer(1, 0), customer(2, 0), 100)),
+        2,
+    );
     let unfunded = steps::mark_cross_shard(
         &flagged(TransferFlags::PENDING, plain(910, customer(1, 0), customer(2, 0), 100_000)),
         2,
@@ -461,9 +500,15 @@ fn reserve_and_void_batch_can_be_retried_at_any_stage() {
     let retry_later = (Status::PendingTransferNotFound, Disposition::RetryAfterDecision);
     let retry_now = (Status::PendingTransferNotFound, Disposition::RetryNow);
     assert_eq!(environment.out(1, &[hold, void]), [(Status::Created, Disposition::InFlight), retry_later]);
-    assert_eq!(environment.out(1, &[hold, void]), [(Status::Exists, Disposition::AlreadyInFlight), retry_later]);
+    assert_eq!(
+        environment.out(1, &[hold, void]),
+        [(Status::Exists, Disposition::AlreadyInFlight), retry_later]
+    );
     // A transfer that the payer's shard rejects will never be decided.
-    assert_eq!(environment.out(1, &[unfunded, void_unfunded]), [(Status::ExceedsCredits, Disposition::Final), retry_now]);
+    assert_eq!(
+        environment.out(1, &[unfunded, void_unfunded]),
+        [(Status::ExceedsCredits, Disposition::Final), retry_now]
+    );
     assert_eq!(environment.out(1, &[void_unfunded]), [(Status::PendingTransferNotFound, Disposition::Final)]);
     environment.settle();
     // The transfer is now reserved on both sides, for every caller.

@@ -9,7 +9,7 @@ use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, u
 use fen_book::snapshot::TablePage;
 use fen_ledger::checkpoint::{self, CheckpointWork};
 use fen_ledger::shard::{CheckpointHeader, Shard};
-use fen_raft::{Executor, BackgroundWorker, SnapshotMark};
+use fen_raft::{BackgroundWorker, Executor, SnapshotMark};
 use fen_store::checkpoint::{Generation, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
@@ -75,8 +75,10 @@ impl CheckpointWriter {
         disk_space: DiskSpace,
     ) -> io::Result<Self> {
         let work = move |job: Job| {
-            let request = checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.extra_pages };
-            let written = checkpoint::write(&mut store, &request, &job.work, (&journal, &sealed), &disk_space);
+            let request =
+                checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.extra_pages };
+            let written =
+                checkpoint::write(&mut store, &request, &job.work, (&journal, &sealed), &disk_space);
             let result = match written {
                 Ok(true) => Ok(store.current()),
                 Ok(false) => Err(io::Error::other(
@@ -142,13 +144,18 @@ impl CheckpointWriter {
         match in_progress.done.try_recv() {
             Ok(generation) => {
                 let generation = generation?;
-                let durable =
-                    DurableCheckpoint { meta: in_progress.meta.clone(), chunk: in_progress.chunk, generation };
+                let durable = DurableCheckpoint {
+                    meta: in_progress.meta.clone(),
+                    chunk: in_progress.chunk,
+                    generation,
+                };
                 self.in_progress = None;
                 Ok(CheckpointStep::Durable(durable))
             }
             Err(TryRecvError::Empty) => Ok(CheckpointStep::Waiting),
-            Err(TryRecvError::Disconnected) => Err(io::Error::other("the checkpoint writer thread has stopped")),
+            Err(TryRecvError::Disconnected) => {
+                Err(io::Error::other("the checkpoint writer thread has stopped"))
+            }
         }
     }
 }

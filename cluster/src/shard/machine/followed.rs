@@ -135,7 +135,8 @@ impl Proposer {
     /// and the end of its feed.
     pub(crate) async fn follow(&self, request: Bytes) -> Result<Bytes, ServeError> {
         let malformed = || ServeError::Rejected("malformed entries of the followed log".to_owned());
-        let FollowedEntries { mut entries, is_end } = FollowedEntries::decode(request).ok_or_else(malformed)?;
+        let FollowedEntries { mut entries, is_end } =
+            FollowedEntries::decode(request).ok_or_else(malformed)?;
         if is_end {
             entries.push(EntryBatch { timestamp: self.now(), body: entry_batch::followed_ends() });
         }

@@ -5,7 +5,7 @@
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 use fen_book::Chunk;
 use fen_ledger::shard::touched_ids;
-use fen_raft::{Executor, BackgroundWorker};
+use fen_raft::{BackgroundWorker, Executor};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::{Journal, JournalError};
 use std::collections::VecDeque;
@@ -62,7 +62,18 @@ impl Sealer {
         };
         let chunks = executor.spawn_background("fen-seal", CHUNKS_MAX, work)?;
         let (results, backlog) = (VecDeque::new(), VecDeque::new());
-        Ok((Self { chunks, sealed, results, in_flight: 0, backlog, disk_space: space_handle, checkpoint_chunk }, notify_receiver))
+        Ok((
+            Self {
+                chunks,
+                sealed,
+                results,
+                in_flight: 0,
+                backlog,
+                disk_space: space_handle,
+                checkpoint_chunk,
+            },
+            notify_receiver,
+        ))
     }
 
     /// Submits a chunk for sealing. Blocks while the queue is full, unless the disk is full.

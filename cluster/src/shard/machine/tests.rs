@@ -4,8 +4,8 @@
 
 use super::*;
 use crate::entry_batch::Packer;
-use crate::shard::cross_shard_transfer::steps::{self, LegDecision};
 use crate::shard::cross_shard_transfer::outcome_board::Milestone;
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision};
 use crate::shard::kind;
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,

@@ -4,7 +4,7 @@
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::shard::books::split_command::{self, SplitCommand};
-use crate::shard::cross_shard_transfer::steps::{self, LegEnd, STEP_MAX, LegDecision};
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, STEP_MAX};
 use crate::shard::kind::{self, BodyLayout};
 use fen_access::allowed_sums::SumCommand;
 use fen_access::shard_grants::Update;
@@ -36,7 +36,11 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
         return if is_valid { Ok(()) } else { reject("malformed daily total command".to_owned()) };
     }
     if command.kind == steps::kind::BEHAVE {
-        return if command.body.len() == 2 { Ok(()) } else { reject("a behaviour version must be two bytes".to_owned()) };
+        return if command.body.len() == 2 {
+            Ok(())
+        } else {
+            reject("a behaviour version must be two bytes".to_owned())
+        };
     }
     let Some(record_bytes) = kind::body_layout(command.kind) else {
         return reject(format!("command {} is not known to this release", command.kind));
@@ -68,7 +72,8 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
 /// Like [`check`], for cross-shard steps.
 fn check_step(command: &PackedCommand) -> Result<(), String> {
     let malformed = || "malformed cross-shard step".to_owned();
-    let ((source, target), rest) = (steps::shard_pair(&command.body), command.body.get(steps::HEADER_BYTES..));
+    let ((source, target), rest) =
+        (steps::shard_pair(&command.body), command.body.get(steps::HEADER_BYTES..));
     let (steps, max) = match command.kind {
         steps::kind::OUT => {
             let events = steps::each::<Transfer>(&command.body).ok_or_else(malformed)?;

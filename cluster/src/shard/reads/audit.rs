@@ -90,12 +90,14 @@ impl ShardReader<'_> {
         let mut sealed = self.read_state(|machine| SealedAudit::new(machine.shard())).await?;
         loop {
             let known_accounts = sealed.known_accounts();
-            let position = self.read_state(move |machine| machine.shard().audit_place(known_accounts)).await?;
+            let position =
+                self.read_state(move |machine| machine.shard().audit_place(known_accounts)).await?;
             let task = self.proposer.executor().run_blocking(move || {
                 let has_more = sealed.add_up(&position);
                 (sealed, has_more)
             });
-            let (updated, has_more) = task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
+            let (updated, has_more) =
+                task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
             if !has_more {
                 let sealed = Arc::new(Mutex::new(updated));
                 return Ok(SealedTotals {
@@ -136,7 +138,8 @@ impl ShardReader<'_> {
         let sealed = sealed.clone();
         // The caller may have gone.
         let callback = Box::new(move |machine: &ShardMachine| drop(sender.send(finish(machine, &sealed))));
-        let is_pending = self.proposer.group().read_local(move |machine| machine.read_after(index, callback)).await?;
+        let is_pending =
+            self.proposer.group().read_local(move |machine| machine.read_after(index, callback)).await?;
         if !is_pending {
             return Ok(None);
         }
@@ -152,7 +155,8 @@ fn finish(machine: &ShardMachine, sealed: &SharedSealedAudit) -> wire::MemberAud
 /// Builds a replica's audit report, including which state it audited.
 fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
     let shard = books.shard();
-    let internal_accounts = totals(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
+    let internal_accounts =
+        totals(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
     let internal_accounts: BTreeMap<u32, u64> = internal_accounts.collect();
     let message = |(ledger, totals): (&u32, &LedgerTotals)| {
         totals_message(*ledger, totals, internal_accounts.get(ledger).copied().unwrap_or(0))

@@ -34,7 +34,8 @@ impl ShardReader<'_> {
         request: wire::ImagePieceRequest,
     ) -> Result<Bytes, ServeError> {
         let state_snapshot = if request.offset == 0 {
-            let state_snapshot = self.proposer.group().read_local(fen_raft::StateMachine::state_snapshot).await?;
+            let state_snapshot =
+                self.proposer.group().read_local(fen_raft::StateMachine::state_snapshot).await?;
             let state_snapshot =
                 state_snapshot.map_err(|error| ServeError::Unavailable(error.to_string()))?;
             let is_recent_enough = |state_snapshot: &StateSnapshot| {
@@ -47,7 +48,9 @@ impl ShardReader<'_> {
             self.proposer.retain_snapshot(state_snapshot.clone());
             state_snapshot
         } else {
-            self.proposer.retained_snapshot().ok_or_else(|| unavailable("no snapshot is retained for transfer"))?
+            self.proposer
+                .retained_snapshot()
+                .ok_or_else(|| unavailable("no snapshot is retained for transfer"))?
         };
         let position = state_snapshot.meta.position.unwrap_or_default();
         if request.offset > 0 && (position.term, position.index) != (request.term, request.index) {
@@ -55,7 +58,8 @@ impl ShardReader<'_> {
         }
         let read = move || {
             let size = state_snapshot.content.size()?;
-            let requested_bytes = usize::try_from(request.bytes).ok().filter(|requested_bytes| *requested_bytes > 0);
+            let requested_bytes =
+                usize::try_from(request.bytes).ok().filter(|requested_bytes| *requested_bytes > 0);
             let bytes = chunk_len(request.offset, size)?.min(requested_bytes.unwrap_or(usize::MAX));
             let mut response = BytesMut::with_capacity(STATE_SNAPSHOT_HEAD_BYTES + bytes);
             response.put_u64_le(position.term);
@@ -72,7 +76,10 @@ impl ShardReader<'_> {
     }
 
     /// Returns a chunk of a segment, after verifying the segment against its hash.
-    pub(super) async fn segment_chunk(&self, request: wire::SegmentPieceRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn segment_chunk(
+        &self,
+        request: wire::SegmentPieceRequest,
+    ) -> Result<Bytes, ServeError> {
         let journal = self.read_state(|machine| machine.shard().journal().clone()).await?;
         let read = move || journal.read_segment(request.number);
         let read = self.proposer.executor().run_blocking(read).await;
@@ -80,8 +87,10 @@ impl ShardReader<'_> {
             .map_err(|error| ServeError::Unavailable(error.to_string()))?
             .map_err(|error| ServeError::Unavailable(error.to_string()))?;
         let size = segment.len() as u64;
-        let bytes = chunk_len(request.offset, size).map_err(|_| unavailable("the chunk offset is past the end of the segment"))?;
-        let start = usize::try_from(request.offset).map_err(|_| unavailable("the chunk offset is past the end of the segment"))?;
+        let bytes = chunk_len(request.offset, size)
+            .map_err(|_| unavailable("the chunk offset is past the end of the segment"))?;
+        let start = usize::try_from(request.offset)
+            .map_err(|_| unavailable("the chunk offset is past the end of the segment"))?;
         let mut response = BytesMut::with_capacity(SEGMENT_HEAD_BYTES + bytes);
         response.put_slice(hash.bytes());
         response.put_u64_le(size);

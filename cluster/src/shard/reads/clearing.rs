@@ -4,13 +4,13 @@
 use super::{ShardReader, encoded};
 use crate::error::ServeError;
 use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
-use crate::shard::tally::{ClearingTally, AccountTotals};
+use crate::shard::tally::{AccountTotals, ClearingTally};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::{AccountId, Timestamp};
 use fen_ledger::past::Past;
 use fen_ledger::statement::{LINES_MAX, Period, StatementQuery, statement};
-use fen_ledger::{LedgerResult, Cursor, Direction, LedgerError};
+use fen_ledger::{Cursor, Direction, LedgerError, LedgerResult};
 
 /// Sums the transfers sent from and received by this shard between two timestamps. Concurrent callers wait
 /// and reuse the result.

@@ -15,7 +15,8 @@ use fen_book::{AccountId, Amount, BusinessDate, Transfer, TransferFlags, Transfe
 use fen_ledger::past::Past;
 use fen_ledger::statement::{LINES_MAX, statement};
 use fen_ledger::{
-    LedgerResult, Direction, Period, Split, StatementQuery, Total, Turnover, TurnoverQuery, Turnovers, history,
+    Direction, LedgerResult, Period, Split, StatementQuery, Total, Turnover, TurnoverQuery, Turnovers,
+    history,
 };
 use fen_store::segment::CodeFlow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +25,11 @@ use std::collections::{BTreeMap, BTreeSet};
 const LOOKUP_BATCH_SIZE: usize = 1_024;
 
 /// Subtracts the amounts contributed by the cluster's internal steps.
-pub(super) fn exclude_internal_steps(past: &impl Past, request: &TurnoverQuery, turnovers: &mut Turnovers) -> LedgerResult<()> {
+pub(super) fn exclude_internal_steps(
+    past: &impl Past,
+    request: &TurnoverQuery,
+    turnovers: &mut Turnovers,
+) -> LedgerResult<()> {
     if let Some(account) = request.account_id {
         if !is_clearing(account) {
             let mut steps = Exclusions::new(request);
@@ -69,7 +74,12 @@ impl<'a> Exclusions<'a> {
         Self { request, excluded: BTreeMap::new(), open: BTreeMap::new() }
     }
 
-    fn scan_account(&mut self, past: &impl Past, account_id: AccountId, legs: LegHandling) -> LedgerResult<()> {
+    fn scan_account(
+        &mut self,
+        past: &impl Past,
+        account_id: AccountId,
+        legs: LegHandling,
+    ) -> LedgerResult<()> {
         let period = match self.request.period {
             Period::Valued { first, last } => Period::Booked { first, last },
             other @ (Period::All | Period::Stamps { .. } | Period::Booked { .. }) => other,

@@ -10,7 +10,7 @@ use crate::shard::proposer::Proposer;
 use fen_book::{Book, Timestamp};
 use fen_ledger::past::Past;
 use fen_ledger::search::booked_in;
-use fen_ledger::{LedgerResult, LedgerError, Period, lookup};
+use fen_ledger::{LedgerError, LedgerResult, Period, lookup};
 use fen_lookup::{BrokenIndex, FeedError, Lookup};
 use fen_store::journal::Journal;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -2,7 +2,7 @@
 //! embedded ledger.
 
 use super::past::{ShardHistory, restrict_period};
-use super::{ShardReader, encoded, encode_json};
+use super::{ShardReader, encode_json, encoded};
 use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{feed, records, reports, statements, wire};
@@ -94,7 +94,8 @@ impl ShardReader<'_> {
         message: wire::LoanStatementRequest,
     ) -> Result<Bytes, ServeError> {
         let (loan, direction, limit) = statements::read_loan_statement_request(&message);
-        let search = move |past: &ShardHistory<'_>| loan_postings::loan_postings(past, loan, direction, limit);
+        let search =
+            move |past: &ShardHistory<'_>| loan_postings::loan_postings(past, loan, direction, limit);
         let postings = self.history(search).await?;
         let posting = |transfer: &fen_book::Transfer| wire::LoanPosting {
             event: loan_posting(transfer).unwrap_or_default().to_owned(),
@@ -109,12 +110,16 @@ impl ShardReader<'_> {
     ) -> Result<Bytes, ServeError> {
         let part = match message.as_of.map(BusinessDate::new) {
             Some(date) => {
-                let slot_ownership =
-                    self.proposer.group().read_local(|machine| machine.books().slot_ownership().cloned()).await?;
+                let slot_ownership = self
+                    .proposer
+                    .group()
+                    .read_local(|machine| machine.books().slot_ownership().cloned())
+                    .await?;
                 let summarise = move |snapshot: &as_of::AsOf<'_>| {
                     let as_of_time = snapshot.close();
                     let Some(slot_ownership) = &slot_ownership else { return part(snapshot.accounts()) };
-                    let visible = snapshot.accounts().filter(|account| slot_ownership.reports(account.id, as_of_time));
+                    let visible =
+                        snapshot.accounts().filter(|account| slot_ownership.reports(account.id, as_of_time));
                     part(visible.map(|account| slot_ownership.reported_account(account, as_of_time)))
                 };
                 self.history(move |past| as_of::look_as_of(past, date, summarise)).await?
@@ -155,15 +160,18 @@ impl ShardReader<'_> {
     /// Runs the report requested by a `fen exec` line on this shard's book.
     pub(super) async fn report(&self, line: wire::Command) -> Result<Bytes, ServeError> {
         let report = Report::from_line(&line.json);
-        let report =
-            report.map_err(|invalid| ServeError::Rejected(format!("{}: {}", invalid.field, invalid.reason)))?;
+        let report = report
+            .map_err(|invalid| ServeError::Rejected(format!("{}: {}", invalid.field, invalid.reason)))?;
         self.run_report(report).await
     }
 
     pub(super) async fn run_report(&self, report: Report) -> Result<Bytes, ServeError> {
         let found = match report.home() {
             Some(account) => {
-                self.read_for_accounts(vec![account], move |books, _accounts| report.answer(books.shard().book())).await?
+                self.read_for_accounts(vec![account], move |books, _accounts| {
+                    report.answer(books.shard().book())
+                })
+                .await?
             }
             None => self.read_state(move |machine| report.answer(machine.shard().book())).await?,
         };
@@ -172,7 +180,8 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn day_end_status(&self) -> Result<Bytes, ServeError> {
-        let status = self.read_state(|machine| fen_ledger::reports::day_end_status(machine.shard().book())).await?;
+        let status =
+            self.read_state(|machine| fen_ledger::reports::day_end_status(machine.shard().book())).await?;
         Ok(encoded(&reports::day_end_message(&status)))
     }
 }

@@ -14,8 +14,8 @@ use fen_book::{Account, BusinessDate, RecordNumber, Timestamp};
 use fen_ledger::past::Past;
 use fen_ledger::search::{Bounds, FOUND_MAX, Holders};
 use fen_ledger::{
-    AccountSearch, LedgerResult, Direction, LedgerError, Period, TransferSearch, TurnoverQuery, search as searching,
-    turnover,
+    AccountSearch, Direction, LedgerError, LedgerResult, Period, TransferSearch, TurnoverQuery,
+    search as searching, turnover,
 };
 use fen_store::journal::ArchiveOutcome;
 use std::os::unix::fs::symlink;
@@ -50,7 +50,8 @@ impl ShardReader<'_> {
             let customers = AccountSearch { holders: Holders::Customers, timestamp, ..search.clone() };
             let found = searching::accounts(past, &customers)?;
             // A search by customer cannot match an internal bank account.
-            let internal_parts = if search.customer.is_some() { Vec::new() } else { internal_account_parts(past, &search)? };
+            let internal_parts =
+                if search.customer.is_some() { Vec::new() } else { internal_account_parts(past, &search)? };
             Ok((found, internal_parts, booked))
         };
         let (accounts, mut internal_parts, booked) = self.history(find).await?;
@@ -204,9 +205,11 @@ fn internal_account_parts(past: &impl Past, search: &AccountSearch) -> LedgerRes
             }
             Some(_) if !is_last => {
                 return Err(LedgerError::Stopped(
-                    format!("the search could match more than {INTERNAL_ACCOUNTS_MAX} internal bank \
-                         accounts: specify a ledger or a code")
-                        .into(),
+                    format!(
+                        "the search could match more than {INTERNAL_ACCOUNTS_MAX} internal bank \
+                         accounts: specify a ledger or a code"
+                    )
+                    .into(),
                 ));
             }
             Some(_) | None => return Ok(found),

@@ -33,7 +33,11 @@ impl ClearingSlots {
             // Zero means that no data is reported.
             clock: books.shard().book().clock().get().max(1),
             accounts: self.slots.iter().map(part).collect(),
-            steps: books.cross_shard_transfers().iter().filter_map(|transfer| step(transfer, books.number())).collect(),
+            steps: books
+                .cross_shard_transfers()
+                .iter()
+                .filter_map(|transfer| step(transfer, books.number()))
+                .collect(),
         }
     }
 }

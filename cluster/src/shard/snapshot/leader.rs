@@ -66,7 +66,8 @@ pub(crate) struct SnapshotLeader {
 fn superseded() -> ServeError {
     ServeError::Rejected(
         "this snapshot is no longer being taken on this node: another one was requested, or the \
-         leader changed".to_owned(),
+         leader changed"
+            .to_owned(),
     )
 }
 
@@ -185,7 +186,9 @@ impl SnapshotLeader {
             Stage::Complete(snapshot, _cut) => snapshot.clone(),
             Stage::Requested | Stage::Started => return Err(superseded()),
         };
-        let selector = request.what.ok_or_else(|| ServeError::Rejected("what: no part of the snapshot was specified".to_owned()))?;
+        let selector = request
+            .what
+            .ok_or_else(|| ServeError::Rejected("what: no part of the snapshot was specified".to_owned()))?;
         Ok(move || snapshot.read_chunk(&selector))
     }
 }
@@ -235,7 +238,9 @@ async fn expire_when_idle(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
         tokio::time::sleep(EXPIRY_CHECK_INTERVAL).await;
         let Some(state) = state.upgrade() else { return };
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(retained) = state.retained.as_ref().filter(|retained| retained.snapshot == snapshot) else { return };
+        let Some(retained) = state.retained.as_ref().filter(|retained| retained.snapshot == snapshot) else {
+            return;
+        };
         if retained.accessed_at.elapsed() > IDLE_RETENTION {
             state.retained = None;
             return;

@@ -128,7 +128,8 @@ mod tests {
             assert!(bytes.first() != Some(&b'x'), "the planted one");
         }
         let buggy = Decoder { name: "weak", decode: read, seeds: || vec![vec![b'y'; 8]] };
-        let (input, message) = fuzz(&buggy, 1, StopCondition::Tries(100_000)).crash.expect("one flipped bit is enough");
+        let (input, message) =
+            fuzz(&buggy, 1, StopCondition::Tries(100_000)).crash.expect("one flipped bit is enough");
         assert_eq!((input[0], message.as_str()), (b'x', "the planted one"));
     }
 }

@@ -5,8 +5,8 @@ use fen_book::{
     Account, AccountId, Amount, Book, Code, Command, EVENTS_MAX, LedgerCode, Prefetch, Timestamp, Transfer,
     TransferId,
 };
-use fen_cluster::peer_request::{PeerRequest, MembershipRequest, ShardQuestion};
 use fen_cluster::entry_batch::{PackedCommand, Packer};
+use fen_cluster::peer_request::{MembershipRequest, PeerRequest, ShardQuestion};
 use fen_payments::rules::Rules;
 use fen_proof::SigningKey;
 use fen_store::checkpoint::{PAGE_BYTES, PageId, PageStore};
@@ -72,7 +72,9 @@ pub(crate) fn command() -> Vec<Vec<u8>> {
     let (kind, body) = Command::CreateTransfers(&batch).encode();
     let events = exec().into_iter().filter_map(|line| {
         let json = fen_json::parse(std::str::from_utf8(&line).ok()?).ok()?;
-        let fen_json::command::ExecCommand::Loans(_, events) = fen_json::command::parse_command(&json).ok()? else {
+        let fen_json::command::ExecCommand::Loans(_, events) =
+            fen_json::command::parse_command(&json).ok()?
+        else {
             return None;
         };
         let operations = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();

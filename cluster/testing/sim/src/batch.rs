@@ -83,7 +83,8 @@ impl SeedKind {
 /// Runs the seeds and prints the summary. The first seed is run again at the end to check that it is
 /// deterministic.
 pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -> ExitCode {
-    let seed_from_clock = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs() * 1_000);
+    let seed_from_clock =
+        || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs() * 1_000);
     let start_seed = from.unwrap_or_else(seed_from_clock);
     let first = (start_seed..=u64::MAX).find(|seed| kind.includes(*seed)).unwrap_or(start_seed);
     println!("running the regression seeds, then seeds from {first}");
@@ -185,7 +186,8 @@ fn run_each(
                     should_continue &= on_result(seed, Err("timed out".to_owned()));
                 }
                 Ok(Some(_)) | Err(_) => {
-                    let outcome = outcome(child).ok_or_else(|| "exited without reporting a result".to_owned());
+                    let outcome =
+                        outcome(child).ok_or_else(|| "exited without reporting a result".to_owned());
                     should_continue &= on_result(seed, outcome);
                 }
             }

@@ -116,7 +116,13 @@ impl ClientContext {
 
     /// Records balance reads. `caller` is the calling principal if grants are enforced; accounts outside its
     /// role's scope are reported as not found.
-    fn record_readings(&self, ids: &[AccountId], requested_ms: u64, reply: wire::Accounts, caller: Option<&Principal>) {
+    fn record_readings(
+        &self,
+        ids: &[AccountId],
+        requested_ms: u64,
+        reply: wire::Accounts,
+        caller: Option<&Principal>,
+    ) {
         let responded_ms = self.trace.elapsed_ms();
         let mut history = lock(&self.history);
         for (id, found) in ids.iter().zip(reply.found) {
@@ -333,7 +339,8 @@ impl SimClient {
     /// Reads from all nodes at once, without retries. This exposes a deposed leader that still serves reads
     /// while the other nodes make progress.
     async fn read_from_all_nodes(&mut self, ids: Vec<AccountId>) {
-        let endpoints: Vec<ClientEndpoint> = lock(&self.context.endpoints).iter().flatten().cloned().collect();
+        let endpoints: Vec<ClientEndpoint> =
+            lock(&self.context.endpoints).iter().flatten().cloned().collect();
         let tasks: Vec<_> = endpoints
             .into_iter()
             .map(|endpoint| {
@@ -369,14 +376,18 @@ impl SimClient {
             status == Some(CreateTransferStatus::Created)
                 && !submitted.transfer.flags.contains(TransferFlags::PENDING)
         });
-        let payees = posted.map(|submitted| submitted.transfer.credit_account_id).filter(|payee| *payee != BANK);
+        let payees =
+            posted.map(|submitted| submitted.transfer.credit_account_id).filter(|payee| *payee != BANK);
         ids.extend(payees.take(3));
         ids
     }
 
     /// Retries on random nodes until one responds. Use it only for requests that can never be rejected as a
     /// whole.
-    async fn call_with_retry<T, F: Future<Output = Result<T, Status>>>(&mut self, call: impl Fn(ClientEndpoint) -> F) -> T {
+    async fn call_with_retry<T, F: Future<Output = Result<T, Status>>>(
+        &mut self,
+        call: impl Fn(ClientEndpoint) -> F,
+    ) -> T {
         match self.try_call_with_retry(call).await {
             Ok(response) => response,
             Err(reason) => {
@@ -462,8 +473,13 @@ impl SimClient {
         let flags = |next_id: AccountId| {
             if next_id == BANK { AccountFlags::NONE } else { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS }
         };
-        let account =
-            |next_id| Account { id: next_id, ledger: CNY, code: Code::new(1), flags: flags(next_id), ..Account::default() };
+        let account = |next_id| Account {
+            id: next_id,
+            ledger: CNY,
+            code: Code::new(1),
+            flags: flags(next_id),
+            ..Account::default()
+        };
         let accounts: Vec<Account> = std::iter::once(BANK).chain(customers).map(account).collect();
         self.open(&accounts).await;
     }
@@ -493,9 +509,16 @@ trait GatewayCalls {
         message: wire::PackedBatch,
     ) -> impl Future<Output = Result<wire::PackedResults, Status>>;
     fn look_up(&self, message: wire::Ids) -> impl Future<Output = Result<wire::Accounts, Status>>;
-    fn submit_loans(&self, message: wire::LoanBatch) -> impl Future<Output = Result<wire::LoanReply, Status>>;
-    fn submit_batch_command(&self, message: wire::BatchOrder) -> impl Future<Output = Result<wire::BatchReply, Status>>;
-    fn list_batches(&self, message: wire::BatchQuery) -> impl Future<Output = Result<wire::BatchList, Status>>;
+    fn submit_loans(&self, message: wire::LoanBatch)
+    -> impl Future<Output = Result<wire::LoanReply, Status>>;
+    fn submit_batch_command(
+        &self,
+        message: wire::BatchOrder,
+    ) -> impl Future<Output = Result<wire::BatchReply, Status>>;
+    fn list_batches(
+        &self,
+        message: wire::BatchQuery,
+    ) -> impl Future<Output = Result<wire::BatchList, Status>>;
     fn request_access(
         &self,
         message: wire::AccessRequest,

@@ -60,20 +60,27 @@ impl TestCluster {
                 Err(status) if status.code() == RpcCode::InvalidArgument => {
                     return Err(status.message().to_owned());
                 }
-                Err(status) if started.elapsed() > TIMEOUT => return Err(format!("no node responded: {status}")),
+                Err(status) if started.elapsed() > TIMEOUT => {
+                    return Err(format!("no node responded: {status}"));
+                }
                 Err(_retryable) => tokio::time::sleep(RETRY_DELAY).await,
             }
         }
         Err("no request was sent".to_owned())
     }
 
-    async fn submit_records(&self, kind: wire::RecordKind, submit_records: bytes::Bytes) -> Result<Vec<u16>, String> {
+    async fn submit_records(
+        &self,
+        kind: wire::RecordKind,
+        submit_records: bytes::Bytes,
+    ) -> Result<Vec<u16>, String> {
         let message = wire::PackedBatch { kind: kind.into(), records: submit_records };
         let reply = self.call_with_retry(|gateway| {
             let message = message.clone();
             async move { Ledger::submit(&gateway, Request::new(message)).await }
         });
-        let results = records::unpack_results(&reply.await?.results).ok_or("the packed results have an invalid size")?;
+        let results = records::unpack_results(&reply.await?.results)
+            .ok_or("the packed results have an invalid size")?;
         Ok(results.into_iter().map(|result| result.status).collect())
     }
 
@@ -95,7 +102,8 @@ impl TestCluster {
             code: Code::new(1),
             ..Transfer::default()
         };
-        match self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(&[transfer])).await?[..] {
+        match self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(&[transfer])).await?[..]
+        {
             [status] => Ok(status),
             ref other => Err(format!("payment {id} has statuses {other:?}")),
         }
@@ -115,8 +123,9 @@ impl TestCluster {
     async fn wait_until_consistent(&self, replicas: usize, expected_skipped: &[&str]) -> Result<(), String> {
         let started = Instant::now();
         loop {
-            let verified =
-                self.call_with_retry(|gateway| async move { gateway.verify(Request::new(wire::VerifyRequest {})).await });
+            let verified = self.call_with_retry(|gateway| async move {
+                gateway.verify(Request::new(wire::VerifyRequest {})).await
+            });
             let verified = verified.await?;
             let mut skipped: Vec<&str> =
                 verified.passed_over.iter().map(|skipped| skipped.op.as_str()).collect();
@@ -127,7 +136,10 @@ impl TestCluster {
                 return Ok(());
             }
             if started.elapsed() > TIMEOUT {
-                return Err(format!("{} replicas, skipped {skipped:?}, errors {faults:?}", verified.members.len()));
+                return Err(format!(
+                    "{} replicas, skipped {skipped:?}, errors {faults:?}",
+                    verified.members.len()
+                ));
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }
@@ -182,9 +194,19 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
     let disbursement = |(id, loan_id)| {
         let (account_id, amount) = (account(2).id, Amount::new(10_000));
         let opening = Opening { product_id: 7, account_id, amount, ..Opening::default() };
-        LoanOrder { id, loan_id, effective_on: date("2026-03-02"), act: LoanAction::Disburse(Box::new(opening)) }
+        LoanOrder {
+            id,
+            loan_id,
+            effective_on: date("2026-03-02"),
+            act: LoanAction::Disburse(Box::new(opening)),
+        }
     };
-    cluster.submit_loans(&LoanCommand::Orders(vec![disbursement((1_001, 11)), disbursement((1_002, FAILING_LOAN_ID))])).await?;
+    cluster
+        .submit_loans(&LoanCommand::Orders(vec![
+            disbursement((1_001, 11)),
+            disbursement((1_002, FAILING_LOAN_ID)),
+        ]))
+        .await?;
     plant(FAILING_LOAN_ID);
     let started = Instant::now();
     let through = date("2026-04-05");
@@ -197,11 +219,15 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
             return Err("end-of-day processing did not finish".to_owned());
         }
     }
-    let verified =
-        cluster.call_with_retry(|gateway| async move { gateway.verify(Request::new(wire::VerifyRequest {})).await });
+    let verified = cluster
+        .call_with_retry(|gateway| async move { gateway.verify(Request::new(wire::VerifyRequest {})).await });
     let skipped = verified.await?.passed_over;
     let is_listed = skipped.iter().any(|skipped| skipped.set_aside == format!("loan {FAILING_LOAN_ID}"));
-    if is_listed { Ok(()) } else { Err(format!("the failing loan is not among the skipped commands: {skipped:?}")) }
+    if is_listed {
+        Ok(())
+    } else {
+        Err(format!("the failing loan is not among the skipped commands: {skipped:?}"))
+    }
 }
 
 /// Checks that cross-shard payments that fail on the receiving shard are aborted, the payer is refunded, and
@@ -256,20 +282,28 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
         cluster.simulated.stop(index, true).await;
         cluster.simulated.start(index).await;
     }
-    cluster.wait_until_consistent(3, &["create_transfers"]).await.map_err(|reason| format!("after a restart: {reason}"))?;
+    cluster
+        .wait_until_consistent(3, &["create_transfers"])
+        .await
+        .map_err(|reason| format!("after a restart: {reason}"))?;
 
     let index = cluster.simulated.add_host();
     cluster.simulated.start(index).await;
     cluster.simulated.stop(0, true).await;
-    let (id, node_address) = (cluster.simulated.hosts[index].id, address(cluster.simulated.hosts[index].id).to_string());
+    let (id, node_address) =
+        (cluster.simulated.hosts[index].id, address(cluster.simulated.hosts[index].id).to_string());
     let node = wire::Node { id, peer_address: node_address.clone(), client_address: node_address };
     let replace = wire::ReplaceNodeRequest { lost: cluster.simulated.hosts[0].id, node: Some(node) };
-    cluster.call_with_retry(|gateway| {
-        let replace = replace.clone();
-        async move { gateway.replace_node(Request::new(replace)).await }
-    })
-    .await?;
-    cluster.wait_until_consistent(3, &["create_transfers"]).await.map_err(|reason| format!("with a new replica: {reason}"))?;
+    cluster
+        .call_with_retry(|gateway| {
+            let replace = replace.clone();
+            async move { gateway.replace_node(Request::new(replace)).await }
+        })
+        .await?;
+    cluster
+        .wait_until_consistent(3, &["create_transfers"])
+        .await
+        .map_err(|reason| format!("with a new replica: {reason}"))?;
     for id in PAYMENTS + 1..=2 * PAYMENTS {
         cluster.pay(id).await?;
     }
@@ -280,7 +314,8 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
 /// Runs the scenario and reports whether it passed.
 pub fn run(seed: u64) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    let result = runtime.map_err(|error| error.to_string()).and_then(|runtime| runtime.block_on(run_scenario(seed)));
+    let result =
+        runtime.map_err(|error| error.to_string()).and_then(|runtime| runtime.block_on(run_scenario(seed)));
     match result {
         Ok(()) => {
             println!("seed {seed}: the injected failures blocked no other client");

@@ -10,18 +10,18 @@
 //! Deliberately out of scope: the layers above the gateway's calls (gRPC, TLS), which are tested on real
 //! sockets.
 
-pub mod log_recorder;
+pub mod batch;
 pub mod clients;
-pub mod rng;
 pub mod disk;
 pub mod entropy;
 pub mod failures;
-pub mod batch;
+pub mod log_recorder;
 pub mod marks;
-pub mod oracle;
-pub mod plan;
 #[cfg(feature = "planted")]
 pub mod mutations;
+pub mod oracle;
+pub mod plan;
+pub mod rng;
 pub mod run;
 pub mod scripts;
 pub mod sim_cluster;

@@ -33,8 +33,12 @@ impl ApplyObserver for LogRecorder {
             }
             Entry::Occupied(recorded) => {
                 let (term, recorded) = recorded.get();
-                if (*term, recorded.timestamp, &recorded.body) != (position.term, entry_batch.timestamp, &entry_batch.body) {
-                    self.trace.fail(&format!("shard {shard}: two replicas applied different entries at {position:?}"));
+                if (*term, recorded.timestamp, &recorded.body)
+                    != (position.term, entry_batch.timestamp, &entry_batch.body)
+                {
+                    self.trace.fail(&format!(
+                        "shard {shard}: two replicas applied different entries at {position:?}"
+                    ));
                 }
             }
         }

@@ -12,7 +12,7 @@
 
 use clap::Parser;
 use fen_sim::batch::{SeedBudget, SeedKind};
-use fen_sim::{entropy, failures, batch, marks, run, scripts, sites};
+use fen_sim::{batch, entropy, failures, marks, run, scripts, sites};
 use std::process::ExitCode;
 use std::sync::PoisonError;
 use std::time::Duration;

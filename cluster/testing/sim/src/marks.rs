@@ -17,7 +17,10 @@ const LOG_MARKS: &[(&str, &str)] = &[
         "clock skew on this node: transferring leadership to another replica",
         "a leader whose clock was off handed over",
     ),
-    ("the write-ahead log ends in a torn write; resuming from the last complete write", "a torn tail of the log was cut"),
+    (
+        "the write-ahead log ends in a torn write; resuming from the last complete write",
+        "a torn tail of the log was cut",
+    ),
     ("purging log entries", "entries were purged"),
     ("the write-ahead log is waiting for disk space", "the log waited for room"),
     ("idle group became active", "an idle group woke"),
@@ -142,7 +145,8 @@ pub fn install_subscriber(is_verbose: bool) {
     if is_verbose {
         tracing_subscriber::fmt().without_time().with_writer(std::io::stderr).init();
     } else {
-        tracing::subscriber::set_global_default(MarkSubscriber).expect("no other tracing subscriber is installed");
+        tracing::subscriber::set_global_default(MarkSubscriber)
+            .expect("no other tracing subscriber is installed");
     }
 }
 

@@ -15,17 +15,17 @@
 //! [`grants`] checks authorisation against the log. Receivables and spending rules have their own oracle
 //! ([`receivables`]).
 
-pub mod responses;
 pub mod backups;
-pub mod receivables;
 pub mod grants;
 pub mod loans;
+pub mod receivables;
 pub mod registers;
+pub mod responses;
 pub mod shadow_book;
 pub mod trail;
 
 use crate::clients::trader::EUR;
-use crate::clients::{CNY, POST_OR_VOID, History};
+use crate::clients::{CNY, History, POST_OR_VOID};
 use crate::oracle::responses::clearing_accounts;
 use crate::oracle::trail::Trail;
 use crate::sim_cluster::SimCluster;
@@ -121,10 +121,9 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
                 let actual = ids.iter().map(|id| machine.shard().book().account(*id)).collect::<Vec<_>>();
                 (actual, machine.shard().audit(), machine.shard().book().clock())
             });
-            let Ok(Ok((actual, audit, clock))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await else {
-                sim_cluster
-                    .trace
-                    .fail(&format!("node {}: cannot inspect shard {shard}", host.id));
+            let Ok(Ok((actual, audit, clock))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await
+            else {
+                sim_cluster.trace.fail(&format!("node {}: cannot inspect shard {shard}", host.id));
                 continue;
             };
             for fault in &audit.faults {
@@ -176,8 +175,9 @@ pub async fn check_presence(sim_cluster: &SimCluster, history: &History, trail: 
     };
     let requests: Vec<_> = history.transfers.iter().zip(&trail.posted).collect();
     for requests in requests.chunks(200) {
-        let ids =
-            requests.iter().map(|(request, _)| records::halves(request.transfer.id.get()).unwrap_or_default());
+        let ids = requests
+            .iter()
+            .map(|(request, _)| records::halves(request.transfer.id.get()).unwrap_or_default());
         let query = wire::Ids { ids: ids.collect() };
         let found = loop {
             use fen_api::wire::ledger_server::Ledger;
@@ -201,11 +201,18 @@ pub async fn check_presence(sim_cluster: &SimCluster, history: &History, trail: 
                 (Some(Err(error)), _) => fail(&format!("exists but cannot be decoded: {error}")),
                 (Some(Ok(found)), Some(timestamp)) => {
                     if found.timestamp != *timestamp {
-                        fail(&format!("has the response {:?} but is stored with a different timestamp: {found:?}", request.response));
+                        fail(&format!(
+                            "has the response {:?} but is stored with a different timestamp: {found:?}",
+                            request.response
+                        ));
                     }
-                    let account_ids = |transfer: &fen_book::Transfer| (transfer.debit_account_id, transfer.credit_account_id);
+                    let account_ids = |transfer: &fen_book::Transfer| {
+                        (transfer.debit_account_id, transfer.credit_account_id)
+                    };
                     let voids = requested.flags.contains(fen_book::TransferFlags::VOID_PENDING_TRANSFER);
-                    if account_ids(&found) != account_ids(requested) || (!voids && found.amount != requested.amount) {
+                    if account_ids(&found) != account_ids(requested)
+                        || (!voids && found.amount != requested.amount)
+                    {
                         fail("exists but differs from the request");
                     }
                     if found.flags.intersects(POST_OR_VOID) != requested.flags.intersects(POST_OR_VOID) {
@@ -228,8 +235,8 @@ pub async fn check_clearing(sim_cluster: &SimCluster) {
     let mut sums: BTreeMap<AccountId, [u128; 4]> = BTreeMap::new();
     for shard in 1..=sim_cluster.shards {
         let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
-        let mut proposers =
-            intact_hosts.filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
+        let mut proposers = intact_hosts
+            .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
         let Some(proposer) = proposers.next() else { continue };
         let ids = [CNY, EUR].map(|ledger| clearing_accounts(sim_cluster.shards, ledger)).concat();
         let inspection = proposer.group().read_local(move |machine| {

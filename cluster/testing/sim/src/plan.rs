@@ -8,8 +8,8 @@
 //! injected into the log's last write, because no log can distinguish that from a write torn by a power
 //! failure.
 
-use crate::rng::Rng;
 use crate::disk::BadWrite;
+use crate::rng::Rng;
 use crate::wire::NetworkConditions;
 use fen_net::Release;
 
@@ -132,8 +132,9 @@ impl RunPlan {
             let kind = if kinds.is_empty() { rng.below(14) } else { kinds[rng.index(kinds.len())] };
             faults.push((at, random_fault(&mut rng, kind, nodes, shards, corrupting_node)));
         }
-        let corrupts =
-            |fault: &PlannedFault| matches!(fault, PlannedFault::SilentCorruption { .. } | PlannedFault::BitRot { .. });
+        let corrupts = |fault: &PlannedFault| {
+            matches!(fault, PlannedFault::SilentCorruption { .. } | PlannedFault::BitRot { .. })
+        };
         let has_corruption = faults.iter().any(|(_, fault)| corrupts(fault));
         faults.extend(membership_changes(seed, nodes, shards, has_corruption.then_some(corrupting_node)));
         faults.extend(rolling_upgrade(seed, nodes));
@@ -173,7 +174,12 @@ impl RunPlan {
 }
 
 /// Generates membership changes and lagging replicas. Some runs have none.
-fn membership_changes(seed: u64, nodes: u64, shards: u32, corrupting_node: Option<usize>) -> Vec<(u64, PlannedFault)> {
+fn membership_changes(
+    seed: u64,
+    nodes: u64,
+    shards: u32,
+    corrupting_node: Option<usize>,
+) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "members");
     let count = [0, 0, 0, 1, 2, 3][rng.index(6)];
     let mut generate = || {
@@ -182,7 +188,9 @@ fn membership_changes(seed: u64, nodes: u64, shards: u32, corrupting_node: Optio
         let shard = 1 + u32::try_from(rng.below(u64::from(shards))).unwrap_or(0);
         let random = rng.index(1_000);
         let fault = match rng.below(8) {
-            0 | 1 => PlannedFault::Membership(MembershipChange::Replace { node: corrupting_node.unwrap_or(node) }),
+            0 | 1 => {
+                PlannedFault::Membership(MembershipChange::Replace { node: corrupting_node.unwrap_or(node) })
+            }
             7 => PlannedFault::Membership(MembershipChange::Wipe { node: corrupting_node.unwrap_or(node) }),
             2 => PlannedFault::Membership(MembershipChange::Join),
             3 | 4 => PlannedFault::Membership(MembershipChange::Move { shard, random }),
@@ -200,7 +208,8 @@ fn rolling_upgrade(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
         return Vec::new();
     }
     let nodes = 0..usize::try_from(nodes).unwrap_or(3);
-    let changes = nodes.map(|node| MembershipChange::InstallRelease { node }).chain([MembershipChange::Upgrade]);
+    let changes =
+        nodes.map(|node| MembershipChange::InstallRelease { node }).chain([MembershipChange::Upgrade]);
     changes.map(|change| (rng.between(500, FAULT_PHASE_MS), PlannedFault::Membership(change))).collect()
 }
 
@@ -231,7 +240,8 @@ fn grants(seed: u64) -> u64 {
 fn stale_grants(seed: u64, grants: u64) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "old grants");
     let mut generate = || {
-        let fault = PlannedFault::DirectoryCutOff { random: rng.index(1_000), duration_ms: rng.between(500, 3_000) };
+        let fault =
+            PlannedFault::DirectoryCutOff { random: rng.index(1_000), duration_ms: rng.between(500, 3_000) };
         (rng.between(500, FAULT_PHASE_MS / 2), fault)
     };
     (0..grants / 2).map(|_| generate()).collect()
@@ -273,7 +283,9 @@ fn random_fault(rng: &mut Rng, kind: u64, nodes: u64, shards: u32, corrupting_no
     match kind {
         0 => PlannedFault::Kill { node, down_ms: rng.between(0, 5_000) },
         1 => PlannedFault::PowerLoss { node, after_calls: None, down_ms: rng.between(0, 5_000) },
-        2 => PlannedFault::PowerLoss { node, after_calls: Some(rng.below(60)), down_ms: rng.between(0, 5_000) },
+        2 => {
+            PlannedFault::PowerLoss { node, after_calls: Some(rng.below(60)), down_ms: rng.between(0, 5_000) }
+        }
         3 => PlannedFault::ClusterPowerLoss { down_ms: rng.between(0, 2_000) },
         4 => PlannedFault::Partition { sides: rng.next_u64(), duration_ms },
         5 => PlannedFault::OneWay { from: node, to: random_node(rng), duration_ms },
@@ -303,7 +315,8 @@ fn random_fault(rng: &mut Rng, kind: u64, nodes: u64, shards: u32, corrupting_no
         _corruption => {
             if rng.chance(500_000) {
                 let after_writes = rng.below(12);
-                let mode = [BadWrite::Lost, BadWrite::Lost, BadWrite::Misdirected, BadWrite::BitFlip][rng.index(4)];
+                let mode =
+                    [BadWrite::Lost, BadWrite::Lost, BadWrite::Misdirected, BadWrite::BitFlip][rng.index(4)];
                 PlannedFault::SilentCorruption { node: corrupting_node, after_writes, mode }
             } else {
                 PlannedFault::BitRot { node: corrupting_node, bits: rng.between(1, 4) }

@@ -1,19 +1,19 @@
 //! Runs one seed: bootstraps the simulated cluster, runs clients while faults are injected, heals all faults,
 //! waits for quiescence and checks the oracles.
 
-mod membership;
 mod disk_images;
 mod faults;
+mod membership;
 
 use crate::clients::lender::Lender;
 use crate::clients::officers::{self, Officers};
 use crate::clients::payroll::Payroll;
 use crate::clients::trader::Trader;
-use crate::clients::{BANK, History, SimClient, ClientContext};
-use crate::rng::Rng;
+use crate::clients::{BANK, ClientContext, History, SimClient};
 use crate::marks;
 use crate::oracle::{self, Digests};
 use crate::plan::RunPlan;
+use crate::rng::Rng;
 use crate::sim_cluster::SimCluster;
 use crate::trace::Trace;
 use crate::wire::NetworkConditions;
@@ -81,7 +81,8 @@ pub fn run(seed: u64, verbose: bool) -> RunOutcome {
             sim_run.check_oracles().await;
         }
         let acknowledged = sim_run.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
-        let acknowledged = acknowledged.transfers.iter().filter(|order| order.response.is_some()).count() as u64;
+        let acknowledged =
+            acknowledged.transfers.iter().filter(|order| order.response.is_some()).count() as u64;
         let virtual_ms = trace.elapsed_ms();
         let (failure, hash, faults, mut marks) = trace.summary();
         marks.extend(marks::logged_marks());
@@ -383,7 +384,9 @@ impl SimRun {
             for shard in 1..=self.sim_cluster.shards {
                 let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
                 let group = proposer.group();
-                let open = group.read_local(|machine| machine.books().cross_shard_transfers().iter().next().copied()).await;
+                let open = group
+                    .read_local(|machine| machine.books().cross_shard_transfers().iter().next().copied())
+                    .await;
                 if let Ok(Some(open)) = open {
                     return Some(format!("node {}, shard {shard}: {:?}, {open:?}", host.id, open.stage()));
                 }
@@ -427,8 +430,9 @@ impl SimRun {
             return false;
         }
         let groups = self.directory().map_or(0, |directory| directory.shards.len()) + 1;
-        let is_converged =
-            |positions: &Vec<(u64, u64)>| positions.iter().all(|(index, last)| *index == positions[0].0 && index == last);
+        let is_converged = |positions: &Vec<(u64, u64)>| {
+            positions.iter().all(|(index, last)| *index == positions[0].0 && index == last)
+        };
         all_up && applied.len() == groups && applied.values().all(is_converged)
     }
 
@@ -466,7 +470,10 @@ impl SimRun {
         let replays = (1..=self.sim_cluster.shards).map(replay).collect();
         if !self.sim_cluster.has_split {
             let mut rng = Rng::new(self.seed, "moment");
-            oracle::backups::check_restored(self.sim_cluster.log_record.restore_at_random_time(&mut rng), &self.trace);
+            oracle::backups::check_restored(
+                self.sim_cluster.log_record.restore_at_random_time(&mut rng),
+                &self.trace,
+            );
             self.trace.cover("all logs were cut at one moment");
         }
         oracle::loans::check_loans(&self.trace, &history, &replays);

@@ -6,10 +6,10 @@
 
 use crate::clients::status_of;
 use crate::rng::Rng;
-use crate::sim_cluster::{SimHost, SimCluster};
+use crate::sim_cluster::{SimCluster, SimHost};
 use crate::trace::Trace;
 use fen_api::wire::ledger_server::Ledger;
-use fen_api::{replies, records, wire};
+use fen_api::{records, replies, wire};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::view::LoanView;
 use fen_book::{
@@ -33,10 +33,7 @@ const SHARD: GroupId = GroupId(1);
 
 /// Scripts for which a cluster legitimately responds differently, with the reason.
 const SKIPPED: &[(&str, &str)] = &[
-    (
-        "accounts-in-checking-order.fen",
-        "because accounts in the protocol have no reserved field to set",
-    ),
+    ("accounts-in-checking-order.fen", "because accounts in the protocol have no reserved field to set"),
     (
         "product-without-its-account.fen",
         "because a cluster does not store such a product: its loans get `product_not_found`",
@@ -85,7 +82,10 @@ impl Cluster {
                     match call(endpoint.gateway).await {
                         Ok(response) => return response.into_inner(),
                         Err(status) => {
-                            assert!(status.code() != Code::InvalidArgument, "a script request was rejected: {status}");
+                            assert!(
+                                status.code() != Code::InvalidArgument,
+                                "a script request was rejected: {status}"
+                            );
                         }
                     }
                 }
@@ -119,7 +119,11 @@ impl Cluster {
         })
     }
 
-    fn submit_records(&mut self, kind: wire::RecordKind, submit_records: bytes::Bytes) -> Vec<records::PackedResult> {
+    fn submit_records(
+        &mut self,
+        kind: wire::RecordKind,
+        submit_records: bytes::Bytes,
+    ) -> Vec<records::PackedResult> {
         let message = wire::PackedBatch { kind: kind.into(), records: submit_records };
         let reply = self.call_with_retry(|gateway| {
             let message = message.clone();
@@ -171,7 +175,9 @@ impl Cluster {
                     let message = wire::SetLimitsRequest { changes: changes.clone() };
                     async move { gateway.set_limits(Request::new(message)).await }
                 });
-                Reply::Limits(reply.results.iter().map(replies::limit).collect::<Option<_>>().expect(VALID_RESPONSE))
+                Reply::Limits(
+                    reply.results.iter().map(replies::limit).collect::<Option<_>>().expect(VALID_RESPONSE),
+                )
             }
             Command::EndChains(events) => {
                 let end = |event: &fen_book::ChainEnd| wire::ChainEnd {
@@ -238,7 +244,8 @@ impl Subject for Cluster {
                 Reply::Accounts(results.into_iter().map(outcome).collect())
             }
             Command::CreateTransfers(events) => {
-                let results = self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(events));
+                let results =
+                    self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(events));
                 let outcome = |result: records::PackedResult| Outcome {
                     timestamp: result.timestamp,
                     status: status_of(result).expect(VALID_RESPONSE),
@@ -273,8 +280,9 @@ impl Subject for Cluster {
             let message = wire::Ids { ids: ids.clone() };
             async move { Ledger::lookup_accounts(&gateway, Request::new(message)).await }
         });
-        let account =
-            |bootstrap: &wire::FoundAccount| bootstrap.account.as_ref().map(|it| records::account(it).expect(VALID_RESPONSE));
+        let account = |bootstrap: &wire::FoundAccount| {
+            bootstrap.account.as_ref().map(|it| records::account(it).expect(VALID_RESPONSE))
+        };
         reply.found.iter().map(account).collect()
     }
 
@@ -341,8 +349,9 @@ impl Subject for Cluster {
 }
 
 fn transfers(message: &wire::Transfers) -> Vec<Option<Transfer>> {
-    let transfer =
-        |found: &wire::FoundTransfer| found.transfer.as_ref().map(|it| records::transfer(it).expect(VALID_RESPONSE));
+    let transfer = |found: &wire::FoundTransfer| {
+        found.transfer.as_ref().map(|it| records::transfer(it).expect(VALID_RESPONSE))
+    };
     message.found.iter().map(transfer).collect()
 }
 
@@ -381,7 +390,10 @@ pub fn run(seed: u64) -> ExitCode {
         }
         kills += trace.and_then(|trace| trace.summary().3.get(KILLED).copied()).unwrap_or(0);
     }
-    println!("{} scripts on three nodes, seed {seed}: {kills} leaders killed, {failed} failed", scripts.len());
+    println!(
+        "{} scripts on three nodes, seed {seed}: {kills} leaders killed, {failed} failed",
+        scripts.len()
+    );
     // A run that killed no leader proves little, so it fails too.
     ExitCode::from(u8::from(failed > 0 || kills == 0))
 }

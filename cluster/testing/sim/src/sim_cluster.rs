@@ -1,9 +1,9 @@
 //! The simulated cluster: nodes as an operator runs them, each with its own disk, clock and speed, on one
 //! network.
 
+use crate::disk::DiskSession;
 use crate::log_recorder::LogRecorder;
 use crate::rng::Rng;
-use crate::disk::DiskSession;
 use crate::trace::Trace;
 use crate::wire::SimNetwork;
 use fen_book::BusinessDate;
@@ -94,7 +94,8 @@ const DISK_WORKERS: [&str; 2] = ["log-writer", "aside"];
 
 impl LatencyModel for NodeLatency {
     fn job_delay(&self, worker: &str) -> Duration {
-        let disk_delay_max = DISK_WORKERS.contains(&worker).then(|| self.disk_delay_ms_max.load(Ordering::SeqCst));
+        let disk_delay_max =
+            DISK_WORKERS.contains(&worker).then(|| self.disk_delay_ms_max.load(Ordering::SeqCst));
         let delay_max = self.delay_ms_max.load(Ordering::SeqCst).max(disk_delay_max.unwrap_or(0));
         if delay_max == 0 {
             return Duration::ZERO;
@@ -304,7 +305,9 @@ impl SimCluster {
         let id = host.id;
         network.on_restart(id);
         let network_handle = network.clone();
-        let disk_session = DiskSession::begin(host.disk.clone(), trace.clone(), move || network_handle.disconnect(id, false));
+        let disk_session = DiskSession::begin(host.disk.clone(), trace.clone(), move || {
+            network_handle.disconnect(id, false)
+        });
         let environment = Environment {
             disk: Arc::new(disk_session.clone()),
             wire: network.wire(id),

@@ -10,9 +10,9 @@
 
 mod checks;
 
-use crate::clients::{History, SimClient, ClientContext};
-use crate::rng::Rng;
+use crate::clients::{ClientContext, History, SimClient};
 use crate::marks;
+use crate::rng::Rng;
 use crate::run::{RunOutcome, accounts_by_shard};
 use crate::sim_cluster::{SimCluster, SiteArchives};
 use crate::trace::Trace;
@@ -298,7 +298,11 @@ impl TwoSiteRun {
                 self.trace.fault("Storm", &format!("site {site}, for {duration_ms} ms"));
                 let delay_ms_max = self.rng.between(5, 200);
                 let breaks = self.rng.below(20_000);
-                self.sites[site].network.set_conditions(NetworkConditions { delay_ms_max, resets_ppm: breaks, ..NetworkConditions::HEALTHY });
+                self.sites[site].network.set_conditions(NetworkConditions {
+                    delay_ms_max,
+                    resets_ppm: breaks,
+                    ..NetworkConditions::HEALTHY
+                });
                 self.network_heals_at = Some(Instant::now() + Duration::from_millis(duration_ms));
             }
             4 => {
@@ -362,7 +366,9 @@ impl TwoSiteRun {
                 self.trace.cover("a promotion had to accept data loss");
                 (is_promotion_requested, accept_data_loss) = (false, true);
             }
-            if let Some(endpoint) = self.client_context.random_endpoint(&mut self.rng).filter(|_| !is_promotion_requested) {
+            if let Some(endpoint) =
+                self.client_context.random_endpoint(&mut self.rng).filter(|_| !is_promotion_requested)
+            {
                 let promote = wire::PromoteRequest { site: STANDBY_SITE.to_owned(), accept_data_loss };
                 let promotion = Cluster::promote(&endpoint.gateway, Request::new(promote));
                 let promotion = tokio::time::timeout(Duration::from_secs(5), promotion).await;

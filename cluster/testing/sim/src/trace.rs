@@ -77,6 +77,11 @@ impl Trace {
     /// Returns the first failure, the hash, and the fault and coverage counters.
     pub fn summary(&self) -> (Option<String>, u64, BTreeMap<String, u64>, BTreeMap<String, u64>) {
         let lock_state = self.lock_state();
-        (lock_state.failures.first().cloned(), lock_state.hash, lock_state.faults.clone(), lock_state.coverage.clone())
+        (
+            lock_state.failures.first().cloned(),
+            lock_state.hash,
+            lock_state.faults.clone(),
+            lock_state.coverage.clone(),
+        )
     }
 }

@@ -191,7 +191,8 @@ impl SimNetwork {
 
     fn connect(&self, from: u64, to: SocketAddr) -> io::Result<BoxedStream> {
         let mut state = lock(&self.state);
-        let (owner, listener_tx) = state.listeners.get(&to).cloned().ok_or(io::ErrorKind::ConnectionRefused)?;
+        let (owner, listener_tx) =
+            state.listeners.get(&to).cloned().ok_or(io::ErrorKind::ConnectionRefused)?;
         let connection = Arc::new(Mutex::new(Connection {
             nodes: [from, owner],
             directions: [PipeDirection::default(), PipeDirection::default()],
@@ -206,8 +207,7 @@ impl SimNetwork {
 
     /// Sends one chunk. Returns its delay and the bytes that will arrive.
     fn send(&self, from: u64, to: u64, chunk: &[u8]) -> Option<(Duration, Bytes)> {
-        self.trace
-            .mix(from << 56 | to << 48 | (chunk.len() as u64) << 32 | u64::from(crc32c::crc32c(chunk)));
+        self.trace.mix(from << 56 | to << 48 | (chunk.len() as u64) << 32 | u64::from(crc32c::crc32c(chunk)));
         let mut state = lock(&self.state);
         let conditions = state.conditions;
         if state.rng.chance(conditions.resets_ppm) {
@@ -248,7 +248,8 @@ impl Transport for NodeWire {
                 tokio::time::sleep(self.network.delay()).await;
                 let owner = lock(&self.network.state).listeners.get(&to).map(|(owner, _)| *owner);
                 let owner = owner.ok_or(io::ErrorKind::ConnectionRefused)?;
-                if self.network.is_reachable(self.node, owner) && self.network.is_reachable(owner, self.node) {
+                if self.network.is_reachable(self.node, owner) && self.network.is_reachable(owner, self.node)
+                {
                     return self.network.connect(self.node, to);
                 }
                 tokio::time::sleep(REDIAL_INTERVAL).await;

@@ -1,6 +1,6 @@
 //! Typed wrappers for the commands that tools send most often.
 
-use crate::{ConnectionError, Connection, response_mismatch};
+use crate::{Connection, ConnectionError, response_mismatch};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Reply, Timestamp, Transfer};
 use fen_ledger::Body;

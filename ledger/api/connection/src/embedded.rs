@@ -1,14 +1,14 @@
 //! The `Connection` implementation for an embedded ledger.
 
-use crate::{Answer, ConnectionError, Connection, ExportResponse, LoanEventAmounts, PendingReply, Query};
+use crate::{Answer, Connection, ConnectionError, ExportResponse, LoanEventAmounts, PendingReply, Query};
 use fen_book::RecordNumber;
 use fen_json::command::ExecCommand;
 use fen_ledger::export::{self, ExportRequest, LINES_MAX, PageRequest};
 use fen_ledger::past::Past as _;
 use fen_ledger::search::{self, Bounds};
 use fen_ledger::{
-    Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanId, Period, Timestamp,
-    Statement, StatementQuery, TransferSearch,
+    Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanId, Period, Statement,
+    StatementQuery, Timestamp, TransferSearch,
 };
 
 type ConnectionResult<T> = Result<T, ConnectionError>;
@@ -55,12 +55,15 @@ impl Connection for Ledger {
                 Answer::Batches(entries)
             }
             Query::Standing { which: selector } => Answer::Standing(Ledger::standing(self, selector)?),
-            Query::Export { asked: request, after } => Answer::Export(export_page(self, &request, after.as_deref())?),
+            Query::Export { asked: request, after } => {
+                Answer::Export(export_page(self, &request, after.as_deref())?)
+            }
         })
     }
 
     fn execute_line(&self, line: &str) -> ConnectionResult<String> {
-        let invalid_command = |reason: String| ConnectionError::Rejected(format!("invalid command: {reason}"));
+        let invalid_command =
+            |reason: String| ConnectionError::Rejected(format!("invalid command: {reason}"));
         let json = fen_json::parse(line).map_err(|error| invalid_command(error.to_string()))?;
         let command = fen_json::command::parse_command(&json)
             .map_err(|rejection| invalid_command(format!("{}: {}", rejection.field, rejection.reason)))?;
@@ -106,10 +109,16 @@ fn statement(
 }
 
 /// Narrows a timestamp range to the part after a cursor. For an embedded ledger the cursor is a timestamp.
-fn range_after_cursor(booked: &Bounds<Timestamp>, direction: Direction, after: Option<&str>) -> ConnectionResult<Bounds<Timestamp>> {
+fn range_after_cursor(
+    booked: &Bounds<Timestamp>,
+    direction: Direction,
+    after: Option<&str>,
+) -> ConnectionResult<Bounds<Timestamp>> {
     let Some(after) = after else { return Ok(booked.clone()) };
     let timestamp: u64 = after.parse().map_err(|_| {
-        ConnectionError::Cursor(format!("invalid search cursor {after:?}: a local ledger expects a timestamp"))
+        ConnectionError::Cursor(format!(
+            "invalid search cursor {after:?}: a local ledger expects a timestamp"
+        ))
     })?;
     Ok(booked.behind(Timestamp::new(timestamp), direction))
 }
@@ -148,16 +157,19 @@ fn find_accounts(
 
 /// Reads one page of an export. The cursor holds the next record number and the exclusive upper bound set by
 /// the first page.
-fn export_page(ledger: &Ledger, request: &ExportRequest, after: Option<&str>) -> ConnectionResult<ExportResponse> {
+fn export_page(
+    ledger: &Ledger,
+    request: &ExportRequest,
+    after: Option<&str>,
+) -> ConnectionResult<ExportResponse> {
     let parse_cursor = |text: &str| {
         let (from, below) = text.split_once('-')?;
         Some((RecordNumber::new(from.parse().ok()?), Some(RecordNumber::new(below.parse().ok()?))))
     };
     let (from, below) = match after {
         None => (RecordNumber::default(), None),
-        Some(text) => {
-            parse_cursor(text).ok_or_else(|| ConnectionError::Cursor(format!("invalid export cursor {text:?}")))?
-        }
+        Some(text) => parse_cursor(text)
+            .ok_or_else(|| ConnectionError::Cursor(format!("invalid export cursor {text:?}")))?,
     };
     let page = export::page(ledger, request, PageRequest { from, below, lines_max: LINES_MAX })?;
     Ok(ExportResponse {

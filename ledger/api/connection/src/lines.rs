@@ -5,12 +5,12 @@ use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::{BusinessDate, Outcome, Reply, TIMESTAMP_MAX, Timestamp};
-use fen_json::loans::LoanEvent;
 use fen_json::command::ExecCommand;
+use fen_json::loans::LoanEvent;
 use fen_json::product_reply::ProductResponse;
 use fen_json::reply::reply;
 use fen_ledger::past::Past as _;
-use fen_ledger::{Body, LedgerError, Ledger};
+use fen_ledger::{Body, Ledger, LedgerError};
 
 /// Executes a command and returns the ledger's reply as a line.
 ///
@@ -72,7 +72,10 @@ fn execute_write(ledger: &Ledger, op: &str, body: Body) -> Result<String, Ledger
 }
 
 /// Returns the current version of each product, or `None` for an unknown id.
-fn lookup_products(ledger: &Ledger, ids: Vec<ProductId>) -> Result<Vec<Option<ProductResponse>>, LedgerError> {
+fn lookup_products(
+    ledger: &Ledger,
+    ids: Vec<ProductId>,
+) -> Result<Vec<Option<ProductResponse>>, LedgerError> {
     ledger.look(move |book| {
         let loans = book.loans();
         let lookup = |id: &ProductId| {
@@ -95,13 +98,19 @@ fn put_products(ledger: &Ledger, op: &str, products: Vec<Product>) -> Result<Str
 }
 
 /// Registers deposit products, one command per product.
-fn put_deposit_products(ledger: &Ledger, op: &str, products: Vec<DepositProduct>) -> Result<String, LedgerError> {
+fn put_deposit_products(
+    ledger: &Ledger,
+    op: &str,
+    products: Vec<DepositProduct>,
+) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(products.len());
     for product in products {
         let command = AgreementCommand::PutProduct(Box::new(product));
         if let Some(status) = command.refusal() {
             outcomes.push(Outcome { timestamp: ledger.clock(), status });
-        } else if let Reply::Agreements(results) = ledger.submit(Body::Agreements(command.encode()))?.wait()? {
+        } else if let Reply::Agreements(results) =
+            ledger.submit(Body::Agreements(command.encode()))?.wait()?
+        {
             outcomes.extend(results);
         }
     }

@@ -1,11 +1,11 @@
 //! All ledger queries and their response types.
 
-use crate::{ConnectionError, Connection, response_mismatch};
+use crate::{Connection, ConnectionError, response_mismatch};
 use fen_book::batches::{BatchEntry, Instructions, Which};
 use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Timestamp, Transfer, TransferId};
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::{Report, ReportAnswers, TypedReport, question};
-use fen_ledger::export::{ExportRequest, ExportLine};
+use fen_ledger::export::{ExportLine, ExportRequest};
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalanceLine};
 use fen_ledger::{
     Account, AccountSearch, Direction, FoundTransfers, LoanId, Period, Statement, StatementQuery,
@@ -145,7 +145,10 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// See [`Connection::read`].
-    pub fn run_report<Q: TypedReport>(&self, typed_report: Q) -> Result<Vec<Option<Q::Output>>, ConnectionError> {
+    pub fn run_report<Q: TypedReport>(
+        &self,
+        typed_report: Q,
+    ) -> Result<Vec<Option<Q::Output>>, ConnectionError> {
         Q::extract_results(self.report(typed_report.report())?).ok_or_else(response_mismatch)
     }
 

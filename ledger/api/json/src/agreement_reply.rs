@@ -1,7 +1,7 @@
 //! Response types for account agreements: deposits, spending rules, holds and customer limits.
 
-use crate::responses::{ToResponse as _, Minor, responses};
 use crate::deposit_terms::terms_to_json;
+use crate::responses::{Minor, ToResponse as _, responses};
 use fen_book::customer::{Customer, CustomerRecord};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::deposit::sweep::Sweep;
@@ -132,7 +132,11 @@ fn rule_response(rule: &SpendingRule, state: &AccountRestrictions) -> RuleRespon
 
 fn customer(customer: &Customer, today: Day) -> CustomerResponse {
     let (spent_today, spent_this_year) = customer.spent_on(today);
-    CustomerResponse { paid_today: Minor(spent_today), paid_this_year: Minor(spent_this_year), ..customer.record.to_response() }
+    CustomerResponse {
+        paid_today: Minor(spent_today),
+        paid_this_year: Minor(spent_this_year),
+        ..customer.record.to_response()
+    }
 }
 
 impl AgreementsResponse {
@@ -152,7 +156,8 @@ impl AgreementsResponse {
             account_id: account_id.to_string(),
             holds: holds.collect(),
             rule: state.rule.as_ref().map(|rule| rule_response(rule, &state)),
-            customer: customer_entry.map(|customer_entry| customer(&customer_entry, today.unwrap_or(Day::MIN))),
+            customer: customer_entry
+                .map(|customer_entry| customer(&customer_entry, today.unwrap_or(Day::MIN))),
         })
     }
 }

@@ -9,7 +9,7 @@ use crate::fields::parse_each;
 use crate::line::{Field, events};
 use crate::receivables::{RECEIVABLE_OPS, receivable};
 use crate::terms::{Fields, booking_date, choices, day};
-use crate::{Json, Path, FieldError, boolean, id, integer, list, money, text};
+use crate::{FieldError, Json, Path, boolean, id, integer, list, money, text};
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementOrder, Correction};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::deposit::product::{Charges, DepositProduct};
@@ -91,7 +91,8 @@ pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProd
 
 /// Parses the operations in a line. `op` must be one of [`AGREEMENT_OPS`] or [`RECEIVABLE_OPS`].
 pub fn agreements(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<AgreementOrder>, FieldError> {
-    let parse_event = if RECEIVABLE_OPS.iter().any(|(known, _)| *known == op) { receivable } else { operation };
+    let parse_event =
+        if RECEIVABLE_OPS.iter().any(|(known, _)| *known == op) { receivable } else { operation };
     events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| parse_event(op, json, path))
 }
 
@@ -101,15 +102,18 @@ fn product(json: &Json, path: &Path) -> Result<DepositProduct, FieldError> {
     let known: Vec<&str> = product_fields.into_iter().chain(term_fields).collect();
     let ledger: u32 = Fields::of(json, path, &known)?.required("ledger", integer)?;
     let currency = Currency::from_number(ledger).ok_or_else(|| {
-        path.field("ledger").error(format!("{ledger} is not an ISO 4217 currency number, such as 156 for CNY"))
+        path.field("ledger")
+            .error(format!("{ledger} is not an ISO 4217 currency number, such as 156 for CNY"))
     })?;
     let json = to_major_units(json, currency);
     let fields = Fields::of(&json, path, &known)?;
     let terms = terms(&fields, currency)?;
-    let charges = fields.optional("charges", |json, path| charges(json, path, currency, terms.overdraft.is_some()))?;
+    let charges =
+        fields.optional("charges", |json, path| charges(json, path, currency, terms.overdraft.is_some()))?;
     let dormant_after = fields.optional("dormant_after_months", integer)?.unwrap_or_default();
     if dormant_after > 0 && terms.term.is_some() {
-        let reason = "cannot be combined with term; a term deposit has no movements, so it never becomes dormant";
+        let reason =
+            "cannot be combined with term; a term deposit has no movements, so it never becomes dormant";
         return Err(fields.path_of("dormant_after_months").error(reason));
     }
     Ok(DepositProduct {
@@ -177,7 +181,9 @@ fn with_decimal_points(value: Value, decimals: u8) -> Value {
             });
             Value::Object(fields.collect())
         }
-        Value::Array(values) => values.into_iter().map(|value| with_decimal_points(value, decimals)).collect(),
+        Value::Array(values) => {
+            values.into_iter().map(|value| with_decimal_points(value, decimals)).collect()
+        }
         other @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => other,
     }
 }
@@ -310,7 +316,8 @@ fn customer(fields: &Fields) -> Result<CustomerRecord, FieldError> {
 }
 
 fn accounts(fields: &Fields, name: &str, count_max: usize) -> Result<Vec<AccountId>, FieldError> {
-    let ids = fields.optional(name, |json, path| bounded_list(json, path, count_max, id))?.unwrap_or_default();
+    let ids =
+        fields.optional(name, |json, path| bounded_list(json, path, count_max, id))?.unwrap_or_default();
     Ok(ids.into_iter().map(AccountId::new).collect())
 }
 

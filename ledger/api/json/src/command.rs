@@ -9,7 +9,7 @@ use super::receivables::RECEIVABLE_OPS;
 use super::records::{AccountEvent, account, chain_end, limit_change, transfer};
 use crate::report::Report;
 use crate::terms::booking_date;
-use crate::{Json, Path, FieldError, boolean, integer, object, required, text};
+use crate::{FieldError, Json, Path, boolean, integer, object, required, text};
 use fen_book::agreement::command::AgreementOrder;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::{Product, ProductId};
@@ -138,7 +138,9 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
         "get_account_transfers" => {
             Ok(ExecCommand::AccountTransfers(account_filter(single_field(fields, "filter")?)?))
         }
-        "get_account_balances" => Ok(ExecCommand::AccountBalances(account_filter(single_field(fields, "filter")?)?)),
+        "get_account_balances" => {
+            Ok(ExecCommand::AccountBalances(account_filter(single_field(fields, "filter")?)?))
+        }
         "query_accounts" => Ok(ExecCommand::QueryAccounts(query_filter(single_field(fields, "filter")?)?)),
         "query_transfers" => Ok(ExecCommand::QueryTransfers(query_filter(single_field(fields, "filter")?)?)),
         "tick" => tick(fields),
@@ -187,8 +189,10 @@ fn create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
     }
     let count_max = EVENTS_MAX / 2;
     if events.len() > count_max {
-        let reason =
-            format!("{} elements; at most {count_max} are allowed with limits or opening balances", events.len());
+        let reason = format!(
+            "{} elements; at most {count_max} are allowed with limits or opening balances",
+            events.len()
+        );
         return Err(Path::Root.field("events").error(reason));
     }
     Ok(ExecCommand::OpenAccounts(events.into_iter().map(AccountEvent::into_opening).collect()))
@@ -222,7 +226,7 @@ fn tick(fields: &[Field]) -> Result<ExecCommand, FieldError> {
 mod tests {
     use super::*;
     use crate::parse;
-    use fen_book::{Amount, Code, LedgerCode, Timestamp, TimeoutSeconds};
+    use fen_book::{Amount, Code, LedgerCode, TimeoutSeconds, Timestamp};
 
     fn read(line: &str) -> Result<ExecCommand, (String, String)> {
         parse_command(&parse(line).unwrap()).map_err(|error| (error.field, error.reason))
@@ -260,7 +264,9 @@ mod tests {
             "amount":"max","pending_id":"00000000-0000-0000-0000-000000000003","user_data_128":"4",
             "user_data_64":"18446744073709551615","user_data_32":6,"timeout":"7","ledger":8,"code":"9",
             "flags":["linked","pending","linked"],"timestamp":"10"}]}"#;
-        let ExecCommand::CreateTransfers(transfers) = read(text).unwrap() else { panic!("unexpected command") };
+        let ExecCommand::CreateTransfers(transfers) = read(text).unwrap() else {
+            panic!("unexpected command")
+        };
         assert_eq!(
             transfers,
             [Transfer {
@@ -346,7 +352,10 @@ mod tests {
         let parse_with = |rest: &str| read(&format!(r#"{{"op":"create_transfers","events":[]{rest}}}"#));
         assert_eq!(parse_with(""), Ok(ExecCommand::CreateTransfers(Vec::new())));
         assert_eq!(parse_with(r#","balances":false"#), Ok(ExecCommand::CreateTransfers(Vec::new())));
-        assert_eq!(parse_with(r#","balances":true"#), Ok(ExecCommand::CreateTransfersWithBalances(Vec::new())));
+        assert_eq!(
+            parse_with(r#","balances":true"#),
+            Ok(ExecCommand::CreateTransfersWithBalances(Vec::new()))
+        );
         assert_eq!(parse_with(r#","balances":1"#).unwrap_err().0, "balances");
     }
 

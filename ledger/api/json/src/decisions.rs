@@ -2,7 +2,7 @@
 
 use crate::responses::responses;
 use crate::terms::{Fields, day, percent};
-use crate::{Json, Path, FieldError, id, integer, list, money, text};
+use crate::{FieldError, Json, Path, id, integer, list, money, text};
 use data_encoding::HEXLOWER;
 use fen_book::decision::register::DecisionView;
 use fen_book::decision::{
@@ -41,12 +41,14 @@ pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
         policy: fields.required("policy", hash)?,
         features: fields.required("features", hash)?,
         hash: fields.required("hash", hash)?,
-        outcome: fields
-            .required("decision", |json, path| choice(json, path, DecisionOutcome::ALL, DecisionOutcome::name))?,
+        outcome: fields.required("decision", |json, path| {
+            choice(json, path, DecisionOutcome::ALL, DecisionOutcome::name)
+        })?,
         cause: fields
             .optional("cause", |json, path| choice(json, path, DecisionCause::ALL, DecisionCause::name))?
             .unwrap_or(DecisionCause::Score),
-        scale: fields.required("scale", |json, path| choice(json, path, ScoreScale::ALL, ScoreScale::name))?,
+        scale: fields
+            .required("scale", |json, path| choice(json, path, ScoreScale::ALL, ScoreScale::name))?,
         score: fields.required("score", score)?,
         ledger: LedgerCode::new(fields.required("ledger", integer)?),
         amount: amount("amount")?,
@@ -59,7 +61,12 @@ pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
 }
 
 /// Parses one of a fixed set of names.
-fn choice<T: Copy>(json: &Json, path: &Path, variants: &[T], name: fn(T) -> &'static str) -> Result<T, FieldError> {
+fn choice<T: Copy>(
+    json: &Json,
+    path: &Path,
+    variants: &[T],
+    name: fn(T) -> &'static str,
+) -> Result<T, FieldError> {
     let input = text(json, path)?;
     variants.iter().copied().find(|variant| name(*variant) == input).ok_or_else(|| {
         let known: Vec<&str> = variants.iter().map(|variant| name(*variant)).collect();
@@ -91,7 +98,10 @@ fn shared(json: &Json, path: &Path) -> Result<Vec<SharedRecord>, FieldError> {
     let record = |(index, json): (usize, &Json)| {
         let path = path.element(index);
         let fields = Fields::of(json, &path, &["consent", "record"])?;
-        Ok(SharedRecord { consent: fields.required("consent", id)?, record: fields.required("record", hash)? })
+        Ok(SharedRecord {
+            consent: fields.required("consent", id)?,
+            record: fields.required("record", hash)?,
+        })
     };
     records.iter().enumerate().map(record).collect()
 }
@@ -146,7 +156,9 @@ mod tests {
 
     #[test]
     fn decision_without_account_is_stored_under_its_own_id() {
-        let (account, AgreementAction::Decide(decision)) = read(LINE).unwrap() else { panic!("unexpected action") };
+        let (account, AgreementAction::Decide(decision)) = read(LINE).unwrap() else {
+            panic!("unexpected action")
+        };
         assert_eq!((account, decision.id, decision.score.to_string().as_str()), (17, 17, "440"));
         assert_eq!((decision.model, decision.shared[0].consent), ([15; 32], 5));
         let (account, _) = read(&LINE.replace("\"id\"", "\"account_id\":9,\"id\"")).unwrap();

@@ -5,7 +5,7 @@
 
 use crate::deposits::{FIELDS, terms};
 use crate::terms::Fields;
-use crate::{Path, FieldError, parse};
+use crate::{FieldError, Path, parse};
 use fen_deposits::{
     ChargedOverdraft, DepositTerms, IntroductoryRates, MinimumBy, Overdraft, RoundingUnit, Term, Tier,
     TierRule, Withholding,
@@ -145,7 +145,10 @@ pub fn terms_to_json(terms: &DepositTerms, currency: Currency) -> Value {
         ("posting", Some(posting)),
         ("rounding", Some(Value::Object(rounding))),
         ("whole_units", terms.whole_units.map(|unit| serializer.money(unit))),
-        ("overdraft", terms.overdraft.map(|overdraft| serializer.overdraft(overdraft, terms.charged_overdraft))),
+        (
+            "overdraft",
+            terms.overdraft.map(|overdraft| serializer.overdraft(overdraft, terms.charged_overdraft)),
+        ),
         ("withholding", withholding),
         ("backdated", Some(json!(terms.backdated.name()))),
         ("introductory", terms.introductory.as_ref().map(|intro| serializer.introductory(intro))),

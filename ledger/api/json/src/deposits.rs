@@ -5,7 +5,7 @@
 
 use crate::fields::parse_each;
 use crate::terms::{Fields, choices, currency, day, decimal_digits, money, percent, rounding_mode};
-use crate::{Json, Path, FieldError, integer, text};
+use crate::{FieldError, Json, Path, integer, text};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
     Counting, Deposit, DepositTerms, Early, EarlyWay, HeldRate, InterestRounding, IntroductoryRates,
@@ -116,7 +116,9 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
         compounding: fields.optional("compounding", compounding)?.unwrap_or(Compounding::WhenPosted),
         posting: posting.unwrap_or(Posting { every: PostingEvery::End, last_day: None, booked: None }),
         rounding,
-        whole_units: fields.optional("whole_units", |json, path| whole_units(json, path, currency))?.flatten(),
+        whole_units: fields
+            .optional("whole_units", |json, path| whole_units(json, path, currency))?
+            .flatten(),
         overdraft,
         withholding: taxes.next(),
         term: fields.optional("term", term)?,
@@ -178,7 +180,9 @@ fn rates(fields: &Fields, currency: Currency) -> Result<Option<Vec<Tier>>, Field
     match (fields.optional("annual_rate", annual_rate)?, tiers) {
         (Some(annual_rate), None) => Ok(Some(vec![Tier { above: Money::ZERO, annual_rate }])),
         (None, tiers) => Ok(tiers),
-        (Some(_), Some(_)) => Err(fields.path_of("tiers").error("cannot be combined with annual_rate; specify only one")),
+        (Some(_), Some(_)) => {
+            Err(fields.path_of("tiers").error("cannot be combined with annual_rate; specify only one"))
+        }
     }
 }
 
@@ -244,7 +248,9 @@ fn posting(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError
 fn unit(json: &Json, path: &Path, currency: Currency) -> Result<RoundingUnit, FieldError> {
     let digits = decimal_digits(json, path, "\"0.01\"")?;
     RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
-        path.error(format!("'{digits}' is not a valid rounding unit; write it like \"0.01\", with at most 9 decimals"))
+        path.error(format!(
+            "'{digits}' is not a valid rounding unit; write it like \"0.01\", with at most 9 decimals"
+        ))
     })
 }
 
@@ -283,7 +289,11 @@ fn whole_units(json: &Json, path: &Path, currency: Currency) -> Result<Option<Mo
 }
 
 /// Parses the overdraft rate and the part of a negative balance that it applies to.
-fn overdraft(json: &Json, path: &Path, currency: Currency) -> Result<(Overdraft, ChargedOverdraft), FieldError> {
+fn overdraft(
+    json: &Json,
+    path: &Path,
+    currency: Currency,
+) -> Result<(Overdraft, ChargedOverdraft), FieldError> {
     let fields = Fields::of(json, path, &["annual_rate", "free", "charged"])?;
     let overdraft = Overdraft {
         annual_rate: fields.required("annual_rate", annual_rate)?,
@@ -325,8 +335,10 @@ fn withholding(
     fallback: InterestRounding,
 ) -> Result<Withholding, FieldError> {
     let fields = Fields::of(json, path, &["percent", "rounding"])?;
-    let specified = fields.optional("rounding", |json, path| rounding(json, path, currency, fallback.mode))?;
-    let (mode, to) = specified.map_or((fallback.mode, RoundingUnit::MINOR), |specified| (specified.mode, specified.to));
+    let specified =
+        fields.optional("rounding", |json, path| rounding(json, path, currency, fallback.mode))?;
+    let (mode, to) =
+        specified.map_or((fallback.mode, RoundingUnit::MINOR), |specified| (specified.mode, specified.to));
     Ok(Withholding { percent: fields.required("percent", percent)?, mode, to })
 }
 
@@ -336,7 +348,9 @@ fn term(json: &Json, path: &Path) -> Result<Term, FieldError> {
         (Some(months), None) => Ok(Term::Months(months)),
         (None, Some(day)) => Ok(Term::MaturesOn(day)),
         (None, None) => Err(path.field("months").error("is missing; specify it or matures_on")),
-        (Some(_), Some(_)) => Err(path.field("matures_on").error("cannot be combined with months; specify only one")),
+        (Some(_), Some(_)) => {
+            Err(path.field("matures_on").error("cannot be combined with months; specify only one"))
+        }
     }
 }
 
@@ -397,7 +411,8 @@ mod tests {
 
     #[test]
     fn omitted_fields_are_derived() {
-        let with = |extra_fields: &str| read(&PLAIN.replace("\"through\":\"2026-07-01\"", extra_fields)).unwrap().0;
+        let with =
+            |extra_fields: &str| read(&PLAIN.replace("\"through\":\"2026-07-01\"", extra_fields)).unwrap().0;
         assert_eq!(with("\"closed_on\":\"2026-05-01\"").through.to_string(), "2026-05-01");
         assert_eq!(with("\"term\":{\"months\":12}").through.to_string(), "2027-01-05");
         let lowest = with("\"through\":\"2026-07-01\",\"balance\":\"lowest_from_10th\"");

@@ -1,7 +1,7 @@
 //! Reads known fields from a JSON object. Each error carries the path of its field: `events[3].flags[0]`.
 
 use super::Json;
-use fen_book::{AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
+use fen_book::{AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
 use std::fmt;
 
 /// Maximum number of fields in one object. Far above what any record needs, it keeps the duplicate check
@@ -245,9 +245,7 @@ fn decimal(digits: &str, path: &Path, max: u128) -> Result<u128, FieldError> {
         return Err(path.error("must not be negative"));
     }
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(
-            path.error(format!("must be a decimal integer, not {}", quote_truncated(digits)))
-        );
+        return Err(path.error(format!("must be a decimal integer, not {}", quote_truncated(digits))));
     }
     match digits.parse::<u128>() {
         Ok(value) if value <= max => Ok(value),

@@ -2,7 +2,7 @@
 //! credits and returns as many results as fit in one reply.
 
 use crate::fields::read_fields;
-use crate::{Json, Path, FieldError, object};
+use crate::{FieldError, Json, Path, object};
 use fen_book::{AccountFilter, EVENTS_MAX, QueryFilter};
 
 /// The maximum number of results in one reply, used when `limit` is omitted.

@@ -15,7 +15,7 @@
 
 pub mod agreement_reply;
 pub mod agreements;
-pub mod responses;
+pub mod command;
 pub mod decisions;
 pub mod deposit_terms;
 pub mod deposits;
@@ -25,7 +25,6 @@ pub mod filters;
 mod line;
 pub mod loan_reply;
 pub mod loans;
-pub mod command;
 mod parse;
 pub mod product_reply;
 pub mod products;
@@ -34,11 +33,12 @@ pub mod receivables;
 pub mod records;
 pub mod reply;
 pub mod report;
+pub mod responses;
 pub mod terms;
 
 pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{
-    Path, FieldError, boolean, id, parse_id, integer, list, money, object, required, text, unknown_field,
+    FieldError, Path, boolean, id, integer, list, money, object, parse_id, required, text, unknown_field,
 };
 pub use parse::{SyntaxError, parse};
 

@@ -2,7 +2,7 @@
 
 use crate::fields::parse_each;
 use crate::terms::Fields;
-use crate::{Json, Path, FieldError, id, list, required, unknown_field};
+use crate::{FieldError, Json, Path, id, list, required, unknown_field};
 use fen_book::EVENTS_MAX;
 use std::borrow::Cow;
 
@@ -29,7 +29,10 @@ pub(crate) fn values<'j, 'a, const N: usize>(
 }
 
 /// Returns the value of an op's only field other than `op`.
-pub(crate) fn single_field<'j, 'a>(fields: &'j [Field<'a>], name: &'static str) -> Result<&'j Json<'a>, FieldError> {
+pub(crate) fn single_field<'j, 'a>(
+    fields: &'j [Field<'a>],
+    name: &'static str,
+) -> Result<&'j Json<'a>, FieldError> {
     let [value] = values(fields, [name])?;
     required(value, &Path::Root, name)
 }

@@ -1,8 +1,8 @@
 //! Loan responses of `exec`: outcomes, day-end results, and loans with their instalments.
 
 use super::reply::JsonResponse;
-use crate::responses::{ToResponse as _, Minor, responses};
 use crate::products::rate_per;
+use crate::responses::{Minor, ToResponse as _, responses};
 use crate::write_text;
 use fen_book::Outcome;
 use fen_book::loan::day_end::DayEndReply;

@@ -2,7 +2,7 @@
 
 use crate::line::{Field, events};
 use crate::terms::{Fields, PRODUCT_TERM_FIELDS, booking_date, day, percent, period, specified_terms};
-use crate::{Json, Path, FieldError, boolean, id, integer, money, text};
+use crate::{FieldError, Json, Path, boolean, id, integer, money, text};
 use fen_book::loan::allocation::InAdvance;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::order::{DUE, Facts, LoanAction, LoanOrder, Opening, Reschedule};
@@ -90,7 +90,9 @@ fn parse_action(op: &str, fields: &Fields) -> Result<LoanAction, FieldError> {
     Ok(match op {
         "open_line" => LoanAction::OpenLine(Box::new(opening(fields, account_id, amount)?)),
         "disburse" => LoanAction::Disburse(Box::new(opening(fields, account_id, amount)?)),
-        "repay" => LoanAction::Repay { account_id, amount, in_advance: fields.optional("in_advance", in_advance)? },
+        "repay" => {
+            LoanAction::Repay { account_id, amount, in_advance: fields.optional("in_advance", in_advance)? }
+        }
         "prepay" => LoanAction::Prepay { account_id, amount },
         "charge" => LoanAction::Charge {
             kind: fields.required("kind", charge_kind)?,
@@ -100,9 +102,10 @@ fn parse_action(op: &str, fields: &Fields) -> Result<LoanAction, FieldError> {
                 None => fields.optional("effective_on", day)?.map(business_date).unwrap_or_default(),
             },
         },
-        "waive" => {
-            LoanAction::Waive { event_id, forgive: fields.optional("kind", charge_kind)?.map(|kind| (kind, amount)) }
-        }
+        "waive" => LoanAction::Waive {
+            event_id,
+            forgive: fields.optional("kind", charge_kind)?.map(|kind| (kind, amount)),
+        },
         "reverse" => LoanAction::Reverse { event_id },
         "chargeback" => LoanAction::Chargeback { account_id, amount },
         "refund" => LoanAction::Refund { account_id, amount },
@@ -225,7 +228,8 @@ mod tests {
                 }
                 _ => "",
             };
-            let line = format!(r#"{{"op":"{op}","id":1,"loan_id":2,"effective_on":"2026-03-02"{extra_fields}}}"#);
+            let line =
+                format!(r#"{{"op":"{op}","id":1,"loan_id":2,"effective_on":"2026-03-02"{extra_fields}}}"#);
             assert!(read(op, &line).is_ok(), "{op}");
             assert_eq!(read(op, &line.replace("loan_id", "lone_id")), Err("lone_id".into()), "{op}");
         }

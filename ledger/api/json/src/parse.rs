@@ -24,8 +24,8 @@ impl SyntaxError {
     pub fn display_with_line(&self, text: &str) -> String {
         let before = &text.as_bytes()[..self.column.saturating_sub(1).min(text.len())];
         let line = 1 + before.split(|byte| *byte == b'\n').skip(1).count();
-        let column =
-            1 + before.len() - before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
+        let column = 1 + before.len()
+            - before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
         if text.trim_end().contains('\n') {
             format!("invalid JSON at line {line}, column {column}: {}", self.message)
         } else {
@@ -99,10 +99,10 @@ impl<'a> TextCursor<'a> {
         let starts_with_any = |prefixes: &[&str]| prefixes.iter().any(|prefix| rest.starts_with(prefix));
         match () {
             () if starts_with_any(&["//", "/*", "#"]) => Some("comments are not allowed in JSON"),
-            () if starts_with_any(&["```"]) => {
-                Some("Markdown code fence: remove the lines with ```")
+            () if starts_with_any(&["```"]) => Some("Markdown code fence: remove the lines with ```"),
+            () if starts_with_any(&["NaN", "Infinity", "-Infinity", "nan", "inf"]) => {
+                Some("NaN and infinity are not valid numbers")
             }
-            () if starts_with_any(&["NaN", "Infinity", "-Infinity", "nan", "inf"]) => Some("NaN and infinity are not valid numbers"),
             () if starts_with_any(&["'", "\u{2018}", "\u{2019}", "\u{201c}", "\u{201d}", "\u{201e}"]) => {
                 Some("strings must use plain double quotes")
             }
@@ -110,7 +110,9 @@ impl<'a> TextCursor<'a> {
                 Some("non-breaking space: replace it with a plain space")
             }
             () if starts_with_any(&["\u{feff}"]) => Some("byte-order mark: remove it"),
-            () if starts_with_any(&["True", "False", "None"]) => Some("true, false and null must be lower case"),
+            () if starts_with_any(&["True", "False", "None"]) => {
+                Some("true, false and null must be lower case")
+            }
             () => None,
         }
     }
@@ -135,8 +137,11 @@ impl<'a> TextCursor<'a> {
             self.skip_whitespace();
             if self.peek() != Some(b'"') {
                 let is_trailing_comma = self.peek() == Some(b'}') && !fields.is_empty();
-                let message =
-                    if is_trailing_comma { Some("trailing comma before }: remove it") } else { self.common_mistake_hint() };
+                let message = if is_trailing_comma {
+                    Some("trailing comma before }: remove it")
+                } else {
+                    self.common_mistake_hint()
+                };
                 return Err(self.syntax_error(message.unwrap_or("expected a field name in double quotes")));
             }
             let name = self.string()?;
@@ -223,7 +228,9 @@ impl<'a> TextCursor<'a> {
                     return Ok(Cow::Borrowed(text));
                 }
                 Some(b'\\') => return self.escaped_string(start),
-                Some(0..=31) => return Err(self.syntax_error("a control character in a string must be escaped")),
+                Some(0..=31) => {
+                    return Err(self.syntax_error("a control character in a string must be escaped"));
+                }
                 Some(_) => self.offset += 1,
             }
         }
@@ -246,7 +253,9 @@ impl<'a> TextCursor<'a> {
                     text.push(self.escape()?);
                     copied = self.offset;
                 }
-                Some(0..=31) => return Err(self.syntax_error("a control character in a string must be escaped")),
+                Some(0..=31) => {
+                    return Err(self.syntax_error("a control character in a string must be escaped"));
+                }
                 Some(_) => self.offset += 1,
             }
         }
@@ -291,7 +300,8 @@ impl<'a> TextCursor<'a> {
     /// Consumes `u` and four hexadecimal digits.
     fn four_hex(&mut self) -> Result<u32, SyntaxError> {
         self.offset += 1;
-        let digits = self.text.get(self.offset..self.offset + 4).filter(|d| d.bytes().all(|b| b.is_ascii_hexdigit()));
+        let digits =
+            self.text.get(self.offset..self.offset + 4).filter(|d| d.bytes().all(|b| b.is_ascii_hexdigit()));
         let Some(digits) = digits else {
             return Err(self.syntax_error("expected four hexadecimal digits"));
         };

@@ -21,10 +21,13 @@ use serde_json::{Map, Value, json};
 /// Parses a product from fields as accepted by `put_product` or returned by `lookup_products`.
 pub fn parse_product(fields: &Value) -> Option<Product> {
     let response_only_fields = ["product_version", "defaults", "left_to_loans"];
-    let fields = fields.as_object()?.iter().filter(|(name, _)| !response_only_fields.contains(&name.as_str()));
+    let fields =
+        fields.as_object()?.iter().filter(|(name, _)| !response_only_fields.contains(&name.as_str()));
     let fields: Map<String, Value> = fields.map(|(name, value)| (name.clone(), value.clone())).collect();
     let line = json!({"op": "put_product", "events": [fields]}).to_string();
-    let ExecCommand::PutProducts(products) = parse_command(&crate::parse(&line).ok()?).ok()? else { return None };
+    let ExecCommand::PutProducts(products) = parse_command(&crate::parse(&line).ok()?).ok()? else {
+        return None;
+    };
     products.into_iter().next()
 }
 
@@ -330,11 +333,20 @@ mod tests {
     #[test]
     fn each_term_reports_its_source() {
         let product = read(&json!({"id": "200", "ledger": 156, "day_count": "act/360"}));
-        assert_eq!(value_and_source(&product, "day_count"), Some((Some(json!("act/360")), TermSource::Product)));
-        assert_eq!(value_and_source(&product, "interest"), Some((Some(json!("declining")), TermSource::Loan)));
+        assert_eq!(
+            value_and_source(&product, "day_count"),
+            Some((Some(json!("act/360")), TermSource::Product))
+        );
+        assert_eq!(
+            value_and_source(&product, "interest"),
+            Some((Some(json!("declining")), TermSource::Loan))
+        );
         assert_eq!(value_and_source(&product, "annual_rate"), Some((Some(json!("0")), TermSource::Loan)));
         assert_eq!(value_and_source(&product, "periods"), Some((None, TermSource::Loan)));
-        assert_eq!(value_and_source(&product, "penalty_multiple"), Some((Some(json!("1.5")), TermSource::Default)));
+        assert_eq!(
+            value_and_source(&product, "penalty_multiple"),
+            Some((Some(json!("1.5")), TermSource::Default))
+        );
         assert_eq!(value_and_source(&product, "draws_max"), None, "no limit is set");
         let mut response = String::new();
         ProductResponse { product, version: 2 }.write(&mut response);

@@ -4,7 +4,7 @@ use super::loans::in_advance;
 use crate::fields::parse_each;
 use crate::line::{Field, events};
 use crate::terms::{Fields, PRODUCT_TERM_FIELDS, choices, day, days, percent, specified_terms};
-use crate::{Json, Path, FieldError, boolean, id, integer, text};
+use crate::{FieldError, Json, Path, boolean, id, integer, text};
 use fen_book::LedgerCode;
 use fen_book::loan::allocation::{Allocation, Direction, TARGETS, Target};
 use fen_book::loan::classes::{Class, Classes, Watch};
@@ -66,14 +66,19 @@ pub fn products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, FieldErro
 fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
     let known: Vec<&str> = RULE_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect();
     let fields = Fields::of(json, path, &known)?;
-    let band = |min: &str, max: &str| Ok(Band { min: fields.optional(min, minor)?, max: fields.optional(max, minor)? });
+    let band = |min: &str, max: &str| {
+        Ok(Band { min: fields.optional(min, minor)?, max: fields.optional(max, minor)? })
+    };
     let ledger = fields.optional("ledger", integer)?.unwrap_or_default();
     Ok(Product {
         id: fields.optional("id", id)?.unwrap_or_default(),
         ledger: LedgerCode::new(ledger),
         terms: specified_terms(&fields, Currency::from_number(ledger))?,
         amount: band("amount_min", "amount_max")?,
-        periods: Band { min: fields.optional("periods_min", integer)?, max: fields.optional("periods_max", integer)? },
+        periods: Band {
+            min: fields.optional("periods_min", integer)?,
+            max: fields.optional("periods_max", integer)?,
+        },
         rate: Band { min: fields.optional("rate_min", percent)?, max: fields.optional("rate_max", percent)? },
         rate_per: fields.optional("rate_per", read_rate_per)?,
         allocation: fields.optional("allocation", allocation)?.unwrap_or_default(),
@@ -82,7 +87,9 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
         interest_on: fields.optional("interest_on", interest_on)?.unwrap_or_default(),
         settlement_day: settlement_day(&fields)?,
         down_payment_from: fields.optional("down_payment_from", down_payment_from)?.unwrap_or_default(),
-        penalty_multiple: fields.optional("penalty_multiple", percent)?.map_or(DEFAULT_PENALTY_MULTIPLE, Some),
+        penalty_multiple: fields
+            .optional("penalty_multiple", percent)?
+            .map_or(DEFAULT_PENALTY_MULTIPLE, Some),
         collects: fields.optional("auto_debit", boolean)?.unwrap_or_default(),
         collects_in_full: !fields.optional("partial_collection", boolean)?.unwrap_or(true),
         classes: classes(&fields)?,
@@ -127,11 +134,12 @@ fn watch(json: &Json, path: &Path) -> Result<Watch, FieldError> {
 fn settlement_day(fields: &Fields) -> Result<SettlementDay, FieldError> {
     let accrues_interest = fields.optional("settlement_day_bears_interest", boolean)?.unwrap_or_default();
     let same_day_rule = if accrues_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
-    let accrues_until = fields.optional("settlement_bears_interest_to", |json, path| match text(json, path)? {
-        "settlement_day" => Ok(same_day_rule),
-        "next_due_day" => Ok(SettlementDay::BearsToNextDueDay),
-        _ => Err(path.error("must be settlement_day or next_due_day")),
-    })?;
+    let accrues_until =
+        fields.optional("settlement_bears_interest_to", |json, path| match text(json, path)? {
+            "settlement_day" => Ok(same_day_rule),
+            "next_due_day" => Ok(SettlementDay::BearsToNextDueDay),
+            _ => Err(path.error("must be settlement_day or next_due_day")),
+        })?;
     Ok(accrues_until.unwrap_or(same_day_rule))
 }
 
@@ -185,7 +193,9 @@ fn holidays(json: &Json, path: &Path) -> Result<Holidays, FieldError> {
     };
     Ok(Holidays {
         roll: fields.optional("roll", roll)?.unwrap_or_default(),
-        weekend: fields.optional("weekend", |json, path| parse_each(json, path, weekday))?.unwrap_or_default(),
+        weekend: fields
+            .optional("weekend", |json, path| parse_each(json, path, weekday))?
+            .unwrap_or_default(),
         days_off: fields.optional("days", days)?.unwrap_or_default(),
         working_days: fields.optional("working_days", days)?.unwrap_or_default(),
     })
@@ -232,15 +242,18 @@ fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
         allocation.direction = direction;
         return Ok(allocation);
     };
-    Allocation::new(&order, direction)
-        .ok_or_else(|| path.field("order").error(format!("must list each of the {TARGETS} entries exactly once")))
+    Allocation::new(&order, direction).ok_or_else(|| {
+        path.field("order").error(format!("must list each of the {TARGETS} entries exactly once"))
+    })
 }
 
 fn targets(json: &Json, path: &Path) -> Result<Vec<Target>, FieldError> {
     parse_each(json, path, |json, path| {
         Target::from_name(text(json, path)?).ok_or_else(|| {
-            path.error("must be past_due, due or in_advance, followed by a dot and penalty, fee, interest or \
-                 principal")
+            path.error(
+                "must be past_due, due or in_advance, followed by a dot and penalty, fee, interest or \
+                 principal",
+            )
         })
     })
 }
@@ -269,7 +282,8 @@ fn classes(fields: &Fields) -> Result<Classes, FieldError> {
         for (days, name) in classes.more_days_than.iter_mut().zip(thresholds) {
             *days = fields.optional(name, integer)?.unwrap_or(*days);
         }
-        classes.non_accrual_days = fields.optional("non_accrual", integer)?.unwrap_or(classes.non_accrual_days);
+        classes.non_accrual_days =
+            fields.optional("non_accrual", integer)?.unwrap_or(classes.non_accrual_days);
         Ok(())
     })?;
     fields.optional("stages", |json, path| {
@@ -299,7 +313,9 @@ fn limits(json: &Json, path: &Path) -> Result<Limits, FieldError> {
         borrowers: fields.optional("borrowers", integer)?,
         exposure: fields.optional("exposure", minor)?,
         exposure_per_borrower: fields.optional("exposure_per_borrower", minor)?,
-        regions: fields.optional("regions", |json, path| parse_each(json, path, integer))?.unwrap_or_default(),
+        regions: fields
+            .optional("regions", |json, path| parse_each(json, path, integer))?
+            .unwrap_or_default(),
         ends_on: fields.optional("ends_on", day)?,
     })
 }

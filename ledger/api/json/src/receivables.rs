@@ -2,7 +2,7 @@
 
 use crate::responses::{Minor, responses};
 use crate::terms::{Fields, day, percent};
-use crate::{Json, Path, FieldError, boolean, id, money};
+use crate::{FieldError, Json, Path, boolean, id, money};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
@@ -101,9 +101,9 @@ fn penalty_rate(json: &Json, path: &Path) -> Result<u32, FieldError> {
     let millionths = u128::from(rate.numerator()) * 10_000;
     let quotient = millionths.checked_div(u128::from(rate.denominator()));
     let exact = quotient.filter(|quotient| quotient * u128::from(rate.denominator()) == millionths);
-    exact
-        .and_then(|quotient| u32::try_from(quotient).ok())
-        .ok_or_else(|| path.error(format!("{rate} is too precise: a penalty rate has at most four decimal places")))
+    exact.and_then(|quotient| u32::try_from(quotient).ok()).ok_or_else(|| {
+        path.error(format!("{rate} is too precise: a penalty rate has at most four decimal places"))
+    })
 }
 
 /// Returns the annual penalty rate, if one was agreed.
@@ -119,7 +119,8 @@ fn late_fields(late: LateTerms) -> String {
         write!(fields, ",\"penalty_rate\":\"{rate}\"").expect("writing to a string cannot fail");
     }
     if late.product_id != 0 {
-        write!(fields, ",\"overdue_product_id\":\"{}\"", late.product_id).expect("writing to a string cannot fail");
+        write!(fields, ",\"overdue_product_id\":\"{}\"", late.product_id)
+            .expect("writing to a string cannot fail");
     }
     fields
 }

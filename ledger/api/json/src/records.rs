@@ -2,7 +2,7 @@
 //! pending chains.
 
 use crate::fields::read_fields;
-use crate::{Json, Path, FieldError, integer, list, money, required, text};
+use crate::{FieldError, Json, Path, integer, list, money, required, text};
 use fen_book::{
     Account, AccountFlags, AccountOpening, Amount, ChainEnd, LimitChange, Transfer, TransferFlags,
 };
@@ -57,7 +57,11 @@ pub fn account(json: &Json, path: &Path) -> Result<AccountEvent, FieldError> {
     Ok(if is_plain { AccountEvent::Plain(opening.account) } else { AccountEvent::Opening(opening) })
 }
 
-fn opening_balance(json: &Json, path: &Path, mut opening: AccountOpening) -> Result<AccountOpening, FieldError> {
+fn opening_balance(
+    json: &Json,
+    path: &Path,
+    mut opening: AccountOpening,
+) -> Result<AccountOpening, FieldError> {
     let (mut side, mut amount) = (None, Amount::ZERO);
     read_fields!(json, path, {
         "side" => side by |json, at| Some(text(json, at)?),

@@ -7,7 +7,8 @@ use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
     Account, AccountFlags, BalanceLine, Balances, ChainOutcome, CreateAccountStatus, CreateTransferStatus,
-    OpenPending, OpeningStatus, Outcome, Position, Receipt, SetLimitStatus, Timestamp, Transfer, TransferFlags,
+    OpenPending, OpeningStatus, Outcome, Position, Receipt, SetLimitStatus, Timestamp, Transfer,
+    TransferFlags,
 };
 use serde::Serialize;
 use std::fmt::Write as _;

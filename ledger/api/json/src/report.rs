@@ -11,16 +11,19 @@ mod search;
 mod statement;
 
 pub use portfolio::{PortfolioResponse, portfolio, portfolio_with_models};
-pub use queries::{Report, ReportAnswers, ReportRoute, ReportSubject, ReportParameters, TypedReport, question};
+pub use queries::{
+    Report, ReportAnswers, ReportParameters, ReportRoute, ReportSubject, TypedReport, question,
+};
 pub use search::{
     AccountPageResponse, TransferPageResponse, TurnoversResponse, account_page, transfer_page, turnover,
 };
 pub use statement::{
-    LoanStatementResponse, StatementResponse, loan_postings, loan_postings_with_requesters, statement, statement_with_requesters,
+    LoanStatementResponse, StatementResponse, loan_postings, loan_postings_with_requesters, statement,
+    statement_with_requesters,
 };
 
-use crate::responses::{Date, Minor, responses};
 use crate::reply::to_json;
+use crate::responses::{Date, Minor, responses};
 use fen_book::BusinessDate;
 use fen_ledger::Total;
 use fen_ledger::reports::{DayEndStatus, TrialBalanceLine};

@@ -6,7 +6,7 @@
 //! REST API schema, and the conversion from that type.
 
 use fen_book::loan::money::Money;
-use fen_book::{AccountId, Amount, BusinessDate, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
+use fen_book::{AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
 use fen_ledger::Total;
 use fen_terms::Day;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};

@@ -5,7 +5,7 @@
 //! literal digits.
 
 use crate::fields::parse_each;
-use crate::{Json, Path, FieldError, integer, object, text, unknown_field};
+use crate::{FieldError, Json, Path, integer, object, text, unknown_field};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{
     Accrual, Amortisation, Currency, Day, DayCount, Draw, Fee, FlatBase, Grace, InterestMethod, LaterDraws,
@@ -56,7 +56,9 @@ pub fn terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
         flat_base: fields.optional("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
         grace: fields.optional("grace", grace)?.unwrap_or_default(),
         disbursements: fields
-            .optional("disbursements", |json, at| dated_amounts(json, at, currency, |on, amount| Draw { on, amount }))?
+            .optional("disbursements", |json, at| {
+                dated_amounts(json, at, currency, |on, amount| Draw { on, amount })
+            })?
             .unwrap_or_default(),
         later_draws: fields.optional("later_draws", later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
         fees: fields
@@ -99,8 +101,9 @@ pub fn specified_terms(fields: &Fields, currency: Option<Currency>) -> Result<Sp
         interest: fields.optional("interest", interest)?,
         accrual: fields.optional("interest_accrual", accrual)?,
         day_count: fields.optional("day_count", day_count)?,
-        rounding: fields
-            .optional("rounding", |json, at| rounding(json, at, |json, at| minor_money(json, at, currency)))?,
+        rounding: fields.optional("rounding", |json, at| {
+            rounding(json, at, |json, at| minor_money(json, at, currency))
+        })?,
         down_payment: fields.optional("down_payment_percent", percent)?,
         flat_base: fields.optional("flat_base", flat_base)?,
         grace: fields.optional("grace", grace)?,
@@ -195,7 +198,11 @@ fn day_count(json: &Json, at: &Path) -> Result<DayCount, FieldError> {
 }
 
 /// Returns the digits of a decimal value, given as either a string or a number.
-pub(crate) fn decimal_digits<'j>(json: &'j Json<'_>, at: &Path, example: &str) -> Result<&'j str, FieldError> {
+pub(crate) fn decimal_digits<'j>(
+    json: &'j Json<'_>,
+    at: &Path,
+    example: &str,
+) -> Result<&'j str, FieldError> {
     match json {
         Json::Text(text) => Ok(text),
         Json::Number(digits) => Ok(digits),
@@ -287,7 +294,10 @@ pub(crate) fn days(json: &Json, at: &Path) -> Result<Vec<Day>, FieldError> {
 
 pub(crate) fn period(json: &Json, at: &Path) -> Result<Period, FieldError> {
     let fields = Fields::of(json, at, &["unit", "every"])?;
-    Ok(Period { unit: fields.required("unit", period_unit)?, every: fields.optional("every", integer)?.unwrap_or(1) })
+    Ok(Period {
+        unit: fields.required("unit", period_unit)?,
+        every: fields.optional("every", integer)?.unwrap_or(1),
+    })
 }
 
 fn rounding(
@@ -322,7 +332,10 @@ fn dated_amounts<T>(
 ) -> Result<Vec<T>, FieldError> {
     parse_each(json, at, |json, at| {
         let fields = Fields::of(json, at, &["on", "amount"])?;
-        Ok(make(fields.required("on", day)?, fields.required("amount", |json, at| money(json, at, currency))?))
+        Ok(make(
+            fields.required("on", day)?,
+            fields.required("amount", |json, at| money(json, at, currency))?,
+        ))
     })
 }
 

@@ -33,7 +33,8 @@ impl BalanceSource {
     /// Returns the mapping key of an account. A closing account has the key of the control account that it
     /// offsets.
     pub fn of(account: &Account) -> Self {
-        let (id, code) = internal::offset_control_account(account).unwrap_or((account.id, account.code.get()));
+        let (id, code) =
+            internal::offset_control_account(account).unwrap_or((account.id, account.code.get()));
         Self::from_control_id(id).filter(|_| Self::role(code).is_some()).unwrap_or(Self::Code(code))
     }
 
@@ -182,7 +183,8 @@ pub fn opening_and_closing(
 
 /// Returns whether a transfer record changes posted balances.
 pub(crate) fn is_posting(transfer: &Transfer) -> bool {
-    let non_posting = TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER).with(TransferFlags::EXPIRY);
+    let non_posting =
+        TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER).with(TransferFlags::EXPIRY);
     !transfer.flags.intersects(non_posting)
 }
 
@@ -197,7 +199,11 @@ mod tests {
         let control = account(control_account(101, Role::FeeIncome), CONTROL_CODE + 5);
         let fee_source = BalanceSource::Loans { role: Role::FeeIncome, product: Some(product_bits(101)) };
         assert_eq!(BalanceSource::of(&control), fee_source);
-        assert_eq!(BalanceSource::of(&internal::closing(&control)), fee_source, "the closing account has the same mapping key");
+        assert_eq!(
+            BalanceSource::of(&internal::closing(&control)),
+            fee_source,
+            "the closing account has the same mapping key"
+        );
         let deposit_control = account(AccountId::new(u128::from(u64::MAX) << 64 | 0x65f0), 9_050);
         assert_eq!(BalanceSource::of(&internal::closing(&deposit_control)), BalanceSource::Code(9_050));
         assert_eq!(

@@ -118,8 +118,9 @@ pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
         })
         .filter_map(|statement| statement.opening.map(|(_, balance)| balance))
         .collect();
-    let is_followed =
-        |statement: &&&BankStatement| closing(statement).is_some_and(|(_, balance)| opening_balances.contains(&balance));
+    let is_followed = |statement: &&&BankStatement| {
+        closing(statement).is_some_and(|(_, balance)| opening_balances.contains(&balance))
+    };
     let final_pages = on_last_day.iter().filter(|statement| !statement.has_next_page);
     let last = final_pages.clone().rfind(|statement| !is_followed(statement));
     last.or(final_pages.clone().next_back()).or(on_last_day.last()).and_then(|statement| closing(statement))
@@ -182,18 +183,19 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
     } else if mt940::is_message(content) {
         mt940::read(content)?
     } else {
-        return Err(
-            "not an account statement: supported formats are camt.053 (XML), MT940, and CSV with a \
+        return Err("not an account statement: supported formats are camt.053 (XML), MT940, and CSV with a \
              mapping"
-                .to_owned(),
-        );
+            .to_owned());
     };
     if statements.is_empty() {
         return Err("the file contains no statement".to_owned());
     }
     if statements.iter().all(BankStatement::is_interim) {
-        return Err("this is an interim report or a notification (MT942, camt.052, camt.054): its entries are \
-             repeated in the end-of-day statement; download that instead (MT940, camt.053)".to_owned());
+        return Err(
+            "this is an interim report or a notification (MT942, camt.052, camt.054): its entries are \
+             repeated in the end-of-day statement; download that instead (MT940, camt.053)"
+                .to_owned(),
+        );
     }
     match statements.iter().find(|statement| !statement.adds_up()) {
         None => Ok(statements),
@@ -232,7 +234,8 @@ fn text(bytes: &[u8]) -> Result<String, String> {
             decode_as(encoding).map_err(|error| error.to_string())
         }
         _ if head.contains('<') => Ok(String::from_utf8_lossy(bytes).into_owned()),
-        _ => decode_as(TextEncoding::likely(bytes)).or_else(|_| Ok(String::from_utf8_lossy(bytes).into_owned())),
+        _ => decode_as(TextEncoding::likely(bytes))
+            .or_else(|_| Ok(String::from_utf8_lossy(bytes).into_owned())),
     }
 }
 

@@ -185,7 +185,8 @@ impl Chart {
             let account = &self.accounts[index_of];
             if let Some(number) = &account.overdrawn {
                 let same_branch = |(_, other): &(usize, &ChartAccount)| other.branch == account.branch;
-                let found = self.with_number(number).find(same_branch).or_else(|| self.with_number(number).next());
+                let found =
+                    self.with_number(number).find(same_branch).or_else(|| self.with_number(number).next());
                 match found {
                     Some((other, _)) if !self.accounts[other].kind.is_profit_and_loss() => {
                         self.overdrawn.insert(index_of, other);
@@ -255,7 +256,8 @@ impl Chart {
                     if account.products.is_empty() { vec![None] } else { products.collect() };
                 for product in products {
                     if let Some(other) = self.roles.insert((*role, product.map(product_bits)), index_of) {
-                        let product_suffix = product.map_or_else(String::new, |product| format!(" of product {product}"));
+                        let product_suffix =
+                            product.map_or_else(String::new, |product| format!(" of product {product}"));
                         report_duplicate(format!("role {}{product_suffix}", role.name()), other, index_of);
                     }
                 }

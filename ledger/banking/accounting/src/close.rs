@@ -14,16 +14,16 @@
 //! requires the year's last day to be closed. It does not change the year's income statement. A year starts
 //! on the first day of any month and has the length that it specifies.
 
-use crate::foreign_currency;
+use crate::balances::{BalanceSource, accounts, opening_and_closing, posted};
 use crate::business_year::BusinessYear;
 use crate::chart::Chart;
 use crate::days::{date, ensure_closed};
 use crate::error::AccountingError;
-use crate::balances::{BalanceSource, accounts, opening_and_closing, posted};
-use crate::late;
+use crate::foreign_currency;
 use crate::internal;
+use crate::late;
 use crate::rates::Rates;
-use crate::statements::{closing_transfers, chart_index};
+use crate::statements::{chart_index, closing_transfers};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, LedgerCode, Transfer, TransferId,
@@ -119,7 +119,11 @@ fn year_activity(
     let earlier: BTreeMap<AccountId, DebitsAndCredits> =
         closing_transfers(books, first, last)?.into_iter().map(|(account, sum)| (account.id, sum)).collect();
     let late = late::booked_after(books, last)?;
-    let late_before = first.plus_days(-1).map(|day_before| late::booked_after(books, day_before)).transpose()?.unwrap_or_default();
+    let late_before = first
+        .plus_days(-1)
+        .map(|day_before| late::booked_after(books, day_before))
+        .transpose()?
+        .unwrap_or_default();
     // An account for backdated entries may have been created after the year ended.
     let as_of = if late.is_empty() { Some(date(last)) } else { None };
     let late_sum = |late: &late::LateSums, id: AccountId| late.get(&id).copied().unwrap_or_default();
@@ -143,11 +147,22 @@ fn year_activity(
             if let Some(earlier) = earlier.get(&account.id) {
                 turnover.include(&earlier.reversed());
             }
-            let counterpart =
-                if kind.ledger == chart.currency.number() { *retained } else { internal::position(kind.ledger) };
-            let closing_account = if internal::is_control(&account) { internal::closing(&account) } else { account };
+            let counterpart = if kind.ledger == chart.currency.number() {
+                *retained
+            } else {
+                internal::position(kind.ledger)
+            };
+            let closing_account =
+                if internal::is_control(&account) { internal::closing(&account) } else { account };
             let chart_index = chart_index(chart, source)?;
-            all.push(YearActivity { account, chart_index, counterpart, turnover, closing_account, prior_transfers: Vec::new() });
+            all.push(YearActivity {
+                account,
+                chart_index,
+                counterpart,
+                turnover,
+                closing_account,
+                prior_transfers: Vec::new(),
+            });
         }
     }
     Ok(all)
@@ -165,13 +180,15 @@ fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, Accounting
     match &found[..] {
         [] => Ok(default_account),
         [one] => Ok(*one),
-        several => several.iter().find(|account| account.id == default_account.id).copied().ok_or_else(|| {
-            AccountingError::rejected(
-                format!("{} accounts have the retained earnings code {code}", several.len()),
-                "give one of them a unique code, and specify it for the retained earnings account in \
+        several => {
+            several.iter().find(|account| account.id == default_account.id).copied().ok_or_else(|| {
+                AccountingError::rejected(
+                    format!("{} accounts have the retained earnings code {code}", several.len()),
+                    "give one of them a unique code, and specify it for the retained earnings account in \
                  the chart",
-            )
-        }),
+                )
+            })
+        }
     }
 }
 
@@ -197,7 +214,11 @@ fn cleared_balance(prior_transfers: &[Transfer], from: AccountId) -> DebitsAndCr
 impl Closing {
     /// Looks up each account's transfers from earlier closes of the year. Uses a few batched queries,
     /// regardless of the number of accounts.
-    fn load_prior_transfers(&self, books: &dyn Connection, all: &mut [YearActivity]) -> Result<(), AccountingError> {
+    fn load_prior_transfers(
+        &self,
+        books: &dyn Connection,
+        all: &mut [YearActivity],
+    ) -> Result<(), AccountingError> {
         let mut pending: Vec<&mut YearActivity> = all.iter_mut().collect();
         while !pending.is_empty() {
             let id = |activity: &&mut YearActivity| {
@@ -216,7 +237,8 @@ impl Closing {
 
     /// Adds the transfers that clear an account's balance for the year.
     fn close_account(&mut self, activity: &YearActivity) -> Result<(), AccountingError> {
-        let YearActivity { account, chart_index, counterpart, turnover, closing_account, prior_transfers } = activity;
+        let YearActivity { account, chart_index, counterpart, turnover, closing_account, prior_transfers } =
+            activity;
         let ledger = account.ledger.get();
         let mut line = |side: PostingSide, amount: u128, transfer: Transfer| {
             let line = ClosingLine {
@@ -240,10 +262,13 @@ impl Closing {
         let (side, amount) = remaining.net();
         let amount = amount.get().ok_or_else(overflow_error)?;
         if amount > 0 {
-            let id = closing_id(self.year, (b"close", &account.id.get().to_le_bytes()), prior_transfers.len());
+            let id =
+                closing_id(self.year, (b"close", &account.id.get().to_le_bytes()), prior_transfers.len());
             line(side, amount, transfer(id, side, (closing_account.id, counterpart.id), amount, ledger));
             self.changed_ledgers.insert(ledger);
-            self.open.extend([closing_account, counterpart].into_iter().filter(|account| account.timestamp.is_zero()));
+            self.open.extend(
+                [closing_account, counterpart].into_iter().filter(|account| account.timestamp.is_zero()),
+            );
         }
         Ok(())
     }
@@ -258,13 +283,16 @@ impl Closing {
         rates: Option<&Rates>,
     ) -> Result<(), AccountingError> {
         let base_ledger = chart.currency.number();
-        let foreign: Vec<u32> = self.results.keys().copied().filter(|ledger| *ledger != base_ledger).collect();
+        let foreign: Vec<u32> =
+            self.results.keys().copied().filter(|ledger| *ledger != base_ledger).collect();
         let mut values = None;
         for ledger in foreign {
             let equivalent = internal::equivalent(ledger, chart.currency);
             let id = |count: usize| closing_id(self.year, (b"close result", &ledger.to_le_bytes()), count);
             let mut prior_transfers: Vec<Transfer> = Vec::new();
-            while let Some(before) = books.transfers(vec![id(prior_transfers.len())])?.into_iter().next().flatten() {
+            while let Some(before) =
+                books.transfers(vec![id(prior_transfers.len())])?.into_iter().next().flatten()
+            {
                 prior_transfers.push(before);
             }
             if self.changed_ledgers.contains(&ledger) || prior_transfers.is_empty() {
@@ -275,7 +303,12 @@ impl Closing {
                     )
                 })?;
                 if values.is_none() {
-                    values = Some(foreign_currency::translated_income(books, chart, rates, (self.year.first, self.year.last))?);
+                    values = Some(foreign_currency::translated_income(
+                        books,
+                        chart,
+                        rates,
+                        (self.year.first, self.year.last),
+                    )?);
                 }
                 let mut remaining = cleared_balance(&prior_transfers, equivalent.id).reversed();
                 let ledger_values = values.iter().flatten().filter(|((of, _), _)| *of == ledger);
@@ -284,7 +317,13 @@ impl Closing {
                 let value = value.get().ok_or_else(overflow_error)?;
                 if value > 0 {
                     let id = id(prior_transfers.len());
-                    prior_transfers.push(transfer(id, side, (equivalent.id, retained.id), value, base_ledger));
+                    prior_transfers.push(transfer(
+                        id,
+                        side,
+                        (equivalent.id, retained.id),
+                        value,
+                        base_ledger,
+                    ));
                     let new =
                         [equivalent, *retained].into_iter().filter(|account| account.timestamp.is_zero());
                     self.open.extend(new);
@@ -328,8 +367,7 @@ fn rejection_error(year: BusinessYear, event: &Transfer, status: CreateTransferS
         event.id.get(),
         status.name().replace('_', " ")
     );
-    let help =
-        "fix the cause and close the year again: nothing is posted twice";
+    let help = "fix the cause and close the year again: nothing is posted twice";
     AccountingError::rejected(message, help)
 }
 

@@ -13,14 +13,14 @@
 //! An exchange is one linked chain, so it is atomic. The bank's own accounts have a part on every shard, so
 //! only the two customer accounts must be on the same shard, as all accounts of one customer are.
 
-use crate::foreign_currency::unclosed_income;
+use crate::balances::{opening_and_closing, posted, source_balances};
 use crate::chart::Chart;
 use crate::close::open;
 use crate::days::{date, today};
 use crate::error::AccountingError;
-use crate::balances::{opening_and_closing, source_balances, posted};
-use crate::late::{self, LateSums};
+use crate::foreign_currency::unclosed_income;
 use crate::internal;
+use crate::late::{self, LateSums};
 use crate::rates::{PARTS, Rates};
 use crate::statements::chart_index;
 use crate::sum::{DebitsAndCredits, PostingSide};
@@ -53,7 +53,10 @@ fn sum(account: Option<&Account>) -> DebitsAndCredits {
 ///
 /// # Errors
 /// Returns an error if a ledger request fails.
-pub fn positions(books: &dyn Connection, base_currency: Currency) -> Result<Vec<CurrencyPosition>, AccountingError> {
+pub fn positions(
+    books: &dyn Connection,
+    base_currency: Currency,
+) -> Result<Vec<CurrencyPosition>, AccountingError> {
     positions_with(books, base_currency, &BTreeSet::new(), &|account| Ok(sum(account)))
 }
 
@@ -69,13 +72,17 @@ pub fn positions_and_results(
     let base_currency = chart.currency;
     let mut results: BTreeMap<u32, DebitsAndCredits> = BTreeMap::new();
     for balance in source_balances(books, None, &|role| chart.splits_by_product(role))? {
-        let is_result = chart.index_of(balance.source).is_some_and(|place| chart.accounts[place].kind.is_profit_and_loss());
+        let is_result = chart
+            .index_of(balance.source)
+            .is_some_and(|place| chart.accounts[place].kind.is_profit_and_loss());
         if is_result && balance.ledger != base_currency.number() {
             results.entry(balance.ledger).or_default().include(&balance.sum);
         }
     }
     results.retain(|_, result| !result.is_balanced());
-    let all = positions_with(books, base_currency, &results.keys().copied().collect(), &|account| Ok(sum(account)))?;
+    let all = positions_with(books, base_currency, &results.keys().copied().collect(), &|account| {
+        Ok(sum(account))
+    })?;
     let result = |ledger: u32| results.get(&ledger).copied().unwrap_or_default();
     Ok(all.into_iter().map(|position| (position, result(position.ledger))).collect())
 }
@@ -85,7 +92,10 @@ pub fn positions_and_results(
 ///
 /// # Errors
 /// Returns an error if a ledger request fails.
-pub fn unmapped_foreign_balances(books: &dyn Connection, chart: &Chart) -> Result<Vec<String>, AccountingError> {
+pub fn unmapped_foreign_balances(
+    books: &dyn Connection,
+    chart: &Chart,
+) -> Result<Vec<String>, AccountingError> {
     let mut omitted = Vec::new();
     for balance in source_balances(books, None, &|role| chart.splits_by_product(role))? {
         let is_foreign = balance.ledger != chart.currency.number() && !balance.sum.is_balanced();
@@ -107,10 +117,13 @@ fn positions_with(
     read: &dyn Fn(Option<&Account>) -> Result<DebitsAndCredits, AccountingError>,
 ) -> Result<Vec<CurrencyPosition>, AccountingError> {
     let lines = books.trial_balance(None)?;
-    let known = lines.iter().filter(|line| line.code == internal::POSITION && line.ledger != base_currency.number());
+    let known =
+        lines.iter().filter(|line| line.code == internal::POSITION && line.ledger != base_currency.number());
     let mut ledgers: Vec<u32> = known.map(|line| line.ledger).collect();
     ledgers.extend(others.iter().filter(|ledger| !ledgers.contains(ledger)).copied().collect::<Vec<_>>());
-    let ids = ledgers.iter().flat_map(|ledger| [internal::position(*ledger).id, internal::equivalent(*ledger, base_currency).id]);
+    let ids = ledgers
+        .iter()
+        .flat_map(|ledger| [internal::position(*ledger).id, internal::equivalent(*ledger, base_currency).id]);
     let accounts = books.accounts(ids.collect())?;
     let pairs = ledgers.iter().zip(accounts.chunks(2));
     let position = |(ledger, pair): (&u32, &[Option<Account>])| {
@@ -139,7 +152,10 @@ pub struct PositionRevaluation {
 
 fn to_amount(amount: fen_ledger::Total) -> Result<u128, AccountingError> {
     amount.get().ok_or_else(|| {
-        AccountingError::rejected("a position exceeds the maximum amount", "run `fen verify` to check the ledger")
+        AccountingError::rejected(
+            "a position exceeds the maximum amount",
+            "run `fen verify` to check the ledger",
+        )
     })
 }
 
@@ -196,7 +212,8 @@ fn revalued(
     change.include(&position.equivalent.reversed());
     let (side, amount) = change.net();
     let amount = to_amount(amount)?;
-    let (equivalent, result) = (internal::equivalent(position.ledger, base_currency), internal::revaluation(base_currency));
+    let (equivalent, result) =
+        (internal::equivalent(position.ledger, base_currency), internal::revaluation(base_currency));
     let (debit, credit) =
         if side == PostingSide::Debit { (equivalent.id, result.id) } else { (result.id, equivalent.id) };
     // Concurrent revaluations read the same equivalent, so only one entry is posted.
@@ -233,7 +250,9 @@ pub fn revalue(
         return Ok(0);
     }
     let mut accounts = vec![internal::revaluation(base_currency)];
-    accounts.extend(revalued.iter().map(|revalued| internal::equivalent(revalued.position.ledger, base_currency)));
+    accounts.extend(
+        revalued.iter().map(|revalued| internal::equivalent(revalued.position.ledger, base_currency)),
+    );
     open(books, &accounts)?;
     for outcome in books.create_transfers(&entries)? {
         if ![CreateTransferStatus::Created, CreateTransferStatus::Exists].contains(&outcome.status) {
@@ -323,7 +342,11 @@ impl ExchangeOrder {
         // On each side, the base-currency account is either the customer's account or a position's
         // equivalent.
         let (is_bought, is_sold) = (to != base_currency.number(), from != base_currency.number());
-        let source_equivalent = if is_sold { internal::equivalent(from, base_currency) } else { internal::equivalent(to, base_currency) };
+        let source_equivalent = if is_sold {
+            internal::equivalent(from, base_currency)
+        } else {
+            internal::equivalent(to, base_currency)
+        };
         if is_sold {
             exchange.open.extend([internal::position(from), source_equivalent]);
             exchange.leg(self, (self.payer.id, internal::position(from).id), self.amount, from);
@@ -335,7 +358,12 @@ impl ExchangeOrder {
             let target_equivalent = internal::equivalent(to, base_currency);
             exchange.open.extend([internal::position(to), target_equivalent]);
             if is_sold {
-                exchange.leg(self, (source_equivalent.id, target_equivalent.id), value, base_currency.number());
+                exchange.leg(
+                    self,
+                    (source_equivalent.id, target_equivalent.id),
+                    value,
+                    base_currency.number(),
+                );
             }
             exchange.leg(self, (internal::position(to).id, self.payee.id), received, to);
         } else {
@@ -343,7 +371,12 @@ impl ExchangeOrder {
         }
         if margin > 0 {
             exchange.open.push(internal::margin(base_currency));
-            exchange.leg(self, (source_equivalent.id, internal::margin(base_currency).id), margin, base_currency.number());
+            exchange.leg(
+                self,
+                (source_equivalent.id, internal::margin(base_currency).id),
+                margin,
+                base_currency.number(),
+            );
         }
         if let Some(last) = exchange.legs.last_mut() {
             last.flags = TransferFlags::NONE;
@@ -417,7 +450,8 @@ pub fn reversal_chain(
     let first = if leg.code.get() == internal::EXCHANGED { books.transfer(order)? } else { None };
     let Some(first) = first else { return Ok(None) };
     let (payer, order_id_bytes) = (first.debit_account_id, order.get().to_le_bytes());
-    let other_leg_ids = (1..LEGS_MAX).map(|n| internal::colocated_transfer_id(payer, &[b"exchange", &order_id_bytes, &[n]]));
+    let other_leg_ids =
+        (1..LEGS_MAX).map(|n| internal::colocated_transfer_id(payer, &[b"exchange", &order_id_bytes, &[n]]));
     let mut legs = vec![first];
     legs.extend(books.transfers(other_leg_ids.collect())?.into_iter().flatten());
     if legs.iter().all(|known| known.id != leg.id) {

@@ -4,13 +4,13 @@
 //! Rates change on the dates listed in the rate table and are constant in between. A period is therefore
 //! bisected until each part has either no foreign-currency income or a single rate.
 
+use crate::balances::BalanceSource;
 use crate::business_year::BusinessYear;
 use crate::chart::Chart;
 use crate::error::AccountingError;
-use crate::balances::BalanceSource;
 use crate::internal;
 use crate::rates::Rates;
-use crate::statements::{ChartTotals, balances, totals, in_base_currency, income};
+use crate::statements::{ChartTotals, balances, in_base_currency, income, totals};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::Amount;
 use fen_connection::Connection;
@@ -70,7 +70,9 @@ pub fn balances_in_functional_currency(
 ) -> Result<ChartTotals, AccountingError> {
     let mut totals = in_base_currency(&balances(connection, chart, day)?, rates, day)?;
     let positions = chart.index_of(BalanceSource::Code(internal::EQUIVALENT));
-    let Some((positions, functional_ledger)) = positions.zip(Some(chart.currency.number())) else { return Ok(totals) };
+    let Some((positions, functional_ledger)) = positions.zip(Some(chart.currency.number())) else {
+        return Ok(totals);
+    };
     for (ledger, earned) in unclosed_income(connection, chart, rates, day)? {
         let mut difference = value(rates, ledger, &earned.amount, day)?.reversed();
         difference.include(&earned.value);
@@ -122,7 +124,9 @@ pub fn unclosed_income(
     };
     let mut first = BusinessYear::containing(day, chart.year_begins).first;
     for _ in 0..YEARS_OPEN_MAX {
-        if unclosed_balances.is_empty() || nets(&by_ledger(&income(connection, chart, first, day)?)) == nets(&unclosed_balances) {
+        if unclosed_balances.is_empty()
+            || nets(&by_ledger(&income(connection, chart, first, day)?)) == nets(&unclosed_balances)
+        {
             break;
         }
         // An earlier year has not been closed yet.

@@ -99,7 +99,8 @@ pub fn closing(control: &Account) -> Account {
 
 /// Returns the id and code of the control account that a closing account offsets.
 pub fn offset_control_account(account: &Account) -> Option<(AccountId, u16)> {
-    let is_closing_id = account.id.get() >> 64 == ONES && account.id.get() & 0xfff == purpose::CLOSING << 8 | MARK;
+    let is_closing_id =
+        account.id.get() >> 64 == ONES && account.id.get() & 0xfff == purpose::CLOSING << 8 | MARK;
     let code = u16::try_from(account.user_data_64).ok()?;
     (is_closing_id && account.code.get() == CLOSING).then(|| (AccountId::new(account.user_data_128), code))
 }
@@ -176,15 +177,24 @@ mod tests {
         let base_currency = Currency::from_code("CNY").unwrap();
         let control = account(control_account(7, Role::InterestIncome), 156, 9_004);
         let closing = closing(&control);
-        let all =
-            [position(840), equivalent(840, base_currency), revaluation(base_currency), margin(base_currency), retained(base_currency, 1), closing];
+        let all = [
+            position(840),
+            equivalent(840, base_currency),
+            revaluation(base_currency),
+            margin(base_currency),
+            retained(base_currency, 1),
+            closing,
+        ];
         let ids: BTreeSet<u128> = all.iter().map(|account| account.id.get()).collect();
         assert_eq!(ids.len(), all.len());
         for account in &all {
             assert!(!clearing::is_clearing(account.id));
             assert!(account.id.get() & 0xff > 0x80, "the last byte must not be a control account role");
         }
-        assert_eq!(all.map(|account| offset_control_account(&account).is_some()), [false, false, false, false, false, true]);
+        assert_eq!(
+            all.map(|account| offset_control_account(&account).is_some()),
+            [false, false, false, false, false, true]
+        );
         assert_eq!(offset_control_account(&closing), Some((control.id, 9_004)));
         assert!(is_control(&control) && !is_control(&closing) && !is_control(&position(840)));
         assert_eq!(position(840).id.get(), ONES << 64 | 0x0034_81fe, "ids must never change");

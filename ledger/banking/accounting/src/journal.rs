@@ -7,10 +7,10 @@
 //!
 //! Memory use: one small record per account that had an entry on the day.
 
+use crate::balances::{BalanceSource, is_posting};
 use crate::chart::Chart;
 use crate::days::{date, ensure_closed};
 use crate::error::AccountingError;
-use crate::balances::{BalanceSource, is_posting};
 use crate::late;
 use crate::statements::chart_index;
 use crate::sum::DebitsAndCredits;
@@ -76,13 +76,13 @@ impl DayJournal {
     /// inter-branch account, so that each branch balances on its own.
     pub fn lines<'a>(&self, chart: &'a Chart) -> Vec<JournalLine<'a>> {
         let mut lines = Vec::with_capacity(self.entries.len() * 2);
-        let inter_branch = chart.between_branches.as_deref().and_then(|number| chart.with_number(number).next());
+        let inter_branch =
+            chart.between_branches.as_deref().and_then(|number| chart.with_number(number).next());
         for (index, entry) in self.entries.iter().enumerate() {
             let (debited, credited) = (&chart.accounts[entry.debit], &chart.accounts[entry.credit]);
             let zero = Total::default();
             let mut line = |branch: &'a str, (number, name): (&'a str, &'a str), is_debit: bool| {
-                let (debit, credit) =
-                    if is_debit { (entry.amount, zero) } else { (zero, entry.amount) };
+                let (debit, credit) = if is_debit { (entry.amount, zero) } else { (zero, entry.amount) };
                 let JournalEntry { ledger, transfers, effective_date, .. } = *entry;
                 lines.push(JournalLine {
                     entry: index + 1,
@@ -138,7 +138,8 @@ pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal
         if !page.errors.is_empty() {
             return Err(AccountingError::Corrupt(page.errors.join("; ")));
         }
-        let records: Vec<Transfer> = page.lines.iter().map(|(_, line)| line.record).filter(is_posting).collect();
+        let records: Vec<Transfer> =
+            page.lines.iter().map(|(_, line)| line.record).filter(is_posting).collect();
         tally.load_accounts(books, chart, &records)?;
         for record in &records {
             tally.add(record, late::effective_date(record).unwrap_or(day));
@@ -169,14 +170,16 @@ fn movements(
     let before = day.plus_days(-1).map(|before| balances(date(before))).transpose()?.unwrap_or_default();
     for (key, earlier) in before {
         let sum = movements.entry(key).or_default();
-        *sum = sum.since(&earlier).ok_or_else(|| mismatch_error(key, "the trial balance totals decreased during the day"))?;
+        *sum = sum
+            .since(&earlier)
+            .ok_or_else(|| mismatch_error(key, "the trial balance totals decreased during the day"))?;
     }
     Ok(movements)
 }
 
 fn mismatch_error((ledger, code): (u32, u16), detail: &str) -> AccountingError {
-    let currency =
-        Currency::from_number(ledger).map_or_else(|| ledger.to_string(), |currency| currency.code().to_owned());
+    let currency = Currency::from_number(ledger)
+        .map_or_else(|| ledger.to_string(), |currency| currency.code().to_owned());
     AccountingError::rejected(
         format!(
             "the journal and the trial balance do not agree: {currency}, accounts with code {code}: {detail}"
@@ -211,7 +214,8 @@ impl JournalTally {
     }
 
     fn add(&mut self, record: &Transfer, effective_date: Day) {
-        let [debit, credit] = [record.debit_account_id, record.credit_account_id].map(|id| self.accounts[&id]);
+        let [debit, credit] =
+            [record.debit_account_id, record.credit_account_id].map(|id| self.accounts[&id]);
         let ledger = record.ledger.get();
         let key = (ledger, debit.chart_index, credit.chart_index, effective_date);
         let (amount, transfers) = self.entries.entry(key).or_default();
@@ -222,7 +226,10 @@ impl JournalTally {
     }
 
     /// Checks that the totals of the records match the movements of the accounts.
-    fn check_against(&self, movements: &BTreeMap<(u32, u16), DebitsAndCredits>) -> Result<(), AccountingError> {
+    fn check_against(
+        &self,
+        movements: &BTreeMap<(u32, u16), DebitsAndCredits>,
+    ) -> Result<(), AccountingError> {
         for key in self.by_code.keys().chain(movements.keys()) {
             let [journal, balance] =
                 [&self.by_code, movements].map(|sums| sums.get(key).copied().unwrap_or_default());
@@ -249,7 +256,8 @@ impl JournalTally {
         let mut entries: Vec<JournalEntry> =
             self.entries.into_iter().map(entry).filter(|entry| entry.amount != Total::default()).collect();
         let name = |index: usize| (&chart.accounts[index].number, &chart.accounts[index].branch);
-        entries.sort_by_key(|entry| (entry.ledger, name(entry.debit), name(entry.credit), entry.effective_date));
+        entries
+            .sort_by_key(|entry| (entry.ledger, name(entry.debit), name(entry.credit), entry.effective_date));
         entries
     }
 }

@@ -6,9 +6,9 @@
 //! include it in the period of its effective date and in no later period. The daily journal is by booking
 //! date: a late entry appears in the journal of the day it was booked, with its effective date.
 
+use crate::balances::is_posting;
 use crate::days::{date, today};
 use crate::error::AccountingError;
-use crate::balances::is_posting;
 use crate::sum::DebitsAndCredits;
 use fen_book::purpose::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferId};

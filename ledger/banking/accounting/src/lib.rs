@@ -23,25 +23,25 @@
 //! **Out of scope.** Rejecting value dates in a closed month or quarter: the book enforces that
 //! (`AgreementAction::ClosePeriod`).
 
-pub mod foreign_currency;
+pub mod balances;
 pub mod bank_statement;
 pub mod business_year;
 pub mod chart;
 pub mod close;
 pub mod days;
-pub mod exchange;
 mod error;
-pub mod omissions;
-pub mod balances;
+pub mod exchange;
+pub mod foreign_currency;
+pub mod internal;
 pub mod journal;
 pub mod late;
-pub mod internal;
+pub mod omissions;
 pub mod rates;
 pub mod reconcile;
 pub mod statements;
 pub mod sum;
 
+pub use balances::{BalanceSource, SourceBalance};
 pub use chart::{AccountKind, Chart, ChartAccount};
 pub use error::AccountingError;
-pub use balances::{BalanceSource, SourceBalance};
 pub use sum::{DebitsAndCredits, PostingSide};

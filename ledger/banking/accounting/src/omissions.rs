@@ -1,11 +1,11 @@
 //! Month-end and year-end checks for likely omissions: a missing revaluation, and differences that no posting
 //! has cleared.
 
+use crate::balances::BalanceSource;
 use crate::business_year::BusinessYear;
 use crate::chart::{AccountKind, Chart};
-use crate::exchange::{positions, revaluation};
 use crate::error::AccountingError;
-use crate::balances::BalanceSource;
+use crate::exchange::{positions, revaluation};
 use crate::internal;
 use crate::rates::Rates;
 use crate::statements::balances;
@@ -52,7 +52,8 @@ impl fmt::Display for Omission {
         match self {
             Self::Revaluation { ledger, base_currency, day, result: (side, amount) } => {
                 let kind = if *side == PostingSide::Credit { "gain" } else { "loss" };
-                let (currency, amount) = (shown::currency(*ledger), shown::unsigned_money(*base_currency, *amount));
+                let (currency, amount) =
+                    (shown::currency(*ledger), shown::unsigned_money(*base_currency, *amount));
                 write!(
                     f,
                     "the position in {currency} was not revalued on {day}: a {kind} of {amount} is missing"
@@ -90,7 +91,12 @@ pub fn check_period_end(
         for revalued in revaluation(books, chart, rates, last)? {
             if revalued.entry.is_some() {
                 let (ledger, base_currency) = (revalued.position.ledger, chart.currency.number());
-                omissions.push(Omission::Revaluation { ledger, base_currency, day: last, result: revalued.result });
+                omissions.push(Omission::Revaluation {
+                    ledger,
+                    base_currency,
+                    day: last,
+                    result: revalued.result,
+                });
             }
         }
     } else {

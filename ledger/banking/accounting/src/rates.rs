@@ -8,7 +8,9 @@
 
 use crate::error::AccountingError;
 use fen_payments::rows::parse_date;
-use fen_tabular::{AmountFormat, Separators, SeparatorDetector, Table, TableConfig, TableRow, folded, plain_number};
+use fen_tabular::{
+    AmountFormat, SeparatorDetector, Separators, Table, TableConfig, TableRow, folded, plain_number,
+};
 use fen_terms::{Currency, Day};
 use num_bigint::BigUint;
 use std::collections::HashMap;
@@ -70,7 +72,8 @@ fn ratio(numerator: &[u128], denominator: &[u128], round_half_even: bool) -> Opt
         return None;
     }
     let (quotient, twice_remainder) = (&numerator / &denominator, (&numerator % &denominator) * 2_u8);
-    let round_up = round_half_even && (twice_remainder > denominator || (twice_remainder == denominator && quotient.bit(0)));
+    let round_up = round_half_even
+        && (twice_remainder > denominator || (twice_remainder == denominator && quotient.bit(0)));
     u128::try_from(quotient + u8::from(round_up)).ok()
 }
 
@@ -129,7 +132,8 @@ impl Rates {
                     continue;
                 }
             };
-            let (previous, line) = *lines.entry((rate.currency.number(), rate.on)).or_insert((rate, row.line()));
+            let (previous, line) =
+                *lines.entry((rate.currency.number(), rate.on)).or_insert((rate, row.line()));
             if previous != rate {
                 let day = rate.on.map_or_else(String::new, |day| format!(" on {day}"));
                 errors.push(format!(
@@ -165,7 +169,11 @@ impl Rates {
     /// Returns the first day with a rate for a ledger, or `None` if an undated rate applies to all days.
     pub(crate) fn first_rate_date(&self, ledger: u32) -> Option<Day> {
         let ledger_rates = || self.rates.iter().filter(|rate| rate.currency.number() == ledger);
-        if ledger_rates().any(|rate| rate.on.is_none()) { None } else { ledger_rates().filter_map(|rate| rate.on).min() }
+        if ledger_rates().any(|rate| rate.on.is_none()) {
+            None
+        } else {
+            ledger_rates().filter_map(|rate| rate.on).min()
+        }
     }
 
     /// Returns the latest rate of a ledger on or before `day`.
@@ -227,12 +235,18 @@ impl Rates {
 impl Rate {
     /// Returns the multipliers and divisors that convert an amount in minor units to the base currency.
     fn fraction(&self, base_currency: Currency) -> ([u128; 2], [u128; 3]) {
-        ([self.cost, units(base_currency)], [10_u128.pow(u32::from(DECIMALS)), self.per, units(self.currency)])
+        (
+            [self.cost, units(base_currency)],
+            [10_u128.pow(u32::from(DECIMALS)), self.per, units(self.currency)],
+        )
     }
 }
 
 fn too_large() -> AccountingError {
-    AccountingError::rejected("an amount is too large to be converted", "check its rate: `per` may be missing")
+    AccountingError::rejected(
+        "an amount is too large to be converted",
+        "check its rate: `per` may be missing",
+    )
 }
 
 /// Finds a `per` column under an alternative name. The column must contain only integers.
@@ -250,7 +264,11 @@ fn units_column(bytes: &[u8], form: &TableConfig, header: &[String]) -> Option<u
 }
 
 /// Detects the numeric separators that the rates in a file use.
-fn detect_separators(bytes: &[u8], form: &TableConfig, column: Option<usize>) -> Result<Option<Separators>, Vec<String>> {
+fn detect_separators(
+    bytes: &[u8],
+    form: &TableConfig,
+    column: Option<usize>,
+) -> Result<Option<Separators>, Vec<String>> {
     let (Ok(mut table), Some(column)) = (Table::open(bytes, form), column) else { return Ok(None) };
     let mut seen = SeparatorDetector::default();
     while let Ok(Some(row)) = table.next_row() {
@@ -261,13 +279,19 @@ fn detect_separators(bytes: &[u8], form: &TableConfig, column: Option<usize>) ->
     })
 }
 
-fn rate(row: TableRow<'_>, column_indexes: [Option<usize>; 4], separators: Separators) -> Result<Rate, String> {
-    let [currency, cost, per, date] = column_indexes.map(|index| index.map_or("", |index| row.cell(index).trim()));
+fn rate(
+    row: TableRow<'_>,
+    column_indexes: [Option<usize>; 4],
+    separators: Separators,
+) -> Result<Rate, String> {
+    let [currency, cost, per, date] =
+        column_indexes.map(|index| index.map_or("", |index| row.cell(index).trim()));
     let currency = Currency::from_code(&folded(currency).to_uppercase())
         .ok_or_else(|| format!("'{currency}' is not an ISO 4217 code such as USD"))?;
     let form = AmountFormat { decimal: Some(separators.decimal), ..AmountFormat::of(DECIMALS) };
     let cost = form.read(cost).map_err(|error| format!("{error}; {}", error.help()))?;
-    let cost = u128::try_from(cost).ok().filter(|cost| *cost > 0).ok_or("a rate must be greater than zero")?;
+    let cost =
+        u128::try_from(cost).ok().filter(|cost| *cost > 0).ok_or("a rate must be greater than zero")?;
     let digits = plain_number(per).map_or(per.into(), |(digits, _)| digits);
     let per = if per.is_empty() { Some(1) } else { digits.parse().ok().filter(|per| *per > 0) };
     let per = per.ok_or("`per` must be a whole number of units, such as 100")?;
@@ -336,6 +360,9 @@ mod tests {
         let errors = Rates::parse(base_currency, b"currency,rate\nUSD,7.1054\nUSD,7.2054\n").unwrap_err();
         assert_eq!(errors, ["line 3: USD has another rate on line 2: leave the one that counts"]);
         let twice = "currency,rate,date\nUSD,7.1,2026-12-30\nUSD,7.10,2026-12-30\nUSD,7.2,2026-12-31\n";
-        assert!(Rates::parse(base_currency, twice.as_bytes()).is_ok(), "a duplicate of the same rate is accepted");
+        assert!(
+            Rates::parse(base_currency, twice.as_bytes()).is_ok(),
+            "a duplicate of the same rate is accepted"
+        );
     }
 }

@@ -11,10 +11,10 @@
 //! entries on both sides, together with any earlier difference, therefore explain the difference between the
 //! balances exactly.
 
+use crate::balances::{is_posting, opening_and_closing, posted};
 use crate::bank_statement::{BankEntry, BankStatement, last_balance};
 use crate::days::date;
 use crate::error::AccountingError;
-use crate::balances::{opening_and_closing, is_posting, posted};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{AccountId, Transfer};
 use fen_connection::Connection;
@@ -81,8 +81,12 @@ pub fn reconcile(
     statements: &[BankStatement],
     tolerance_days: u16,
 ) -> Result<Reconciliation, AccountingError> {
-    let empty_error =
-        || AccountingError::rejected("the statements contain no entries and no balances", "download the statements again");
+    let empty_error = || {
+        AccountingError::rejected(
+            "the statements contain no entries and no balances",
+            "download the statements again",
+        )
+    };
     let balances = |statement: &BankStatement| {
         [statement.opening, statement.closing].into_iter().flatten().map(|(day, _)| day)
     };
@@ -190,7 +194,11 @@ fn split_batches<'e>(theirs: &[&'e BankEntry], unmatched_indexes: &[usize]) -> V
 }
 
 /// Returns the indexes of the unmatched entries: ours, then theirs.
-fn find_unmatched(ours: &[LedgerEntry], theirs: &[&BankEntry], tolerance_days: i32) -> (Vec<usize>, Vec<usize>) {
+fn find_unmatched(
+    ours: &[LedgerEntry],
+    theirs: &[&BankEntry],
+    tolerance_days: i32,
+) -> (Vec<usize>, Vec<usize>) {
     let mut by_reference: HashMap<(u128, i128), Vec<usize>> = HashMap::new();
     for (index, entry) in ours.iter().enumerate().rev() {
         let Transfer { id, user_data_128, .. } = entry.transfer;

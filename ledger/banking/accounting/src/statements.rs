@@ -5,12 +5,14 @@
 //! own; this is checked every time. **Income statement.** The movement of income and expense in a period,
 //! excluding year-end closing transfers, so closing a year does not change its statement.
 
+use crate::balances::{
+    BalanceSource, SourceBalance, accounts_page, is_posting, opening_and_closing, posted, source_balances,
+};
 use crate::chart::Chart;
 use crate::days::{date, ensure_not_future};
 use crate::error::AccountingError;
-use crate::balances::{BalanceSource, SourceBalance, accounts_page, opening_and_closing, source_balances, is_posting, posted};
-use crate::late;
 use crate::internal;
+use crate::late;
 use crate::rates::Rates;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{Account, AccountId, Amount, Code};
@@ -125,7 +127,8 @@ pub fn chart_index(chart: &Chart, source: BalanceSource) -> Result<usize, Accoun
 pub fn sheets(totals: &ChartTotals, chart: &Chart) -> Vec<BalanceSheetReport> {
     let mut sheets: BTreeMap<u32, BalanceSheetReport> = BTreeMap::new();
     for ((ledger, index), sum) in totals {
-        let empty = BalanceSheetReport { ledger: *ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
+        let empty =
+            BalanceSheetReport { ledger: *ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
         let sheet = sheets.entry(*ledger).or_insert(empty);
         if chart.accounts[*index].kind.is_profit_and_loss() {
             sheet.result.include(sum);
@@ -151,9 +154,7 @@ pub fn income(
         for (key, earlier) in totals(books, chart, before)? {
             let sum = movement.entry(key).or_default();
             *sum = sum.since(&earlier).ok_or_else(|| {
-                AccountingError::Corrupt(
-                    "an account's posted totals decreased between two dates".into(),
-                )
+                AccountingError::Corrupt("an account's posted totals decreased between two dates".into())
             })?;
         }
     }
@@ -248,13 +249,15 @@ pub fn drill_down(
         sum.include(&late.get(&id).copied().unwrap_or_default());
         sum
     };
-    let closing_transfers = first.map(|first| closing_transfers(books, first, last)).transpose()?.unwrap_or_default();
+    let closing_transfers =
+        first.map(|first| closing_transfers(books, first, last)).transpose()?.unwrap_or_default();
     let closing_transfers: BTreeMap<AccountId, DebitsAndCredits> =
         closing_transfers.iter().map(|(account, sum)| (account.id, *sum)).collect();
     let mut found = Vec::new();
     for line in books.trial_balance(Some(date(last)))? {
-        let is_candidate =
-            line.role.is_some() || line.code == internal::CLOSING || is_selected(BalanceSource::Code(line.code));
+        let is_candidate = line.role.is_some()
+            || line.code == internal::CLOSING
+            || is_selected(BalanceSource::Code(line.code));
         if !is_candidate {
             continue;
         }
@@ -272,7 +275,8 @@ pub fn drill_down(
                     continue;
                 };
                 let closing_totals = closing_transfers.get(&account.id).copied().unwrap_or_default();
-                let Some(sum) = movement.since(&closing_totals).filter(|sum| *sum != DebitsAndCredits::default())
+                let Some(sum) =
+                    movement.since(&closing_totals).filter(|sum| *sum != DebitsAndCredits::default())
                 else {
                     continue;
                 };
@@ -291,7 +295,8 @@ pub fn drill_down(
                     return Ok((found, true));
                 }
                 let was_closed = closing_totals != DebitsAndCredits::default();
-                let has_late_entries = late.contains_key(&account.id) || late_before.contains_key(&account.id);
+                let has_late_entries =
+                    late.contains_key(&account.id) || late_before.contains_key(&account.id);
                 found.push(DrillDownAccount { account, sum, was_closed, has_late_entries });
             }
             after = next;
@@ -308,7 +313,11 @@ pub fn drill_down(
 ///
 /// # Errors
 /// Returns an error if a rate is missing.
-pub fn in_base_currency(totals: &ChartTotals, rates: &Rates, day: Day) -> Result<ChartTotals, AccountingError> {
+pub fn in_base_currency(
+    totals: &ChartTotals,
+    rates: &Rates,
+    day: Day,
+) -> Result<ChartTotals, AccountingError> {
     let mut consolidated = ChartTotals::new();
     for ((ledger, index), sum) in totals {
         let (side, amount) = sum.net();

@@ -76,10 +76,7 @@ mod tests {
         sum.include(&DebitsAndCredits::of(max, max));
         assert_eq!(sum.net(), (PostingSide::Debit, DebitsAndCredits::of(max, Amount::ZERO).debits));
         assert_eq!(sum.reversed().net().0, PostingSide::Credit);
-        assert_eq!(
-            sum.since(&DebitsAndCredits::of(max, max)),
-            Some(DebitsAndCredits::of(max, Amount::ZERO))
-        );
+        assert_eq!(sum.since(&DebitsAndCredits::of(max, max)), Some(DebitsAndCredits::of(max, Amount::ZERO)));
         assert_eq!(DebitsAndCredits::default().since(&sum), None);
         assert!(DebitsAndCredits::default().is_balanced() && DebitsAndCredits::of(max, max).is_balanced());
     }

@@ -6,5 +6,5 @@ mod bank;
 mod charts;
 mod currencies;
 mod december;
-mod statement_formats;
 mod reconciliation;
+mod statement_formats;

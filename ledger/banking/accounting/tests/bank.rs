@@ -34,7 +34,10 @@ pub(crate) fn execute_ok(books: &dyn Connection, line: &Value) {
 }
 
 pub(crate) fn open(books: &dyn Connection, id: u32, ledger: u32, code: u16) {
-    execute_ok(books, &json!({"op": "create_accounts", "events": [{"id": id, "ledger": ledger, "code": code}]}));
+    execute_ok(
+        books,
+        &json!({"op": "create_accounts", "events": [{"id": id, "ledger": ledger, "code": code}]}),
+    );
 }
 
 pub(crate) fn pay(books: &dyn Connection, id: u32, (from, to): (u32, u32), amount: u32, ledger: u32) {

@@ -1,8 +1,8 @@
 //! Chart validation: missing and duplicate mappings are reported with their line and a remedy.
 
 use crate::bank::{CUSTOMER, books, chart, open};
-use fen_accounting::chart::UnmappedSource;
 use fen_accounting::balances::source_balances;
+use fen_accounting::chart::UnmappedSource;
 use fen_accounting::{BalanceSource, Chart};
 use fen_book::loan::control::Role;
 
@@ -40,7 +40,10 @@ fn duplicate_and_missing_mappings_are_reported() {
         errors.iter().any(|error| error.contains("line 15: code 7 has a place already: 1 a (line 10)")),
         "{errors:#?}"
     );
-    assert!(errors.iter().any(|error| error.starts_with("line 15: 'income' is no control role")), "{errors:#?}");
+    assert!(
+        errors.iter().any(|error| error.starts_with("line 15: 'income' is no control role")),
+        "{errors:#?}"
+    );
     assert!(
         errors.iter().any(|error| error.contains("role interest_income is income, and account 2 is asset")),
         "{errors:#?}"

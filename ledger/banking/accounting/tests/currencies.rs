@@ -1,13 +1,14 @@
 //! Foreign currencies: atomic exchange, positions, revaluation, and dollar income at year end.
 
 use crate::bank::{CASH, CUSTOMER, books, chart, close_days, day, open, pay, year};
-use fen_accounting::foreign_currency::income_in_functional_currency;
 use fen_accounting::exchange::{
-    ExchangeOrder, unmapped_foreign_balances, positions, positions_and_results, revaluation, revalue, reversal_chain,
+    ExchangeOrder, positions, positions_and_results, revaluation, revalue, reversal_chain,
+    unmapped_foreign_balances,
 };
+use fen_accounting::foreign_currency::income_in_functional_currency;
 use fen_accounting::omissions::{Omission, check_period_end};
 use fen_accounting::rates::Rates;
-use fen_accounting::statements::{totals, in_base_currency, income, sheets};
+use fen_accounting::statements::{in_base_currency, income, sheets, totals};
 use fen_accounting::{DebitsAndCredits, PostingSide, close, internal};
 use fen_book::{AccountId, Amount, TransferId};
 use fen_connection::Connection;
@@ -23,7 +24,13 @@ fn rates(rate: &str) -> Rates {
 
 fn order(books: &dyn Connection, id: u128, (from, to): (u32, u32), amount: u128) -> ExchangeOrder {
     let account = |id: u32| books.account(AccountId::new(id.into())).unwrap().unwrap();
-    ExchangeOrder { id: TransferId::new(id), payer: account(from), payee: account(to), amount, margin_ppm: 5_000 }
+    ExchangeOrder {
+        id: TransferId::new(id),
+        payer: account(from),
+        payee: account(to),
+        amount,
+        margin_ppm: 5_000,
+    }
 }
 
 fn balance(books: &dyn Connection, id: AccountId) -> i128 {
@@ -49,7 +56,10 @@ fn a_customer_buys_and_sells_dollars() {
     // Dollars are exchanged for euros via yuan, and the margin is again in yuan.
     let cross_currency =
         order(&books, 101, (DOLLARS, EUROS), 50_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
-    assert_eq!((cross_currency.received, cross_currency.margin, cross_currency.legs.len()), (44_775, 1_800, 4));
+    assert_eq!(
+        (cross_currency.received, cross_currency.margin, cross_currency.legs.len()),
+        (44_775, 1_800, 4)
+    );
     assert!(cross_currency.execute(&books).unwrap());
     let sold = order(&books, 102, (DOLLARS, CUSTOMER), 9_500).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!((sold.received, sold.margin), (68_058, 342));
@@ -63,7 +73,8 @@ fn a_customer_buys_and_sells_dollars() {
     );
     assert_eq!(balance(&books, internal::equivalent(840, base_currency).id), 288_000);
     assert_eq!(balance(&books, AccountId::new(DOLLARS.into())), 40_000);
-    let same_currency_error = order(&books, 103, (CUSTOMER, CASH), 1).plan(&rates("7.2"), day("2026-12-01")).unwrap_err();
+    let same_currency_error =
+        order(&books, 103, (CUSTOMER, CASH), 1).plan(&rates("7.2"), day("2026-12-01")).unwrap_err();
     assert!(same_currency_error.to_string().contains("the same currency"), "{same_currency_error}");
 }
 
@@ -141,7 +152,10 @@ fn foreign_income_uses_transaction_date_rate() {
     close::plan(&books, &chart, year(2026), Some(&rates)).unwrap().execute(&books).unwrap();
     assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 75_000);
     assert_eq!(
-        (balance(&books, internal::position(840).id), balance(&books, internal::equivalent(840, base_currency).id)),
+        (
+            balance(&books, internal::position(840).id),
+            balance(&books, internal::equivalent(840, base_currency).id)
+        ),
         (10_000, -75_000)
     );
     assert_eq!(revaluation(&books, &chart, &rates, day("2027-01-01")).unwrap()[0].entry, None);

@@ -1,8 +1,10 @@
 //! A small bank's December: the journal matches the trial balance, the year-end close is idempotent, and the
 //! closed year's income statement does not change.
 
-use crate::bank::{CAPITAL, CASH, CUSTOMER, FEES, STAFF, books, chart, close_days, day, execute_ok, pay, year};
-use fen_accounting::statements::{drill_down, totals, income, sheets};
+use crate::bank::{
+    CAPITAL, CASH, CUSTOMER, FEES, STAFF, books, chart, close_days, day, execute_ok, pay, year,
+};
+use fen_accounting::statements::{drill_down, income, sheets, totals};
 use fen_accounting::{Chart, DebitsAndCredits, PostingSide, close, journal};
 use fen_book::Amount;
 use fen_connection::Connection;
@@ -48,7 +50,10 @@ fn daily_journal_matches_trial_balance_movement() {
         .iter()
         .map(|line| (line.number, line.debit.get().unwrap(), line.credit.get().unwrap()))
         .collect();
-    assert!(postings.contains(&("4100", 0, 1_500)) && postings.contains(&("5200", 80_000, 0)), "{postings:?}");
+    assert!(
+        postings.contains(&("4100", 0, 1_500)) && postings.contains(&("5200", 80_000, 0)),
+        "{postings:?}"
+    );
     // The daily journals add up to the balances: no minor unit is lost or counted twice.
     let mut journal_totals = std::collections::BTreeMap::<(u32, usize), DebitsAndCredits>::new();
     let mut date = day("2026-11-29");
@@ -107,7 +112,11 @@ fn year_end_close_is_idempotent_and_preserves_income_statement() {
     // The loan keeps accruing interest, and the second year is closed separately.
     close_days(&ledger, "2027-12-31");
     assert_eq!(balance(&ledger, &chart, "2027-01-01", "3200"), (side, amount.get()));
-    assert_eq!(income(&ledger, &chart, first, last).unwrap(), before, "the closed year's income statement is unchanged");
+    assert_eq!(
+        income(&ledger, &chart, first, last).unwrap(),
+        before,
+        "the closed year's income statement is unchanged"
+    );
     assert_eq!(
         balance(&ledger, &chart, "2027-01-01", "5200"),
         (PostingSide::Debit, Some(0)),
@@ -119,11 +128,17 @@ fn year_end_close_is_idempotent_and_preserves_income_statement() {
     let sheet = &sheets(&totals(&ledger, &chart, day("2028-01-01")).unwrap(), &chart)[0];
     assert!(sheet.total().is_balanced());
     assert_eq!(income(&ledger, &chart, day("2027-01-01"), day("2027-12-31")).unwrap(), second_year_income);
-    let both_years = second_year_income.values().chain(before.values()).fold(DebitsAndCredits::default(), |mut sum, totals| {
-        sum.include(totals);
-        sum
-    });
-    assert_eq!(balance(&ledger, &chart, "2028-01-01", "3200"), (both_years.net().0, both_years.net().1.get()));
+    let both_years = second_year_income.values().chain(before.values()).fold(
+        DebitsAndCredits::default(),
+        |mut sum, totals| {
+            sum.include(totals);
+            sum
+        },
+    );
+    assert_eq!(
+        balance(&ledger, &chart, "2028-01-01", "3200"),
+        (both_years.net().0, both_years.net().1.get())
+    );
 }
 
 #[test]
@@ -162,7 +177,10 @@ fn amount_drills_down_to_its_accounts() {
 fn documented_december_example_matches() {
     let (ledger, chart) = (books(), chart());
     let product: toml::Table = include_str!("../../../../ops/examples/deposits/demand.toml").parse().unwrap();
-    execute_ok(&ledger, &json!({"op": "put_deposit_product", "events": [serde_json::to_value(product).unwrap()]}));
+    execute_ok(
+        &ledger,
+        &json!({"op": "put_deposit_product", "events": [serde_json::to_value(product).unwrap()]}),
+    );
     execute_ok(&ledger, &json!({"op": "open_deposit", "account_id": CUSTOMER, "product_id": "201"}));
     pay(&ledger, 1, (CASH, CAPITAL), 100_000_000, 156);
     pay(&ledger, 2, (CASH, CUSTOMER), 5_000_000, 156);
@@ -184,7 +202,10 @@ fn documented_december_example_matches() {
     assert_eq!(assets, [105_000_000, 3_000_000, 27_500, 2_500, -45_000]);
     assert_eq!(assets.iter().sum::<i128>(), 107_985_000);
     assert_eq!(["2000", "2020", "3000"].map(signed_balance), [-7_930_222, -122, -100_000_000]);
-    assert_eq!(["4000", "4100", "5000", "5100", "5200"].map(signed_balance), [-30_000, -150_000, 344, 45_000, 80_000]);
+    assert_eq!(
+        ["4000", "4100", "5000", "5100", "5200"].map(signed_balance),
+        [-30_000, -150_000, 344, 45_000, 80_000]
+    );
     let closing = close::plan(&ledger, &chart, year(2026), None).unwrap();
     assert_eq!((closing.transfers.len(), closing.results[&156].net().1.get()), (5, Some(54_656)));
 }

@@ -93,13 +93,19 @@ fn unmatched_entries_explain_balance_difference() {
     assert_eq!((result.matched, result.days), (2, (day("2026-12-02"), day("2026-12-04"))));
     assert_eq!(result.only_theirs.iter().map(|entry| entry.amount).collect::<Vec<_>>(), [-4_000]);
     assert_eq!(result.only_ours.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(), [503]);
-    assert_eq!((result.our_balance, result.their_balance, result.carried_forward()), (111_950, Some(110_950), Some(0)));
+    assert_eq!(
+        (result.our_balance, result.their_balance, result.carried_forward()),
+        (111_950, Some(110_950), Some(0))
+    );
     assert!(!result.is_reconciled());
     // An entry that we book on the next day is no longer unmatched, although our balance on the statement's
     // last day excludes it.
     pay(&ledger, 504, (CASH, NOSTRO), 4_000, 156);
     let result = reconcile(&ledger, AccountId::new(NOSTRO.into()), &statements, 5).unwrap();
-    assert_eq!((result.only_theirs.len(), result.booked_later, result.carried_forward()), (0, -4_000, Some(0)));
+    assert_eq!(
+        (result.only_theirs.len(), result.booked_later, result.carried_forward()),
+        (0, -4_000, Some(0))
+    );
 }
 
 #[test]
@@ -131,8 +137,14 @@ fn batch_booked_payments_match_individually() {
     assert_eq!((all_matched.matched, all_matched.only_theirs.len(), all_matched.only_ours.len()), (3, 0, 0));
     // One of the payments is not in our ledger: only that one is unmatched.
     let partly_matched = reconcile_with(&(payment("99.90") + &payment("60.10") + &payment("40.00")));
-    assert_eq!(partly_matched.only_theirs.iter().map(|entry| entry.amount).collect::<Vec<_>>(), [-6_010, -4_000]);
-    assert_eq!(partly_matched.only_ours.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(), [603]);
+    assert_eq!(
+        partly_matched.only_theirs.iter().map(|entry| entry.amount).collect::<Vec<_>>(),
+        [-6_010, -4_000]
+    );
+    assert_eq!(
+        partly_matched.only_ours.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(),
+        [603]
+    );
     // Transaction details that do not add up to the entry are ignored.
     assert_eq!(reconcile_with(&(payment("99.90") + &payment("100.00"))).only_ours.len(), 2);
 }
@@ -161,8 +173,11 @@ fn statement_for_day(day: u8, opening: &str, closing: &str) -> String {
 
 #[test]
 fn gaps_and_truncation_are_detected() {
-    let (first, second, fourth) =
-        (statement_for_day(1, "1000,00", "1005,00"), statement_for_day(2, "1005,00", "1010,00"), statement_for_day(4, "1110,00", "1115,00"));
+    let (first, second, fourth) = (
+        statement_for_day(1, "1000,00", "1005,00"),
+        statement_for_day(2, "1005,00", "1010,00"),
+        statement_for_day(4, "1110,00", "1115,00"),
+    );
     let missing = |text: &str| missing_parts(&read(text.as_bytes()).unwrap());
     assert_eq!(missing(&format!("{second}{first}")), []);
     let gap = MissingPart::Between((day("2026-12-02"), 101_000), (day("2026-12-04"), 111_000));

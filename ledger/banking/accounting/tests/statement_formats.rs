@@ -143,8 +143,13 @@ fn account_matches_regardless_of_formatting() {
         read(file.as_bytes()).unwrap().remove(0)
     };
     assert!(statement_for("NL00BANK0000000001 EUR").belongs_to("nl00 bank 0000 0000 01"));
-    assert!(statement_for("00000000/0000000001").belongs_to("0000000001") && statement_for("1291.99.348EUR").belongs_to("129199348"));
-    assert!(!statement_for("00000000/0000000001").belongs_to("0000000002") && !statement_for("1").belongs_to(""));
+    assert!(
+        statement_for("00000000/0000000001").belongs_to("0000000001")
+            && statement_for("1291.99.348EUR").belongs_to("129199348")
+    );
+    assert!(
+        !statement_for("00000000/0000000001").belongs_to("0000000002") && !statement_for("1").belongs_to("")
+    );
 }
 
 fn camt(body: &str) -> String {

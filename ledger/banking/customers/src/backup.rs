@@ -65,7 +65,8 @@ fn list_backups(dir: &Path, extension: &str) -> io::Result<Vec<(Timestamp, PathB
         let path = entry?.path();
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         let time = name.strip_prefix(FILE_PREFIX).and_then(|rest| rest.strip_suffix(extension));
-        let time = time.and_then(|time| jiff::fmt::strtime::parse(TIME_FORMAT, time).ok()?.to_datetime().ok());
+        let time =
+            time.and_then(|time| jiff::fmt::strtime::parse(TIME_FORMAT, time).ok()?.to_datetime().ok());
         let time = time.and_then(|time| time.to_zoned(jiff::tz::TimeZone::UTC).ok());
         backups.extend(time.map(|time| (time.timestamp(), path)));
     }
@@ -89,23 +90,29 @@ pub fn back_up(
     }
     let now = Timestamp::now();
     let name = |extension: &str| format!("{FILE_PREFIX}{}{extension}", now.strftime(TIME_FORMAT));
-    let [records, keys] =
-        [(&dirs.records, ".records"), (&dirs.keys, ".keys")].map(|(dir, extension)| dir.join(name(extension)));
+    let [records, keys] = [(&dirs.records, ".records"), (&dirs.keys, ".keys")]
+        .map(|(dir, extension)| dir.join(name(extension)));
     let mut summary = CustomerBackupSummary::default();
     {
         let mut records = PendingBackup::create(&records, None).map_err(path_error(&records))?;
-        let mut keys = PendingBackup::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
+        let mut keys =
+            PendingBackup::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
         for bucket in 0..BUCKETS {
             let CustomerReply::Copied(text) = file.execute(CustomerRequest::Copy(bucket))? else {
-                return Err(ConnectionError::Unreachable("unexpected response from the customer file".to_owned()));
+                return Err(ConnectionError::Unreachable(
+                    "unexpected response from the customer file".to_owned(),
+                ));
             };
-            let bytes =
-                BASE64.decode(text.as_bytes()).map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
+            let bytes = BASE64
+                .decode(text.as_bytes())
+                .map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
             let entries = SealedEntry::decode_all(&bytes).map_err(path_error(&dirs.records))?;
             for customer in entries.into_iter().filter(|customer| !customer.is_erased()) {
                 let key = SealedEntry { content: Vec::new(), ..customer.clone() };
                 keys.write(&key).map_err(path_error(&dirs.keys))?;
-                records.write(&SealedEntry { key: [0; 32], ..customer }).map_err(path_error(&dirs.records))?;
+                records
+                    .write(&SealedEntry { key: [0; 32], ..customer })
+                    .map_err(path_error(&dirs.records))?;
                 summary.customers += u64::from(key.kind == EntryKind::Customer);
             }
         }
@@ -243,8 +250,7 @@ mod tests {
     use crate::{CustomerDetails, DetailField};
 
     fn names(store: &CustomerStore) -> Vec<Option<String>> {
-        let CustomerReply::Names(names) = store.query(&CustomerRequest::Names(vec![1, 2, 3])).unwrap()
-        else {
+        let CustomerReply::Names(names) = store.query(&CustomerRequest::Names(vec![1, 2, 3])).unwrap() else {
             panic!("expected a Names reply")
         };
         names
@@ -261,9 +267,18 @@ mod tests {
         let customer_file: &dyn CustomerFile = &file;
         customer_file.change(vec![named(1), named(2), named(3)]).unwrap();
         let keys = Keys::read(&"11".repeat(32)).unwrap();
-        let dirs = BackupDirs { records: temp_path("records"), keys: temp_path("keys"), encryption_keys: Some(Arc::new(keys)) };
-        assert!(back_up(customer_file, &BackupDirs { keys: temp_path("records"), ..dirs.clone() }, 30).is_err());
-        assert_eq!(back_up(customer_file, &dirs, 30).unwrap(), CustomerBackupSummary { customers: 3, expired: 0 });
+        let dirs = BackupDirs {
+            records: temp_path("records"),
+            keys: temp_path("keys"),
+            encryption_keys: Some(Arc::new(keys)),
+        };
+        assert!(
+            back_up(customer_file, &BackupDirs { keys: temp_path("records"), ..dirs.clone() }, 30).is_err()
+        );
+        assert_eq!(
+            back_up(customer_file, &dirs, 30).unwrap(),
+            CustomerBackupSummary { customers: 3, expired: 0 }
+        );
         let rename = |dir: &Path, extension: &str, time: &str| {
             let (_, path) = list_backups(dir, extension).unwrap().pop().unwrap();
             fs::rename(path, dir.join(format!("{FILE_PREFIX}{time}{extension}"))).unwrap();
@@ -274,7 +289,10 @@ mod tests {
         let restored = CustomerStore::new(temp_path("restored"), 0);
         assert_eq!(restore(&dirs, &restored).unwrap(), 3, "the old backup contains all customers");
 
-        assert_eq!(back_up(customer_file, &dirs, 30).unwrap(), CustomerBackupSummary { customers: 2, expired: 1 });
+        assert_eq!(
+            back_up(customer_file, &dirs, 30).unwrap(),
+            CustomerBackupSummary { customers: 2, expired: 1 }
+        );
         let restored = CustomerStore::new(temp_path("restored again"), 0);
         // The new keys decrypt only those old records that were not erased.
         fs::remove_file(list_backups(&dirs.records, ".records").unwrap().pop().unwrap().1).unwrap();

@@ -66,7 +66,10 @@ impl BigramFilter {
         self.0.iter().enumerate().flat_map(move |(block_index, block)| {
             let mut intersection = [u64::MAX; WORDS];
             for column in columns {
-                intersection.iter_mut().zip(block[*column].0).for_each(|(intersection, bits)| *intersection &= bits);
+                intersection
+                    .iter_mut()
+                    .zip(block[*column].0)
+                    .for_each(|(intersection, bits)| *intersection &= bits);
             }
             let indices = move |(word, bits): (usize, u64)| {
                 let first = (block_index * WORDS + word) * WORD_BITS;

@@ -106,6 +106,7 @@ impl CustomerDetails {
 }
 
 fn sanitize(text: &str) -> String {
-    let replace_control = |character: char| if character.is_control() && character != '\n' { ' ' } else { character };
+    let replace_control =
+        |character: char| if character.is_control() && character != '\n' { ' ' } else { character };
     tidy(text).replace("\r\n", "\n").chars().map(replace_control).collect()
 }

@@ -53,7 +53,10 @@ impl EntryStore {
     /// Returns an error if the files cannot be read. The same applies to the methods below.
     pub(crate) fn read(&self, number: u64) -> io::Result<Option<CustomerDetails>> {
         let encrypted_entries = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
-        encrypted_entries.filter(|encrypted_entries| !encrypted_entries.is_erased()).map(SealedEntry::open).transpose()
+        encrypted_entries
+            .filter(|encrypted_entries| !encrypted_entries.is_erased())
+            .map(SealedEntry::open)
+            .transpose()
     }
 
     /// Returns a limited number of entries whose names contain the words of `text`, or whose identity or
@@ -75,10 +78,12 @@ impl EntryStore {
             let candidates = rows.iter().filter_map(|row| table.rows.get(usize::try_from(*row).ok()?));
             let mut found = Vec::new();
             for (number, _) in candidates {
-                let details = table.encrypted_entry(self.kind, *number)?.map(SealedEntry::open).transpose()?;
+                let details =
+                    table.encrypted_entry(self.kind, *number)?.map(SealedEntry::open).transpose()?;
                 // Two numbers can have the same hash.
-                found
-                    .extend(details.filter(|details| query.matches(details)).map(|details| (*number, details)));
+                found.extend(
+                    details.filter(|details| query.matches(details)).map(|details| (*number, details)),
+                );
             }
             Ok(found)
         })
@@ -101,7 +106,8 @@ impl EntryStore {
                 let existing = table.encrypted_entry(self.kind, number)?;
                 let version = self.next_version(existing.as_ref(), now);
                 // An entry that was erased gets a new key.
-                let key = existing.as_ref().filter(|existing| !existing.is_erased()).map(|existing| existing.key);
+                let key =
+                    existing.as_ref().filter(|existing| !existing.is_erased()).map(|existing| existing.key);
                 let mut details = existing.map(SealedEntry::open).transpose()?.unwrap_or_default();
                 details.apply(&changes);
                 if number == 0 || details.get(DetailField::Name).is_empty() {
@@ -118,7 +124,9 @@ impl EntryStore {
     pub(crate) fn prepare_erasure(&self, number: u64, now: u64) -> io::Result<Option<SealedEntry>> {
         let existing = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
         let existing = existing.filter(|existing| !existing.is_erased());
-        Ok(existing.map(|existing| SealedEntry::erased((self.kind, number), self.next_version(Some(&existing), now))))
+        Ok(existing.map(|existing| {
+            SealedEntry::erased((self.kind, number), self.next_version(Some(&existing), now))
+        }))
     }
 
     /// Stores the entries that are newer than the local ones and returns their count.
@@ -176,7 +184,10 @@ impl EntryStore {
     /// Returns entries in their stored, encrypted form, for another node or a backup.
     pub(crate) fn encrypted_entries(&self, numbers: &[u64]) -> io::Result<Vec<SealedEntry>> {
         self.with_table(|table| {
-            numbers.iter().filter_map(|number| table.encrypted_entry(self.kind, *number).transpose()).collect()
+            numbers
+                .iter()
+                .filter_map(|number| table.encrypted_entry(self.kind, *number).transpose())
+                .collect()
         })
     }
 }

@@ -91,7 +91,8 @@ impl<'a> ForwardReader<'a> {
     }
 
     fn read(&mut self, offset: u64, length: usize) -> io::Result<&[u8]> {
-        let is_buffered = offset >= self.buffer_offset && offset + length as u64 <= self.buffer_offset + self.bytes.len() as u64;
+        let is_buffered = offset >= self.buffer_offset
+            && offset + length as u64 <= self.buffer_offset + self.bytes.len() as u64;
         if !is_buffered {
             self.bytes.resize(READ_AHEAD_BYTES.max(length), 0);
             let mut read = 0;
@@ -272,7 +273,9 @@ impl EntryTable {
     pub(crate) fn all_names(&self, kind: EntryKind) -> io::Result<NameIndex> {
         let threads = thread::available_parallelism().map_or(1, usize::from);
         let rows_per_thread = self.rows.len().div_ceil(threads).max(ROWS_PER_THREAD_MIN);
-        let parts = (0..self.rows.len()).step_by(rows_per_thread).map(|from| from..(from + rows_per_thread).min(self.rows.len()));
+        let parts = (0..self.rows.len())
+            .step_by(rows_per_thread)
+            .map(|from| from..(from + rows_per_thread).min(self.rows.len()));
         thread::scope(|scope| {
             let handles: Vec<_> = parts.map(|part| scope.spawn(move || self.names(kind, part))).collect();
             let mut merged = NameIndex::default();
@@ -294,7 +297,8 @@ impl EntryTable {
         }
         records.write_all_at(&content, self.end)?;
         records.sync_data()?;
-        let (mut rows, mut appended, mut offset) = (Vec::with_capacity(customers.len()), Vec::new(), self.end);
+        let (mut rows, mut appended, mut offset) =
+            (Vec::with_capacity(customers.len()), Vec::new(), self.end);
         let first_new = self.rows.len();
         for customer in customers {
             let length = u32::try_from(customer.content.len()).map_err(io::Error::other)?;

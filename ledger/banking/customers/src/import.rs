@@ -7,7 +7,8 @@
 
 use crate::details::{CustomerDetails, DetailField};
 use fen_tabular::{
-    IntegerFormat, Table, TableError, TableConfig, TextEncoding, folded, is_scientific_notation, plain_number, strip_leading_zeros,
+    IntegerFormat, Table, TableConfig, TableError, TextEncoding, folded, is_scientific_notation,
+    plain_number, strip_leading_zeros,
 };
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -217,8 +218,12 @@ impl<R: Read> CustomerImport<R> {
     /// Returns an error message if a required column is missing or the file cannot be read.
     pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, String> {
         let names = COLUMNS.iter().flat_map(|(_, names)| names.iter().map(|name| (*name).to_owned()));
-        let form =
-            TableConfig { encoding, columns: names.collect(), allow_short_rows: true, ..TableConfig::default() };
+        let form = TableConfig {
+            encoding,
+            columns: names.collect(),
+            allow_short_rows: true,
+            ..TableConfig::default()
+        };
         let table = Table::open(reader, &form)
             .map_err(|error| format!("line {}: {}", error.line(), error_message(&error)))?;
         let header: Vec<String> = table.header().iter().map(|name| folded(name).into_owned()).collect();
@@ -250,10 +255,14 @@ impl<R: Read> CustomerImport<R> {
             return missing("names", "'name' or '姓名'");
         }
         let is_unknown = |column_index: &usize| {
-            *column_index != number && !header[*column_index].is_empty() && columns.iter().all(|(known, _)| known != column_index)
+            *column_index != number
+                && !header[*column_index].is_empty()
+                && columns.iter().all(|(known, _)| known != column_index)
         };
-        let unknown =
-            (0..header.len()).filter(is_unknown).map(|column_index| table.header()[column_index].clone()).collect();
+        let unknown = (0..header.len())
+            .filter(is_unknown)
+            .map(|column_index| table.header()[column_index].clone())
+            .collect();
         Ok(Self { table, number, columns, unknown, names: HashMap::new() })
     }
 
@@ -345,7 +354,8 @@ fn name_of(cells: &[(CustomerColumn, &str)]) -> String {
         return full_name.to_owned();
     }
     let (first, last) = (cell_of(CustomerColumn::FirstName), cell_of(CustomerColumn::LastName));
-    let is_chinese = last.chars().next().is_some_and(|character| ('\u{4e00}'..='\u{9fff}').contains(&character));
+    let is_chinese =
+        last.chars().next().is_some_and(|character| ('\u{4e00}'..='\u{9fff}').contains(&character));
     if is_chinese { format!("{last}{first}") } else { format!("{first} {last}").trim().to_owned() }
 }
 
@@ -364,8 +374,11 @@ fn identity_of(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
     };
     let numbers: Vec<String> = cells.iter().map(plain).collect();
     let is_rounded = |number: &&String| {
-        let is_long = number.len() >= SPREADSHEET_PRECISION_DIGITS + 3 && number.bytes().all(|byte| byte.is_ascii_digit());
-        is_long && number[SPREADSHEET_PRECISION_DIGITS..].bytes().all(|byte| byte == b'0') && !is_identity_card(number)
+        let is_long = number.len() >= SPREADSHEET_PRECISION_DIGITS + 3
+            && number.bytes().all(|byte| byte.is_ascii_digit());
+        is_long
+            && number[SPREADSHEET_PRECISION_DIGITS..].bytes().all(|byte| byte == b'0')
+            && !is_identity_card(number)
     };
     match numbers.iter().find(is_rounded) {
         Some(number) => Err(format!(
@@ -434,7 +447,10 @@ mod tests {
         let text = "customer,name,identity\n1,A,440301199003071234.0\n2,B,440301199003071000\n3,C,440301199003073000\n4,D,3201234567890010\n";
         let results = rows(text);
         assert_eq!(results[0], "1 A |  | 440301199003071234");
-        assert!(results[1].starts_with("line 3: identity: '440301199003071000' ends in zeros"), "{results:?}");
+        assert!(
+            results[1].starts_with("line 3: identity: '440301199003071000' ends in zeros"),
+            "{results:?}"
+        );
         assert_eq!(results[3], "4 D |  | 3201234567890010");
         assert!(is_identity_card("440524188001010014") && !is_identity_card("440301199003071000"));
     }

@@ -20,11 +20,11 @@
 //! nodes that exchange their entries converge. An erased customer stays erased until created again.
 
 pub mod backup;
+mod bigram_filter;
 mod details;
 mod entries;
 mod entry_table;
 mod import;
-mod bigram_filter;
 mod names;
 mod request;
 mod sealed;

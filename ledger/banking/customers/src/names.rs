@@ -10,8 +10,8 @@
 //! **Limits.** Matching is literal: 张 does not match 張, and Zhang matches 张伟 only if the customer's other
 //! name contains it. An identity or telephone number must contain a digit.
 
-use crate::details::{CustomerDetails, DetailField};
 use crate::bigram_filter::{BigramFilter, columns_of};
+use crate::details::{CustomerDetails, DetailField};
 use fen_tabular::folded;
 use memchr::memmem::Finder;
 use std::ops::Range;
@@ -67,7 +67,11 @@ impl NameQuery {
             .collect();
         // Search for the longest word first: it occurs in the fewest names.
         words.sort_by_key(|word| std::cmp::Reverse(word.len()));
-        (!words.is_empty()).then(|| Self { full_text: normalize(text), words, number_hash: hash_number(text) })
+        (!words.is_empty()).then(|| Self {
+            full_text: normalize(text),
+            words,
+            number_hash: hash_number(text),
+        })
     }
 
     /// Returns whether a customer matches the query.
@@ -168,7 +172,9 @@ impl NameIndex {
         }
         let names = std::str::from_utf8(&chunk.text[from..]).unwrap_or_default();
         chunk.bigrams.add(chunk.rows.len() - 1, names);
-        chunk.number_hashes.push([DetailField::Identity, DetailField::Phone].map(|field| hash_number(details.get(field))));
+        chunk
+            .number_hashes
+            .push([DetailField::Identity, DetailField::Phone].map(|field| hash_number(details.get(field))));
     }
 
     /// Merges an index built by another thread.
@@ -220,7 +226,11 @@ impl NameIndex {
             return Vec::new();
         }
         let mut found = self.scan_in_parallel(&|chunk| {
-            let matches = chunk.number_hashes.iter().enumerate().filter(|(_, number_hashes)| number_hashes.contains(&hash));
+            let matches = chunk
+                .number_hashes
+                .iter()
+                .enumerate()
+                .filter(|(_, number_hashes)| number_hashes.contains(&hash));
             matches.map(|(position, _)| chunk.rows[position]).collect()
         });
         found.truncate(limit);
@@ -230,7 +240,11 @@ impl NameIndex {
     fn scan(&self, texts: &[&str], limit: usize) -> Vec<u32> {
         let (parts, found) = (NameParts::new(texts), AtomicUsize::new(0));
         self.scan_in_parallel(&|chunk| {
-            if found.load(Ordering::Relaxed) < limit { chunk.scan(&parts, (&found, limit)) } else { Vec::new() }
+            if found.load(Ordering::Relaxed) < limit {
+                chunk.scan(&parts, (&found, limit))
+            } else {
+                Vec::new()
+            }
         })
     }
 
@@ -244,7 +258,10 @@ impl NameIndex {
         }
         thread::scope(|scope| {
             let handles: Vec<_> = (0..threads).map(|first| scope.spawn(move || scan_share(first))).collect();
-            handles.into_iter().flat_map(|rows| rows.join().expect("the search thread does not panic")).collect()
+            handles
+                .into_iter()
+                .flat_map(|rows| rows.join().expect("the search thread does not panic"))
+                .collect()
         })
     }
 }

@@ -116,7 +116,8 @@ impl dyn CustomerFile + '_ {
             let CustomerReply::Names(names) = self.execute(CustomerRequest::Names(chunk.to_vec()))? else {
                 return Err(response_mismatch());
             };
-            by_customer.extend(chunk.iter().zip(names).filter_map(|(customer, name)| Some((*customer, name?))));
+            by_customer
+                .extend(chunk.iter().zip(names).filter_map(|(customer, name)| Some((*customer, name?))));
         }
         Ok(by_customer)
     }
@@ -141,7 +142,8 @@ impl dyn CustomerFile + '_ {
     /// # Errors
     /// See `CustomerFile`.
     pub fn find(&self, text: &str, limit: usize) -> Result<Vec<FoundCustomer>, ConnectionError> {
-        let CustomerReply::Found(found) = self.execute(CustomerRequest::Find { text: text.to_owned(), limit })?
+        let CustomerReply::Found(found) =
+            self.execute(CustomerRequest::Find { text: text.to_owned(), limit })?
         else {
             return Err(response_mismatch());
         };

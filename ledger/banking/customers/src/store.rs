@@ -116,9 +116,10 @@ impl CustomerStore {
                 })?;
                 let payer = customer.to_string();
                 let payment_texts = self.payments.find(&payer, usize::MAX)?.into_iter();
-                let payment_texts = payment_texts.filter(|(_, purpose)| purpose.get(DetailField::Name) == payer);
                 let payment_texts =
-                    payment_texts.filter_map(|(payment, _)| self.payments.prepare_erasure(payment, now).transpose());
+                    payment_texts.filter(|(_, purpose)| purpose.get(DetailField::Name) == payer);
+                let payment_texts = payment_texts
+                    .filter_map(|(payment, _)| self.payments.prepare_erasure(payment, now).transpose());
                 std::iter::once(Ok(tombstone)).chain(payment_texts).collect()
             }
             CustomerRequest::Names(_)
@@ -235,7 +236,10 @@ mod tests {
         assert_eq!((numbers(&store, "wang"), numbers(&store, "13800138000")), (vec![7], vec![7]));
         let rejected = store.prepare(&CustomerRequest::Change(vec![(5, CustomerDetails::default())]), 3);
         assert!(rejected.unwrap_err().to_string().contains("customer 5 has none"));
-        assert!(!bytes(&path).windows(4).any(|window| window == b"Wang"), "names are not stored in plaintext");
+        assert!(
+            !bytes(&path).windows(4).any(|window| window == b"Wang"),
+            "names are not stored in plaintext"
+        );
 
         for store in [store, CustomerStore::new(&path, 0)] {
             assert_eq!(name(&store, 7).as_deref(), Some("Wang Wei"));
@@ -261,7 +265,8 @@ mod tests {
     #[test]
     fn stores_converge_after_exchanging_entries() {
         let directory = tempfile::tempdir().unwrap();
-        let [one, other] = [1, 2].map(|node| CustomerStore::new(directory.path().join(node.to_string()), node));
+        let [one, other] =
+            [1, 2].map(|node| CustomerStore::new(directory.path().join(node.to_string()), node));
         for customer in 1..200 {
             change(if customer % 3 == 0 { &one } else { &other }, customer, DetailField::Name, "A", customer);
         }

@@ -15,7 +15,10 @@ pub(crate) fn write(document: &CustomerDocument, settings: &DocumentSettings) ->
         write_line(&mut out, &[text.as_str()]);
     }
     if !document.holder.is_empty() {
-        write_line(&mut out, &[crate::labels::PaperWords::of(document.language).customer, &document.holder.join(", ")]);
+        write_line(
+            &mut out,
+            &[crate::labels::PaperWords::of(document.language).customer, &document.holder.join(", ")],
+        );
     }
     for (name, value) in &document.facts {
         write_line(&mut out, &[name.as_str(), value]);

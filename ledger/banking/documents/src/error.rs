@@ -32,7 +32,9 @@ impl fmt::Display for DocumentError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ledger(error) => error.fmt(out),
-            Self::NotFound(message) | Self::NothingToReport(message) | Self::Settings(message) => out.write_str(message),
+            Self::NotFound(message) | Self::NothingToReport(message) | Self::Settings(message) => {
+                out.write_str(message)
+            }
             Self::NoFont(character) => write!(
                 out,
                 "no installed font has the character {character}: install one, such as Debian's \

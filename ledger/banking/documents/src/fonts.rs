@@ -94,8 +94,9 @@ impl Fonts {
     pub fn cached(settings: &DocumentSettings) -> Arc<Self> {
         static CACHE: Mutex<Option<Arc<Fonts>>> = Mutex::new(None);
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_reusable =
-            |fonts: &&Arc<Self>| fonts.configured_path == settings.font && !matches!(fonts.chinese.get(), Some(None));
+        let is_reusable = |fonts: &&Arc<Self>| {
+            fonts.configured_path == settings.font && !matches!(fonts.chinese.get(), Some(None))
+        };
         if let Some(fonts) = cache.as_ref().filter(is_reusable) {
             return fonts.clone();
         }
@@ -125,7 +126,8 @@ impl Fonts {
 /// Lists the installed fonts that are expected to cover Chinese, in order of preference.
 fn find_chinese_fonts() -> Vec<PathBuf> {
     let home = std::env::var_os("HOME").map(PathBuf::from);
-    let user_directories = home.iter().flat_map(|home| [home.join(".fonts"), home.join(".local/share/fonts")]);
+    let user_directories =
+        home.iter().flat_map(|home| [home.join(".fonts"), home.join(".local/share/fonts")]);
     let mut files = Vec::new();
     for directory in FONT_DIRECTORIES.iter().map(PathBuf::from).chain(user_directories) {
         scan_directory(&directory, 0, &mut files);

@@ -15,27 +15,27 @@
 //! rejected if its names cannot be rendered.
 
 mod csv;
-mod pdf_writer;
 mod error;
 mod fonts;
 mod format;
+mod labels;
 mod loan;
 mod mail;
 mod model;
 mod pdf;
+mod pdf_writer;
 mod rate;
 mod receipt;
 mod settings;
 mod source;
 mod statement;
-mod labels;
 
 pub use error::DocumentError;
 pub use fonts::Fonts;
 pub use format::DocumentFormat;
 pub use mail::is_address;
 pub use model::{CustomerDocument, DocumentColumn, DocumentTable};
-pub use settings::{MailSettings, DocumentSettings};
+pub use settings::{DocumentSettings, MailSettings};
 pub use source::DocumentSource;
 pub use statement::StatementDays;
 

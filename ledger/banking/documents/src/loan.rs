@@ -1,14 +1,14 @@
 //! Loan documents: the repayment schedule and the overdue reminder.
 
 use crate::error::DocumentError;
+use crate::labels::{PaperWords, fill};
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::source::{DocumentSource, account_name};
-use crate::labels::{PaperWords, fill};
 use fen_book::AccountId;
 use fen_terms::Day;
 use fen_terms::shown::money;
 use fen_workflows::formatting::{id, money_in, parse_id};
-use fen_workflows::loan::{LoanResponse, Minor, InstalmentView};
+use fen_workflows::loan::{InstalmentView, LoanResponse, Minor};
 
 /// A loan and its repayment account.
 pub(crate) struct LoanWithAccount {
@@ -138,9 +138,11 @@ pub(crate) fn instalment_table<'a>(
     let is_visible = |column: usize| column != 5 || rows.iter().any(|(_, amounts)| amounts[column] != 0);
     let visible_columns: Vec<usize> = (0..names.len()).filter(|column| is_visible(*column)).collect();
     let headers = [texts.row.to_owned(), texts.due_on.to_owned()];
-    let headers = headers.into_iter().chain(visible_columns.iter().map(|column| format!(">{}", names[*column])));
-    let mut table =
-        DocumentTable::with_headers(&headers.collect::<Vec<_>>().iter().map(String::as_str).collect::<Vec<_>>());
+    let headers =
+        headers.into_iter().chain(visible_columns.iter().map(|column| format!(">{}", names[*column])));
+    let mut table = DocumentTable::with_headers(
+        &headers.collect::<Vec<_>>().iter().map(String::as_str).collect::<Vec<_>>(),
+    );
     let cells = |leading: [String; 2], amounts: &[i128; 7]| {
         let amounts = visible_columns.iter().map(|column| entry.money(Minor(amounts[*column])));
         leading.into_iter().chain(amounts).collect::<Vec<String>>()

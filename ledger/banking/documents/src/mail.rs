@@ -6,9 +6,9 @@
 
 use crate::error::DocumentError;
 use crate::format::DocumentFormat;
+use crate::labels::{PaperWords, fill};
 use crate::model::CustomerDocument;
 use crate::settings::DocumentSettings;
-use crate::labels::{PaperWords, fill};
 use data_encoding::BASE64;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -50,10 +50,16 @@ fn encode_header(text: &str) -> String {
 
 impl CustomerDocument {
     /// Builds an e-mail with this document attached. `file` is the rendered document.
-    fn message(&self, to: &str, (format, file): (DocumentFormat, &[u8]), settings: &DocumentSettings) -> String {
+    fn message(
+        &self,
+        to: &str,
+        (format, file): (DocumentFormat, &[u8]),
+        settings: &DocumentSettings,
+    ) -> String {
         let texts = PaperWords::of(self.language);
         let name = self.holder.first().map_or("", String::as_str);
-        let greeting = if name.is_empty() { texts.dear_customer.to_owned() } else { fill(texts.dear, &[name]) };
+        let greeting =
+            if name.is_empty() { texts.dear_customer.to_owned() } else { fill(texts.dear, &[name]) };
         let default_text = || format!("{greeting}\r\n\r\n{}", fill(texts.mail_text, &[&self.title]));
         let text = settings.custom_text("mail", self.language, &[("name", name), ("title", &self.title)]);
         let text = format!("{}\r\n\r\n{}\r\n", text.unwrap_or_else(default_text), settings.bank);
@@ -86,7 +92,8 @@ impl CustomerDocument {
     ) -> Result<(), DocumentError> {
         let mail = &settings.mail;
         let Some((program, arguments)) = mail.command.split_first().filter(|_| is_address(&mail.from)) else {
-            let hint = "paper.toml: to send mail, set the bank's address: [mail] from = \"statements@bank.example\"";
+            let hint =
+                "paper.toml: to send mail, set the bank's address: [mail] from = \"statements@bank.example\"";
             return Err(DocumentError::Settings(hint.to_owned()));
         };
         let send_error = |cause: &dyn std::fmt::Display| DocumentError::Send(format!("{program}: {cause}"));
@@ -131,7 +138,8 @@ mod tests {
     #[test]
     fn message_has_attachment_and_short_lines() {
         let title = "账户对账单".repeat(12);
-        let document = CustomerDocument { title, file_name: "statement-1001".to_owned(), ..CustomerDocument::default() };
+        let document =
+            CustomerDocument { title, file_name: "statement-1001".to_owned(), ..CustomerDocument::default() };
         let settings = DocumentSettings { bank: "Small Bank".to_owned(), ..DocumentSettings::default() };
         let message = document.message("a@b.c", (DocumentFormat::Csv, &[7; 500]), &settings);
         assert!(message.lines().all(|line| line.len() <= 100), "{message}");

@@ -1,12 +1,12 @@
 //! Lays out a document as an A4 PDF: letterhead, recipient, facts, text, and a table that repeats its header
 //! on each page.
 
-use crate::pdf_writer::{PdfDocument, DocumentInfo, PAGE};
 use crate::error::DocumentError;
 use crate::fonts::{FaceKind, Fonts, Glyph, GlyphCache};
-use crate::model::{CustomerDocument, DocumentTable};
-use crate::settings::DocumentSettings;
 use crate::labels::{PaperWords, fill};
+use crate::model::{CustomerDocument, DocumentTable};
+use crate::pdf_writer::{DocumentInfo, PAGE, PdfDocument};
+use crate::settings::DocumentSettings;
 
 /// The page margin. All dimensions in this module are in points.
 const MARGIN: f32 = 52.0;
@@ -274,7 +274,11 @@ fn count_as_f32(count: usize) -> f32 {
 ///
 /// # Errors
 /// Returns an error if no font contains the characters of a name.
-pub(crate) fn write(content: &CustomerDocument, settings: &DocumentSettings, fonts: &Fonts) -> Result<Vec<u8>, DocumentError> {
+pub(crate) fn write(
+    content: &CustomerDocument,
+    settings: &DocumentSettings,
+    fonts: &Fonts,
+) -> Result<Vec<u8>, DocumentError> {
     let title = [settings.bank.as_str(), &content.title, content.holder.first().map_or("", String::as_str)];
     let title = title.iter().filter(|part| !part.is_empty()).copied().collect::<Vec<_>>().join(" · ");
     let mut layout = PageLayout { glyphs: GlyphCache::new(fonts), pages: Vec::new(), y: TOP, title };
@@ -374,7 +378,11 @@ mod tests {
         let settings = DocumentSettings { bank: "Small Bank".to_owned(), ..DocumentSettings::default() };
         let mut table = DocumentTable::with_headers(&["Details", ">Paid in"]);
         table.rows = vec![vec!["Rent, März".to_owned(), "1,200.00".to_owned()]; 100];
-        let content = CustomerDocument { title: "Statement".to_owned(), table: Some(table), ..CustomerDocument::default() };
+        let content = CustomerDocument {
+            title: "Statement".to_owned(),
+            table: Some(table),
+            ..CustomerDocument::default()
+        };
         let file = write(&content, &settings, &Fonts::new(&settings)).expect("a file");
         let again = write(&content, &settings, &Fonts::new(&settings)).expect("a file");
         assert!(again == file, "output is byte-identical");
@@ -387,11 +395,15 @@ mod tests {
 
     #[test]
     fn name_without_a_font_is_rejected() {
-        let settings = DocumentSettings { font: Some("/there/is/none.ttf".into()), ..DocumentSettings::default() };
+        let settings =
+            DocumentSettings { font: Some("/there/is/none.ttf".into()), ..DocumentSettings::default() };
         let content = CustomerDocument { title: "王".to_owned(), ..CustomerDocument::default() };
         let result = write(&content, &settings, &Fonts::new(&settings));
         assert!(matches!(result, Err(DocumentError::NoFont('王'))), "{result:?}");
         let content = CustomerDocument { title: "Rent 🙂".to_owned(), ..CustomerDocument::default() };
-        assert!(write(&content, &settings, &Fonts::new(&settings)).is_ok(), "unsupported symbols are omitted");
+        assert!(
+            write(&content, &settings, &Fonts::new(&settings)).is_ok(),
+            "unsupported symbols are omitted"
+        );
     }
 }

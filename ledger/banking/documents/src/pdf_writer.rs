@@ -94,7 +94,10 @@ impl PdfDocument {
 
     /// Fills a rectangle. Coordinates are measured from the top left.
     pub(crate) fn fill(&mut self, (x, y): (f32, f32), (width, height): (f32, f32), grey: u8) {
-        self.page().set_fill_gray(grey_fraction(grey)).rect(x, PAGE.1 - y - height, width, height).fill_nonzero();
+        self.page()
+            .set_fill_gray(grey_fraction(grey))
+            .rect(x, PAGE.1 - y - height, width, height)
+            .fill_nonzero();
     }
 
     /// Draws a run of characters in one font, starting at the left end of the baseline.
@@ -108,11 +111,15 @@ impl PdfDocument {
         let Some((_, first)) = run.first() else { return };
         let face = first.face;
         let used = self.fonts.entry(face).or_default();
-        let glyph_ids: Vec<u8> =
-            run.iter().flat_map(|(character, glyph)| used.glyph_id(*character, *glyph).to_be_bytes()).collect();
+        let glyph_ids: Vec<u8> = run
+            .iter()
+            .flat_map(|(character, glyph)| used.glyph_id(*character, *glyph).to_be_bytes())
+            .collect();
         let page = self.page();
         let mode = if is_synthetic_bold { TextRenderingMode::FillStroke } else { TextRenderingMode::Fill };
-        page.set_fill_gray(grey_fraction(grey)).set_stroke_gray(grey_fraction(grey)).set_line_width(size * 0.02);
+        page.set_fill_gray(grey_fraction(grey))
+            .set_stroke_gray(grey_fraction(grey))
+            .set_line_width(size * 0.02);
         page.begin_text().set_text_rendering_mode(mode).set_font(resource_name(face), size);
         page.set_text_matrix([1.0, 0.0, 0.0, 1.0, x, PAGE.1 - y]).show(Str(&glyph_ids)).end_text();
     }
@@ -171,8 +178,7 @@ fn embed(
     let cff_or_cid_font =
         ttf_parser::RawFace::parse(&subset, 0).ok().and_then(|subset| subset.table(Tag::from_bytes(b"CFF ")));
     let (is_cff, subset) = (cff_or_cid_font.is_some(), compress(cff_or_cid_font.unwrap_or(&subset))?);
-    let (cff_or_cid_font, descriptor, stream, unicode) =
-        (refs.next(), refs.next(), refs.next(), refs.next());
+    let (cff_or_cid_font, descriptor, stream, unicode) = (refs.next(), refs.next(), refs.next(), refs.next());
     let name = format!("FENPDF+{}", base_name(&face));
     let name = Name(name.as_bytes());
     pdf.type0_font(font)

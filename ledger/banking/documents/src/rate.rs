@@ -1,10 +1,10 @@
 //! Rate change notices for loans and interest-bearing accounts.
 
 use crate::error::DocumentError;
+use crate::labels::{PaperWords, fill};
 use crate::loan::instalment_table;
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, account_name};
-use crate::labels::{PaperWords, fill};
 use fen_book::AccountId;
 use fen_terms::Day;
 use fen_terms::shown::decimal;
@@ -20,8 +20,9 @@ impl DocumentSource<'_> {
         let texts = PaperWords::of(self.language);
         let entry = self.loan(number)?;
         let rate = self.format_rate(&entry.loan);
-        let rate =
-            rate.ok_or_else(|| DocumentError::NothingToReport(format!("loan {} has no stated rate", entry.name)))?;
+        let rate = rate.ok_or_else(|| {
+            DocumentError::NothingToReport(format!("loan {} has no stated rate", entry.name))
+        })?;
         let from = from.or_else(|| Day::parse(&entry.loan.as_of)).unwrap_or(Day::MIN);
         let mut document = self.document_for(entry.account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", entry.name);
@@ -45,7 +46,11 @@ impl DocumentSource<'_> {
     ///
     /// # Errors
     /// Returns an error if the account earns no interest or a ledger query fails.
-    pub fn deposit_rate(&self, account: AccountId, from: Option<Day>) -> Result<CustomerDocument, DocumentError> {
+    pub fn deposit_rate(
+        &self,
+        account: AccountId,
+        from: Option<Day>,
+    ) -> Result<CustomerDocument, DocumentError> {
         let texts = PaperWords::of(self.language);
         let name = account_name(account);
         let no_rate =
@@ -64,7 +69,8 @@ impl DocumentSource<'_> {
         let rate =
             rate.or_else(|| Some(tiers.collect::<Vec<_>>().join("; ")).filter(|rates| !rates.is_empty()));
         let rate = rate.ok_or_else(no_rate)?;
-        let today = self.connection.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
+        let today =
+            self.connection.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
         let from = from.or(today).unwrap_or(Day::MIN);
         let mut document = self.document_for(account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", name.replace('/', "-"));

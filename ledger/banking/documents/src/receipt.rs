@@ -1,10 +1,10 @@
 //! Payment receipts.
 
 use crate::error::DocumentError;
+use crate::labels::PaperWords;
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, account_name};
 use crate::statement::is_customer_account;
-use crate::labels::PaperWords;
 use fen_book::{AccountId, TransferId};
 use fen_customers::text_key;
 use fen_terms::Day;
@@ -31,7 +31,8 @@ impl DocumentSource<'_> {
         let mut document = self.document_for(if is_by_customer { from } else { to }, texts.receipt);
         document.file_name = format!("receipt-{}", id(payment.get()));
         let (ledger, minor) = (transfer.ledger.get(), transfer.amount.get());
-        let day = i32::try_from(transfer.timestamp.get() / NANOSECONDS_PER_DAY).ok().and_then(Day::from_number);
+        let day =
+            i32::try_from(transfer.timestamp.get() / NANOSECONDS_PER_DAY).ok().and_then(Day::from_number);
         document.add_fact(texts.made_on, day.map_or_else(String::new, |day| self.language.day(day)));
         document.add_fact(texts.amount, money_in(ledger, minor));
         document.add_fact(texts.in_words, self.language.spell_amount(ledger, minor));

@@ -77,10 +77,16 @@ impl DocumentSettings {
 
     /// Returns the bank's custom text for a document type, with placeholders such as `{name}` and `{amount}`
     /// substituted.
-    pub(crate) fn custom_text(&self, document_type: &str, language: Language, placeholders: &[(&str, &str)]) -> Option<String> {
+    pub(crate) fn custom_text(
+        &self,
+        document_type: &str,
+        language: Language,
+        placeholders: &[(&str, &str)],
+    ) -> Option<String> {
         let texts = self.texts.get(document_type)?;
         let text = texts.iter().find(|(name, _)| Language::from_tag(name) == Some(language))?.1;
-        let substitute = |text: String, (name, value): &(&str, &str)| text.replace(&format!("{{{name}}}"), value);
+        let substitute =
+            |text: String, (name, value): &(&str, &str)| text.replace(&format!("{{{name}}}"), value);
         Some(placeholders.iter().fold(text.clone(), substitute))
     }
 }

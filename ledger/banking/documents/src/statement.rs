@@ -1,12 +1,12 @@
 //! Account statements: the opening balance, the credits and debits, and the closing balance.
 
 use crate::error::DocumentError;
+use crate::labels::{PaperWords, fill};
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::source::{DocumentSource, account_name};
-use crate::labels::{PaperWords, fill};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
 use fen_customers::text_key;
-use fen_ledger::{BusinessDate, Direction, Period, Timestamp, Statement, StatementQuery, StatementLine};
+use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery, Timestamp};
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
@@ -28,7 +28,11 @@ impl DocumentSource<'_> {
     ///
     /// # Errors
     /// Returns an error if the account does not exist or the ledger does not respond.
-    pub fn statement(&self, account: AccountId, format_period: StatementDays) -> Result<CustomerDocument, DocumentError> {
+    pub fn statement(
+        &self,
+        account: AccountId,
+        format_period: StatementDays,
+    ) -> Result<CustomerDocument, DocumentError> {
         let labels = PaperWords::of(self.language);
         let statement = self.fetch_lines(account, format_period)?;
         let ledger = statement.account.ledger.get();
@@ -43,7 +47,8 @@ impl DocumentSource<'_> {
         let posted_lines: Vec<&StatementLine> =
             statement.lines.iter().filter(|line| moves_money(&line.transfer)).collect();
         let sum = |is_credit: bool| {
-            let side_lines = posted_lines.iter().filter(|line| (line.transfer.credit_account_id == account) == is_credit);
+            let side_lines =
+                posted_lines.iter().filter(|line| (line.transfer.credit_account_id == account) == is_credit);
             let sum = side_lines.fold(0_u128, |sum, line| sum.saturating_add(line.transfer.amount.get()));
             unsigned_money(ledger, sum)
         };
@@ -70,7 +75,9 @@ impl DocumentSource<'_> {
         };
         table.push_bold(row(labels.opening, net(statement.opening)));
         let descriptions = self.descriptions(account, &posted_lines);
-        table.rows.extend(posted_lines.iter().zip(descriptions).map(|(line, text)| entry(account, ledger, line, text)));
+        table.rows.extend(
+            posted_lines.iter().zip(descriptions).map(|(line, text)| entry(account, ledger, line, text)),
+        );
         table.push_bold(row(labels.closing, net(statement.closing)));
         document.table = Some(table);
         Ok(document)
@@ -88,7 +95,11 @@ impl DocumentSource<'_> {
     }
 
     /// Fetches all lines of a statement, oldest first.
-    fn fetch_lines(&self, account: AccountId, (first, last): StatementDays) -> Result<Statement, DocumentError> {
+    fn fetch_lines(
+        &self,
+        account: AccountId,
+        (first, last): StatementDays,
+    ) -> Result<Statement, DocumentError> {
         let bound = |day: Option<Day>, default: Day| BusinessDate::new(day.unwrap_or(default).number());
         let (first, last) = (bound(first, Day::MIN), bound(last, Day::MAX));
         // Until the bank's first business day starts, calendar days are used.
@@ -117,7 +128,8 @@ impl DocumentSource<'_> {
             next = next_cursor;
         }
         if statement.lines.len() >= LINES_MAX {
-            let message = format!("more than {LINES_MAX} entries: request a shorter period, or use `fen export`");
+            let message =
+                format!("more than {LINES_MAX} entries: request a shorter period, or use `fen export`");
             return Err(DocumentError::NothingToReport(message));
         }
         for line in statement.lines.iter_mut().filter(|_| uses_calendar_days) {
@@ -130,12 +142,16 @@ impl DocumentSource<'_> {
     /// Returns the description of each line: its type, counterparty and purpose.
     fn descriptions(&self, account: AccountId, fetch_lines: &[&StatementLine]) -> Vec<String> {
         let labels = PaperWords::of(self.language);
-        let mut remittance_texts = self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
+        let mut remittance_texts =
+            self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
         let payments: Vec<u64> = fetch_lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
         // If the lookup fails, the statement has less detail but is still correct.
-        let manual_purposes = self.customers.and_then(|file| file.purposes(&payments).ok()).unwrap_or_default();
-        let counterparties: BTreeSet<u64> =
-            fetch_lines.iter().map(|line| customer::of(counterparty_of(account, &line.transfer).get())).collect();
+        let manual_purposes =
+            self.customers.and_then(|file| file.purposes(&payments).ok()).unwrap_or_default();
+        let counterparties: BTreeSet<u64> = fetch_lines
+            .iter()
+            .map(|line| customer::of(counterparty_of(account, &line.transfer).get()))
+            .collect();
         let mut counterparties: Vec<u64> = counterparties.into_iter().collect();
         let names: HashMap<u64, String> =
             self.customers.and_then(|file| file.names(&counterparties).ok()).unwrap_or_default();
@@ -143,13 +159,16 @@ impl DocumentSource<'_> {
         let internal_accounts = self.internal_accounts(&counterparties);
         let text = |(index, line): (usize, &&StatementLine)| {
             let transfer = &line.transfer;
-            let file_purpose = remittance_texts
-                .as_mut()
-                .and_then(|remittance_texts| reason(remittance_texts.for_line(line), transfer.credit_account_id == account));
+            let file_purpose = remittance_texts.as_mut().and_then(|remittance_texts| {
+                reason(remittance_texts.for_line(line), transfer.credit_account_id == account)
+            });
             let counterparty = counterparty_of(account, transfer);
             let name = names.get(&customer::of(counterparty.get())).cloned();
             let is_known = name.is_some();
-            let name = name.or_else(|| is_customer_account(counterparty).then(|| self.unnamed_holder_label(counterparty, &internal_accounts)));
+            let name = name.or_else(|| {
+                is_customer_account(counterparty)
+                    .then(|| self.unnamed_holder_label(counterparty, &internal_accounts))
+            });
             let purpose = file_purpose.or_else(|| manual_purposes.get(index).cloned().flatten());
             let kind = self.transfer_kind(transfer);
             let is_plain = kind == labels.payment;
@@ -171,7 +190,11 @@ impl DocumentSource<'_> {
     }
 
     /// Returns the label for a counterparty without a name: the bank's name or the account number.
-    pub(crate) fn unnamed_holder_label(&self, account: AccountId, internal_accounts: &BTreeSet<u64>) -> String {
+    pub(crate) fn unnamed_holder_label(
+        &self,
+        account: AccountId,
+        internal_accounts: &BTreeSet<u64>,
+    ) -> String {
         if !u64::try_from(account.get()).is_ok_and(|number| internal_accounts.contains(&number)) {
             return account_name(account);
         }

@@ -73,7 +73,8 @@ impl FileInspection {
     /// Returns the groups of items that are not booked on their requested date.
     pub fn moved_items(&self, rules: &Rules, submission: &Submission<'_>) -> Vec<MovedItems> {
         let today = self.starts_on.unwrap_or(submission.today);
-        let earliest = self.starts_on.unwrap_or_else(|| rules.earliest_business_day(submission.today, submission.now));
+        let earliest =
+            self.starts_on.unwrap_or_else(|| rules.earliest_business_day(submission.today, submission.now));
         let holidays = rules.holidays().unwrap_or_default();
         let mut moved_items = Vec::new();
         for (&requested_on, &[transfers, loans]) in &self.checked.days {
@@ -92,7 +93,12 @@ impl FileInspection {
             let items = if keeps_day { transfers } else { transfers + loans };
             if booked_on != requested_on && items > 0 {
                 let is_rejected = is_past && rules.dates.past == PastDates::Refuse;
-                moved_items.push(MovedItems { requested_on, booked_on: (!is_rejected).then_some(booked_on), items, reason });
+                moved_items.push(MovedItems {
+                    requested_on,
+                    booked_on: (!is_rejected).then_some(booked_on),
+                    items,
+                    reason,
+                });
             }
         }
         moved_items

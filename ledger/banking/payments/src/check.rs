@@ -5,8 +5,8 @@
 //! does not grow with the number of items: duplicate ids are detected on disk (`duplicates.rs`).
 
 use crate::duplicates::DuplicateDetector;
-use crate::item::{Operation, Block, DUE, FileElement, Format, FileHeader, Item, ItemSource, Sum};
-use crate::item_hash::{hash, full_hash};
+use crate::item::{Block, DUE, FileElement, FileHeader, Format, Item, ItemSource, Operation, Sum};
+use crate::item_hash::{full_hash, hash};
 use crate::reason::{FileError, ItemError, Reason};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashSet};
@@ -61,7 +61,10 @@ pub struct CheckedFile {
 ///
 /// # Errors
 /// Returns an error with the reason if the file is rejected.
-pub fn check(source: &mut dyn ItemSource, on_progress: &mut dyn FnMut(u64)) -> Result<CheckedFile, FileError> {
+pub fn check(
+    source: &mut dyn ItemSource,
+    on_progress: &mut dyn FnMut(u64),
+) -> Result<CheckedFile, FileError> {
     let mut validator = FileValidator::default();
     while let Some(record) = source.next_element()? {
         match record {
@@ -111,7 +114,8 @@ impl FileValidator {
         }
         if let Some(name) = item.name() {
             let full_key_hash = full_hash(name, item, &self.block.id);
-            let pushed = self.id_hashes.push(hash(name)).and_then(|()| self.full_key_hashes.push(full_key_hash));
+            let pushed =
+                self.id_hashes.push(hash(name)).and_then(|()| self.full_key_hashes.push(full_key_hash));
             pushed.map_err(|error| sort_error(&error))?;
         }
         if let Some(error) = &item.error {
@@ -125,8 +129,7 @@ impl FileValidator {
         self.action_counts[index] += 1;
         self.requests_amount_due |= item.amount == DUE;
         let sum = item.control_sum();
-        let overflow =
-            || FileError::of(Reason::AmountInvalid, "", "the sum of the items is too large");
+        let overflow = || FileError::of(Reason::AmountInvalid, "", "the sum of the items is too large");
         self.sum = self.sum.checked_add(sum).ok_or_else(overflow)?;
         self.block_sum = self.block_sum.checked_add(sum).ok_or_else(overflow)?;
         self.minor = self.minor.checked_add(item.specified_amount()).ok_or_else(overflow)?;
@@ -155,7 +158,8 @@ impl FileValidator {
 
     fn end_block(&mut self) -> Result<(), FileError> {
         let location = format!("block '{}'", self.block.id);
-        let verified = verify_totals(&location, (self.block.items, self.block_items), (self.block.sum, self.block_sum));
+        let verified =
+            verify_totals(&location, (self.block.items, self.block_items), (self.block.sum, self.block_sum));
         verified.map_err(|error| self.with_cause(error))?;
         (self.block_items, self.block_sum) = (0, Sum::default());
         Ok(())
@@ -167,8 +171,10 @@ impl FileValidator {
             [Reason::AmountInvalid, Reason::AmountZero, Reason::AmountNotAllowed].contains(&error.reason)
         });
         match invalid_amount {
-            Some((position, id, cause)) if error.reason == Reason::ControlSumWrong => error
-                .help(format!("no item was executed; correct item {position} '{id}' first: {}", cause.message)),
+            Some((position, id, cause)) if error.reason == Reason::ControlSumWrong => error.help(format!(
+                "no item was executed; correct item {position} '{id}' first: {}",
+                cause.message
+            )),
             Some(_) | None => error,
         }
     }
@@ -177,10 +183,12 @@ impl FileValidator {
         if self.items == 0 {
             return Err(FileError::format("", "the file has no items"));
         }
-        let verified = verify_totals("group header", (self.head.items, self.items), (self.head.sum, self.sum));
+        let verified =
+            verify_totals("group header", (self.head.items, self.items), (self.head.sum, self.sum));
         verified.map_err(|error| self.with_cause(error))?;
         let shared_ids = self.id_hashes.duplicates().map_err(|error| sort_error(&error))?;
-        let duplicates = if shared_ids.is_empty() { Ok(HashSet::new()) } else { self.full_key_hashes.duplicates() };
+        let duplicates =
+            if shared_ids.is_empty() { Ok(HashSet::new()) } else { self.full_key_hashes.duplicates() };
         let duplicates = duplicates.map_err(|error| sort_error(&error))?;
         let ledger = self.ledger.unwrap_or(0);
         Ok(CheckedFile {
@@ -191,7 +199,8 @@ impl FileValidator {
             minor: if ledger == 0 { 0 } else { self.minor },
             ledger,
             first_on: self.first_on.filter(|_| !self.has_immediate_items),
-            is_one_day: self.first_on == self.last_on && !(self.has_immediate_items && self.first_on.is_some()),
+            is_one_day: self.first_on == self.last_on
+                && !(self.has_immediate_items && self.first_on.is_some()),
             days: self.days,
             action_counts: self.action_counts,
             requests_amount_due: self.requests_amount_due,
@@ -209,7 +218,11 @@ fn sort_error(error: &io::Error) -> FileError {
 }
 
 /// Checks that the declared item count and control sum match the actual values.
-fn verify_totals(location: &str, items: (Option<u64>, u64), sum: (Option<Sum>, Sum)) -> Result<(), FileError> {
+fn verify_totals(
+    location: &str,
+    items: (Option<u64>, u64),
+    sum: (Option<Sum>, Sum),
+) -> Result<(), FileError> {
     if let (Some(declared), actual) = items
         && declared != actual
     {

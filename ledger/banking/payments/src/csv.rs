@@ -15,14 +15,14 @@ mod column;
 
 pub(crate) use column::unquoted;
 
-use crate::values::{AmountSeparators, excerpt};
 use crate::item::{Block, FileElement, Format, Item, ItemSource, Sum};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rows::{self, FIELDS, FieldRow};
 use crate::rules::Rules;
+use crate::values::{AmountSeparators, excerpt};
 use column::ColumnHints;
 use fen_tabular::{
-    EncodingError, SeparatorDetector, Table, TableError, TableConfig, TextEncoding, is_total_label, same_name,
+    EncodingError, SeparatorDetector, Table, TableConfig, TableError, TextEncoding, is_total_label, same_name,
 };
 use std::collections::VecDeque;
 use std::io::Read;
@@ -110,15 +110,20 @@ impl<'a, R: Read> CsvFile<'a, R> {
         }
         // If some amounts use a point and others a comma, each is parsed separately and ambiguous ones are
         // rejected.
-        if let (true, Ok(Some(separators))) = (self.separators == AmountSeparators::default(), seen.separators()) {
-            self.separators = AmountSeparators { decimal: Some(separators.decimal), thousands: Some(separators.thousands) };
+        if let (true, Ok(Some(separators))) =
+            (self.separators == AmountSeparators::default(), seen.separators())
+        {
+            self.separators =
+                AmountSeparators { decimal: Some(separators.decimal), thousands: Some(separators.thousands) };
         }
         Ok(())
     }
 
     fn read(&mut self) -> Result<Option<Cells>, FileError> {
         let Some(row) = self.table.next_row().map_err(|error| file_error(&error))? else { return Ok(None) };
-        let cell = |column_hints: Option<usize>| column_hints.map_or("", |column_hints| row.cell(column_hints)).to_owned();
+        let cell = |column_hints: Option<usize>| {
+            column_hints.map_or("", |column_hints| row.cell(column_hints)).to_owned()
+        };
         Ok(Some((row.line(), self.columns.map(cell))))
     }
 
@@ -375,9 +380,10 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
             continue;
         };
         if columns[field].replace(index).is_some() {
-            return Err(line_error(format!("column '{}' appears twice", FIELDS[field]))
-                .help("remove one of the two columns, or rename it and list the new name under csv.ignore \
-                     in the rules"));
+            return Err(line_error(format!("column '{}' appears twice", FIELDS[field])).help(
+                "remove one of the two columns, or rename it and list the new name under csv.ignore \
+                     in the rules",
+            ));
         }
     }
     let is_missing = |(needed, field): (usize, &&str)| {
@@ -397,7 +403,9 @@ fn file_error(error: &TableError) -> FileError {
         TableError::Columns { .. }
         | TableError::Truncated { .. }
         | TableError::TooLong { .. }
-        | TableError::Unreadable { .. } => FileError::format(format!("line {}", error.line()), error.message()),
+        | TableError::Unreadable { .. } => {
+            FileError::format(format!("line {}", error.line()), error.message())
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Data about earlier files that a later file is checked against: the index of their payments and the outcome
 //! of each.
 
-use crate::file_store::{FileStoreError, FileStore, StoredFile, io_error_at, has_outcomes};
+use crate::file_store::{FileStore, FileStoreError, StoredFile, has_outcomes, io_error_at};
 use crate::item_outcomes::Spool;
 use crate::outcome::{ItemStatus, Outcome};
 use crate::payment_index::{IndexRuns, build, runs};

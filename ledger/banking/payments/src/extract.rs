@@ -7,7 +7,7 @@
 //! extract need not be durable. Payers' remittance texts are stored separately, in [`crate::texts`].
 
 use crate::format;
-use crate::frame::{FrameWriter, FrameReader};
+use crate::frame::{FrameReader, FrameWriter};
 use crate::item::{FileElement, Format, ItemSource};
 use crate::reason::{FileError, Reason};
 use crate::texts::RecordWriter;
@@ -87,7 +87,10 @@ pub(crate) struct Extract<'a, R> {
     file: Option<Box<dyn ItemSource + 'a>>,
 }
 
-#[allow(clippy::option_option, reason = "the outer `None` means an invalid extract, the inner `None` means the end of the records")]
+#[allow(
+    clippy::option_option,
+    reason = "the outer `None` means an invalid extract, the inner `None` means the end of the records"
+)]
 impl<'a, R: Read> Extract<'a, R> {
     /// Creates a reader. `open` opens the original file.
     pub(crate) fn new(
@@ -182,7 +185,9 @@ mod tests {
         let expected: Vec<FileElement> = std::iter::from_fn(|| writer.next_element().unwrap()).collect();
         writer.finish().unwrap();
         assert_eq!(expected.len(), 7);
-        let never_open = || -> Result<Box<dyn ItemSource>, FileError> { panic!("a complete extract must not need the original file") };
+        let never_open = || -> Result<Box<dyn ItemSource>, FileError> {
+            panic!("a complete extract must not need the original file")
+        };
         assert_eq!(read_all(Extract::new(bytes.as_slice(), never_open)), expected);
         let headerless = &bytes[format::HEADER_BYTES..];
         assert_eq!(read_all(Extract::new(headerless, never_open)), expected);
@@ -192,7 +197,11 @@ mod tests {
         for offset in 0..bytes.len() {
             let mut corrupted = bytes.clone();
             corrupted[offset] ^= 0x10;
-            assert_eq!(read_all(Extract::new(corrupted.as_slice(), reopen)), expected, "corrupted at {offset}");
+            assert_eq!(
+                read_all(Extract::new(corrupted.as_slice(), reopen)),
+                expected,
+                "corrupted at {offset}"
+            );
         }
     }
 

@@ -4,23 +4,23 @@
 //! A file is durable here before it is registered, so any file in this ledger's registry can be found here to
 //! resume it or report on it. The directory name is the file's key followed by a prefix of its hash.
 
-use crate::ledger::{LedgerError, PaymentLedger, known_accounts};
 use crate::check::{CheckedFile, check};
 use crate::encrypted::{self, PaymentFilePart};
 use crate::extract::{Extract, ExtractWriter};
-use crate::legacy_accounts::{KnownAccounts, ResolvingSource};
 use crate::ids::FileIds;
 use crate::item::{FileElement, Item, ItemSource, Sum, Texts};
 use crate::item_outcomes::{RECORD_BYTES, Spool};
+use crate::ledger::{LedgerError, PaymentLedger, known_accounts};
+use crate::legacy_accounts::{KnownAccounts, ResolvingSource};
 use crate::open::open;
-use crate::throttle::ThrottledSource;
 use crate::payment_index::{self, IndexingSource};
 use crate::reason::{FileError, Reason};
 use crate::rules::Rules;
-use crate::run::{RunResult, FileRun, RunError, run};
-use crate::shared_ids::{SharedIds, Disambiguator};
+use crate::run::{FileRun, RunError, RunResult, run};
+use crate::shared_ids::{Disambiguator, SharedIds};
 pub use crate::submission::{FileInspection, Submission};
-use crate::texts::{self, RegistrationSummary, RecordWriter, TextNodes, RemittanceStore, erase_on_nodes};
+use crate::texts::{self, RecordWriter, RegistrationSummary, RemittanceStore, TextNodes, erase_on_nodes};
+use crate::throttle::ThrottledSource;
 use crate::uploads;
 use data_encoding::HEXLOWER;
 use fen_book::batches::{Acceptance, BatchEntry, BatchFile, BatchProgress, TEXT_BYTES_MAX};
@@ -290,11 +290,14 @@ impl FileStore {
             fs::remove_dir_all(&draft).map_err(io_error_at(&draft))?;
         }
         fs::create_dir(&draft).map_err(io_error_at(&draft))?;
-        let queries = LedgerQueries { commands: &|| books.command_count(), known: &|ids| known_accounts(books, ids) };
+        let queries =
+            LedgerQueries { commands: &|| books.command_count(), known: &|ids| known_accounts(books, ids) };
         let inspected = write_draft(&draft, path, (rules, rules_text), submission, &queries, on_progress);
         let has_no_day = books.business_date().is_ok_and(|known| known.is_none());
-        let inspected = inspected.map(|inspected| if has_no_day { inspected.for_new_ledger(rules) } else { inspected });
-        let result = inspected.and_then(|inspected| self.commit_draft(books, &draft, &inspected.file).map(|()| inspected));
+        let inspected =
+            inspected.map(|inspected| if has_no_day { inspected.for_new_ledger(rules) } else { inspected });
+        let result = inspected
+            .and_then(|inspected| self.commit_draft(books, &draft, &inspected.file).map(|()| inspected));
         if result.is_err() {
             // Discard a rejected file. If removal fails, the next draft overwrites it.
             drop(fs::remove_dir_all(&draft));
@@ -320,7 +323,9 @@ impl FileStore {
             fs::remove_dir_all(&directory).map_err(io_error_at(&directory))?;
         }
         fs::rename(draft, &directory).map_err(io_error_at(&directory))?;
-        File::open(&self.directory).and_then(|directory| directory.sync_all()).map_err(io_error_at(&self.directory))
+        File::open(&self.directory)
+            .and_then(|directory| directory.sync_all())
+            .map_err(io_error_at(&self.directory))
     }
 
     /// Returns the store's root directory.
@@ -339,7 +344,11 @@ impl FileStore {
     ///
     /// # Errors
     /// Same as [`StoredFile::replicate`].
-    pub fn replicate_instruction_texts(&self, given: &RegistrationSummary, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
+    pub fn replicate_instruction_texts(
+        &self,
+        given: &RegistrationSummary,
+        nodes: &dyn TextNodes,
+    ) -> Result<Vec<String>, RunError> {
         let Some((directory, key)) = &given.texts else { return Ok(Vec::new()) };
         Ok(texts::replicate(directory, *key, nodes).map_err(io_error_at(directory))??)
     }
@@ -359,13 +368,15 @@ impl FileStore {
         let (mut missing, mut existed) = (Vec::new(), false);
         for (key, directory) in self.directories().filter(|(key, _)| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
-            existed |= texts::erase(&directory, names, names.item(&item, 0)).map_err(io_error_at(&directory))?;
+            existed |=
+                texts::erase(&directory, names, names.item(&item, 0)).map_err(io_error_at(&directory))?;
         }
         let Some(nodes) = nodes else { return Ok((missing, existed)) };
         let keys = nodes.keys(false).map_err(LedgerError::from)?;
         for key in keys.into_iter().filter(|key| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
-            let (unreachable_nodes, existed_on_nodes) = erase_on_nodes(nodes, names, Some(names.item(&item, 0)))?;
+            let (unreachable_nodes, existed_on_nodes) =
+                erase_on_nodes(nodes, names, Some(names.item(&item, 0)))?;
             missing.extend(unreachable_nodes);
             existed |= existed_on_nodes;
         }
@@ -374,7 +385,8 @@ impl FileStore {
 
     /// Lists the subdirectories whose names start with a file key.
     fn directories(&self) -> impl Iterator<Item = (u128, PathBuf)> {
-        let directories = fs::read_dir(&self.directory).into_iter().flatten().flatten().map(|entry| entry.path());
+        let directories =
+            fs::read_dir(&self.directory).into_iter().flatten().flatten().map(|entry| entry.path());
         directories.filter_map(|directory| {
             let (key, _) = directory.file_name()?.to_str()?.split_once('-')?;
             Some((u128::from_str_radix(key, 16).ok()?, directory))
@@ -486,7 +498,11 @@ impl StoredFile {
         if ids.is_empty() {
             return Ok(source);
         }
-        let duplicates = if self.directory.join(DUPLICATES_FILE).exists() { Some(self.hashes(DUPLICATES_FILE)?) } else { None };
+        let duplicates = if self.directory.join(DUPLICATES_FILE).exists() {
+            Some(self.hashes(DUPLICATES_FILE)?)
+        } else {
+            None
+        };
         Ok(Box::new(Disambiguator::new(source, SharedIds { names: ids, duplicates })))
     }
 
@@ -523,13 +539,16 @@ impl StoredFile {
         let store = texts::FILE_NAMES.map(|name| self.directory.join(name));
         let has_store = store.iter().all(|path| path.exists());
         if let Some(item) = item.filter(|_| has_store) {
-            texts::erase(&self.directory, self.ids, self.ids.item(item, 0)).map_err(io_error_at(&store[0]))?;
+            texts::erase(&self.directory, self.ids, self.ids.item(item, 0))
+                .map_err(io_error_at(&store[0]))?;
         }
         let text_files: &[PathBuf] = if item.is_none() { &store } else { &[] };
         for path in std::iter::once(&copy).chain(text_files).filter(|path| path.exists()) {
             fs::remove_file(path).map_err(io_error_at(path))?;
         }
-        File::open(&self.directory).and_then(|directory| directory.sync_all()).map_err(io_error_at(&self.directory))?;
+        File::open(&self.directory)
+            .and_then(|directory| directory.sync_all())
+            .map_err(io_error_at(&self.directory))?;
         Ok(true)
     }
 
@@ -537,7 +556,10 @@ impl StoredFile {
     ///
     /// # Errors
     /// Returns an error if the file cannot be read or an I/O operation fails.
-    pub(crate) fn rewrite_texts(&self, texts: &mut dyn FnMut(&Item) -> Option<Texts>) -> Result<(), FileStoreError> {
+    pub(crate) fn rewrite_texts(
+        &self,
+        texts: &mut dyn FnMut(&Item) -> Option<Texts>,
+    ) -> Result<(), FileStoreError> {
         self.write_texts(self.source()?.as_mut(), &mut |item| item.texts = texts(item).map(Box::new))?;
         texts::index(&self.directory, self.ids).map_err(io_error_at(&self.directory))
     }
@@ -566,7 +588,8 @@ impl StoredFile {
     /// # Errors
     /// Returns an error if the texts cannot be read or no node is reachable.
     pub fn replicate(&self, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
-        let shared = texts::replicate(&self.directory, self.ids.key(), nodes).map_err(io_error_at(&self.directory))?;
+        let shared =
+            texts::replicate(&self.directory, self.ids.key(), nodes).map_err(io_error_at(&self.directory))?;
         Ok(shared?)
     }
 

@@ -63,7 +63,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let [written, index] = texts::FILE_NAMES.map(|name| dir.path().join(name));
         let (mut extract, mut payer_texts, rules) = (Vec::new(), Vec::new(), Rules::default());
-        let mut source = ExtractWriter::new(open(FILE.as_bytes(), &rules).unwrap(), &mut extract, &mut payer_texts);
+        let mut source =
+            ExtractWriter::new(open(FILE.as_bytes(), &rules).unwrap(), &mut extract, &mut payer_texts);
         while source.next_element().unwrap().is_some() {}
         source.finish().unwrap();
         std::fs::write(&written, payer_texts).unwrap();
@@ -71,7 +72,8 @@ mod tests {
 
         let outcomes = dir.path().join("outcomes");
         let mut spool = Spool::open(&outcomes).unwrap();
-        let outcome = |status, moved| Outcome { status, timestamp: Timestamp::new(1_780_000_000_000_000_000), moved };
+        let outcome =
+            |status, moved| Outcome { status, timestamp: Timestamp::new(1_780_000_000_000_000_000), moved };
         let item_outcomes = [
             (0, outcome(ItemStatus::Transfer(CreateTransferStatus::Created), 1_050)),
             (1, outcome(ItemStatus::Loan(0), 100)),

@@ -1,6 +1,6 @@
 //! Binary encoding of payment file records, as used by the extract and the text store.
 
-use crate::item::{Operation, Block, FileElement, Format, FileHeader, Item, Party, Sum};
+use crate::item::{Block, FileElement, FileHeader, Format, Item, Operation, Party, Sum};
 use crate::reason::{ItemError, Reason};
 use fen_book::batches::Acceptance;
 use fen_book::loan::product::SpecifiedTerms;
@@ -117,7 +117,10 @@ impl FrameWriter<'_> {
 /// The unread bytes of a frame.
 pub(crate) struct FrameReader<'a>(pub(crate) &'a [u8]);
 
-#[allow(clippy::option_option, reason = "the outer `None` means malformed input; the inner option is the decoded value")]
+#[allow(
+    clippy::option_option,
+    reason = "the outer `None` means malformed input; the inner option is the decoded value"
+)]
 impl<'a> FrameReader<'a> {
     pub(crate) fn record(&mut self, format: &mut Format) -> Option<Option<FileElement>> {
         Some(Some(match self.byte()? {

@@ -196,7 +196,11 @@ impl Item {
 
     /// Returns the item's contribution to control sums, or zero if it cannot be calculated.
     pub fn control_sum(&self) -> Sum {
-        if self.amount == 0 { self.declared_amount } else { Sum::of(self.specified_amount(), self.ledger).unwrap_or_default() }
+        if self.amount == 0 {
+            self.declared_amount
+        } else {
+            Sum::of(self.specified_amount(), self.ledger).unwrap_or_default()
+        }
     }
 
     /// Parses and sets the amount in the given currency.

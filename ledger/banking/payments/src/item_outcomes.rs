@@ -64,7 +64,8 @@ impl Spool {
     /// Returns an error if the file cannot be read.
     pub fn get(&mut self, position: u64) -> io::Result<Outcome> {
         let offset_in_block = |first: u64| usize::try_from((position - first) * 32).unwrap_or(usize::MAX);
-        let is_cached = position >= self.first && offset_in_block(self.first) + RECORD_BYTES <= self.block.len();
+        let is_cached =
+            position >= self.first && offset_in_block(self.first) + RECORD_BYTES <= self.block.len();
         if position >= self.end {
             return Ok(Outcome::default());
         }
@@ -195,7 +196,8 @@ mod tests {
             timestamp: Timestamp::new(number),
             moved: u128::from(number) << 70,
         };
-        let outcomes: Vec<(u64, Outcome)> = [0, 1, 5, 6, 5_000].map(|position| (position, outcome(position))).to_vec();
+        let outcomes: Vec<(u64, Outcome)> =
+            [0, 1, 5, 6, 5_000].map(|position| (position, outcome(position))).to_vec();
         spool.put(&outcomes).unwrap();
         spool.sync().unwrap();
         let mut reopened = Spool::open(&path).unwrap();

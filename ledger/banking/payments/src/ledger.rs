@@ -9,8 +9,8 @@ use fen_book::loan::command::ORDERS_MAX;
 use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::Product;
 use fen_book::{
-    Account, AccountFlags, AccountId, BusinessDate, EVENTS_MAX, Outcome, Position, Reply, Timestamp, Transfer,
-    TransferId,
+    Account, AccountFlags, AccountId, BusinessDate, EVENTS_MAX, Outcome, Position, Reply, Timestamp,
+    Transfer, TransferId,
 };
 use fen_connection::question;
 use fen_json::loan_reply::LoanResponse;
@@ -216,7 +216,9 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     }
 
     fn registry(&self, order: &BatchOrder) -> Result<BatchReply, LedgerError> {
-        let Reply::Batch(reply) = self.0.execute(Body::Batch(order.encode()))? else { return Err(unexpected_response()) };
+        let Reply::Batch(reply) = self.0.execute(Body::Batch(order.encode()))? else {
+            return Err(unexpected_response());
+        };
         Ok(reply)
     }
 
@@ -287,8 +289,9 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     }
 
     fn loans(&self, ids: &[u128]) -> Result<Vec<Option<LoanSummary>>, LedgerError> {
-        let loan =
-            |loan: LoanResponse| Some(LoanSummary { account: loan.account_id.parse().ok()?, state: loan.state });
+        let loan = |loan: LoanResponse| {
+            Some(LoanSummary { account: loan.account_id.parse().ok()?, state: loan.state })
+        };
         Ok(self.0.run_report(question::Loans(ids.to_vec()))?.into_iter().map(|found| loan(found?)).collect())
     }
 
@@ -325,7 +328,8 @@ fn timestamps(found: &[Option<Transfer>]) -> Vec<Option<Timestamp>> {
 
 /// Converts outcomes to the form stored for a file's items.
 fn to_item_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> ItemOutcomes {
-    let to_item_outcomes = |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
+    let to_item_outcomes =
+        |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
     outcomes.into_iter().map(to_item_outcomes).collect()
 }
 

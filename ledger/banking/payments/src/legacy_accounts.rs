@@ -52,7 +52,8 @@ impl<'b, S: ItemSource> ResolvingSource<'b, S> {
         {
             self.lookahead.push_back(record);
         }
-        let items = self.lookahead.iter().filter_map(item).filter_map(|item| Some((item, item.legacy_ids.as_ref()?)));
+        let items =
+            self.lookahead.iter().filter_map(item).filter_map(|item| Some((item, item.legacy_ids.as_ref()?)));
         let ids = items.flat_map(|(item, legacy)| {
             legacy.debit.iter().chain(&legacy.credit).copied().chain([item.debit, item.credit])
         });
@@ -122,7 +123,8 @@ mod tests {
         let current_id = crate::values::iban_account("DE89370400440532013000").unwrap();
         assert_eq!(credits(&|_| Ok(HashSet::new())), [current_id, 2]);
         let legacy = rules.id("DE89 3704 0044 0532 0130 00").unwrap();
-        let id_set = |ids: &[u128]| -> HashSet<AccountId> { ids.iter().copied().map(AccountId::new).collect() };
+        let id_set =
+            |ids: &[u128]| -> HashSet<AccountId> { ids.iter().copied().map(AccountId::new).collect() };
         assert_eq!(credits(&|_| Ok(id_set(&[legacy]))), [legacy, 2]);
         assert_eq!(credits(&|_| Ok(id_set(&[legacy, current_id]))), [current_id, 2]);
     }

@@ -10,32 +10,30 @@
 //! file. Memory use is independent of a file's content and length. **Deliberately not implemented.** Parquet,
 //! currency exchange.
 
-pub mod ledger;
+pub mod booking_dates;
 pub mod check;
 pub mod csv;
-pub mod booking_dates;
 mod duplicates;
 mod earlier_files;
 pub mod encrypted;
 mod extract;
-pub mod values;
 pub mod file_store;
 mod format;
-pub mod legacy_accounts;
 mod frame;
 pub mod ids;
 pub mod iso;
 pub mod item;
 mod item_hash;
 pub mod item_outcomes;
+pub mod ledger;
+pub mod legacy_accounts;
 pub mod ndjson;
+mod normalize_id;
 pub mod open;
 pub mod outcome;
-mod throttle;
 mod paced_write;
 mod parser_bounds;
 mod payment_index;
-mod normalize_id;
 mod plan;
 pub mod preview;
 pub mod reason;
@@ -48,6 +46,8 @@ mod shared_ids;
 pub mod standing;
 pub mod submission;
 pub mod texts;
+mod throttle;
 pub mod uploads;
+pub mod values;
 
 pub use throttle::run_at_low_priority;

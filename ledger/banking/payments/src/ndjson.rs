@@ -5,11 +5,11 @@
 //! is rejected.
 
 use crate::csv::encoding_error;
-use crate::values::AmountSeparators;
-use crate::item::{Block, FileElement, Format, FileHeader, Item, ItemSource, Sum};
+use crate::item::{Block, FileElement, FileHeader, Format, Item, ItemSource, Sum};
 use crate::reason::FileError;
 use crate::rows::{self, FIELDS, FieldRow};
 use crate::rules::Rules;
+use crate::values::AmountSeparators;
 use fen_book::batches::Acceptance;
 use fen_tabular::EncodingError;
 use serde::de::{MapAccess, Visitor};
@@ -102,7 +102,15 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
     pub fn open(file: R, rules: &'a Rules) -> Self {
         let reader = BufReader::with_capacity(256 << 10, file).take(LINE_BYTES_MAX);
         let defaults = rows::defaults(rules);
-        Self { reader, rules, defaults, line: Vec::new(), line_number: 0, first_item: None, last_read: LastLine::Start }
+        Self {
+            reader,
+            rules,
+            defaults,
+            line: Vec::new(),
+            line_number: 0,
+            first_item: None,
+            last_read: LastLine::Start,
+        }
     }
 
     /// Reads the next non-empty line.
@@ -122,7 +130,10 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 return Ok(false);
             }
             if self.reader.limit() == 0 && self.line.last() != Some(&b'\n') {
-                return Err(FileError::format(self.location(), format!("longer than {LINE_BYTES_MAX} bytes")));
+                return Err(FileError::format(
+                    self.location(),
+                    format!("longer than {LINE_BYTES_MAX} bytes"),
+                ));
             }
             let length = self.line.trim_ascii_end().len();
             if length > 0 {
@@ -160,12 +171,15 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             let text = match value {
                 Value::String(text) => text,
                 Value::Number(line_number) if line_number.is_u64() => line_number.to_string(),
-                Value::Number(line_number) if is_exact(&line_number.to_string()) => pad_decimals(line_number.to_string()),
+                Value::Number(line_number) if is_exact(&line_number.to_string()) => {
+                    pad_decimals(line_number.to_string())
+                }
                 Value::Null => String::new(),
                 Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-                    return Err(format_error(format!("'{name}' must be a string or an integer"))
-                        .help("write amounts and rates as strings, so that no JSON parser along the way \
-                             rounds them"));
+                    return Err(format_error(format!("'{name}' must be a string or an integer")).help(
+                        "write amounts and rates as strings, so that no JSON parser along the way \
+                             rounds them",
+                    ));
                 }
             };
             if texts[field].replace(text).is_some() {
@@ -206,7 +220,10 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             let digits = text.trim();
             let items = digits.strip_suffix(".0").unwrap_or(digits).parse();
             items.map_err(|_| {
-                format_error(format!("'items': '{}' is not a valid item count", crate::values::excerpt(&text)))
+                format_error(format!(
+                    "'items': '{}' is not a valid item count",
+                    crate::values::excerpt(&text)
+                ))
             })
         });
         Ok(FileHeader {
@@ -229,7 +246,11 @@ fn is_exact(number: &str) -> bool {
 /// JSON numbers have no thousands separators. Adding a fourth decimal keeps the point from being mistaken for
 /// one.
 fn pad_decimals(number: String) -> String {
-    if number.split_once('.').is_some_and(|(_, fraction)| fraction.len() == 3) { number + "0" } else { number }
+    if number.split_once('.').is_some_and(|(_, fraction)| fraction.len() == 3) {
+        number + "0"
+    } else {
+        number
+    }
 }
 
 impl<R: Read> ItemSource for NdjsonFile<'_, R> {

@@ -2,7 +2,7 @@
 //! `1017` and `1,017.00`, `="001017"` and `1017`, and `OCT-1` and `01-Oct`.
 
 use crate::csv::unquoted;
-use fen_tabular::{plain_number, tidy, strip_leading_zeros};
+use fen_tabular::{plain_number, strip_leading_zeros, tidy};
 
 /// Month names in English, with the variants that German, French and Spanish spreadsheets use.
 const MONTHS: [&[&str]; 12] = [
@@ -27,7 +27,8 @@ pub(crate) fn normalize_id(name: &str) -> String {
         return day;
     }
     // If zero decimals follow a number with thousands separators, use the integer part.
-    let integer_part = [".00", ".0", ",00"].iter().find_map(|decimals| name.strip_suffix(decimals)).unwrap_or(&name);
+    let integer_part =
+        [".00", ".0", ",00"].iter().find_map(|decimals| name.strip_suffix(decimals)).unwrap_or(&name);
     let number = plain_number(&name).or_else(|| plain_number(integer_part));
     let digits = number.map_or(name.to_string(), |(digits, _)| digits.into_owned());
     strip_leading_zeros(&digits).unwrap_or(&digits).to_owned()

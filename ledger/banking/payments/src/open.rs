@@ -1,12 +1,12 @@
 //! Detects a file's format from its first bytes.
 
 use crate::csv::CsvFile;
-use crate::values::excerpt;
 use crate::iso::parallel::ParallelParser;
 use crate::item::{FileElement, FileHeader, ItemSource};
 use crate::ndjson::NdjsonFile;
 use crate::reason::FileError;
 use crate::rules::Rules;
+use crate::values::excerpt;
 use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use std::io::{Cursor, Read};
 
@@ -50,8 +50,9 @@ pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn It
         Some('{') => Box::new(NdjsonFile::open(TextReader::new(input, rules.encoding()), rules)),
         Some('[') => {
             let error = FileError::format("byte 0", "the file is a single JSON array");
-            return Err(error
-                .help("write each item as a JSON object on its own line, without enclosing brackets"));
+            return Err(
+                error.help("write each item as a JSON object on its own line, without enclosing brackets")
+            );
         }
         Some(_) => Box::new(CsvFile::open(input, rules)?),
     })
@@ -62,7 +63,8 @@ fn unsupported_format(text: &str) -> Option<FileError> {
     let text = text.trim_start().to_ascii_lowercase();
     let html_markers = ["<html", "<table", "<!doctype html", "urn:schemas-microsoft-com:office"];
     if text.starts_with('<') && html_markers.iter().any(|marker| text.contains(marker)) {
-        let message = "this is a web page or an XML spreadsheet, which some programs save with the extension .xls";
+        let message =
+            "this is a web page or an XML spreadsheet, which some programs save with the extension .xls";
         return Some(
             FileError::format("byte 0", message)
                 .help("open it in a spreadsheet program and save the sheet as CSV (UTF-8)"),

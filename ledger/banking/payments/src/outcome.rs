@@ -215,7 +215,11 @@ mod tests {
         for status in Transfer::ALL {
             let is_success = matches!(status, Transfer::Created | Transfer::Exists);
             assert_eq!(ItemStatus::Transfer(*status).reason().is_none(), is_success, "{status}");
-            assert_eq!(ItemStatus::Transfer(*status).iso_status() == IsoStatus::Settled, is_success, "{status}");
+            assert_eq!(
+                ItemStatus::Transfer(*status).iso_status() == IsoStatus::Settled,
+                is_success,
+                "{status}"
+            );
         }
         for status in Loan::ALL {
             let is_success = matches!(status, Loan::Created | Loan::Exists);

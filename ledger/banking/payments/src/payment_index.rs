@@ -8,7 +8,7 @@
 
 use crate::encrypted::{self, PaymentFilePart};
 use crate::format::{HEADER_BYTES, PAYMENTS};
-use crate::item::{Operation, FileElement, Format, Item, ItemSource};
+use crate::item::{FileElement, Format, Item, ItemSource, Operation};
 use crate::normalize_id::normalize_id;
 use crate::reason::{FileError, Reason};
 use fen_terms::Day;
@@ -184,8 +184,9 @@ impl<R: Read> IndexRuns<R> {
         self.reader.by_ref().take((RUN_ITEMS * ITEM_BYTES) as u64).read_to_end(&mut self.bytes)?;
         self.is_exhausted = self.bytes.len() < RUN_ITEMS * ITEM_BYTES;
         let items = self.bytes.chunks_exact(ITEM_BYTES);
-        let found = items
-            .filter(|item| item.first_chunk().is_some_and(|hash| filter.may_contain(u64::from_le_bytes(*hash))));
+        let found = items.filter(|item| {
+            item.first_chunk().is_some_and(|hash| filter.may_contain(u64::from_le_bytes(*hash)))
+        });
         Ok(Some(found.filter_map(IndexedPayment::read).collect()))
     }
 }

@@ -1,7 +1,7 @@
 //! Translates items into ledger events.
 
 use crate::ids::FileIds;
-use crate::item::{Operation, Item};
+use crate::item::{Item, Operation};
 use crate::rules::{PastDates, Rules};
 use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::{

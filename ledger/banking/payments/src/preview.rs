@@ -6,14 +6,14 @@
 //! across all their loans, and the balance available to a future-dated item is not yet known. Beyond
 //! `ACCOUNTS_MAX` accounts, the file's effect on earlier accounts is discarded.
 
-use crate::ledger::{LoanSummary, PaymentLedger};
 use crate::check::LISTED_ERRORS_MAX;
-use crate::values::{currency_code, money, format_id};
-use crate::item::{Operation, DUE, FileElement, Item, ItemSource};
+use crate::item::{DUE, FileElement, Item, ItemSource, Operation};
+use crate::ledger::{LoanSummary, PaymentLedger};
 use crate::outcome::ItemStatus;
 use crate::reason::{ItemError, Reason};
 use crate::rules::Rules;
 use crate::run::RunError;
+use crate::values::{currency_code, format_id, money};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
@@ -132,7 +132,8 @@ impl Preview {
     fn look_up(&mut self, books: &dyn PaymentLedger, items: &[(u64, Item)]) -> Result<bool, RunError> {
         self.loans.clear();
         let needs_existing_loan = |item: &Item| item.operation == Operation::Repay || is_further_draw(item);
-        let referenced = items.iter().filter(|(_, item)| needs_existing_loan(item)).map(|(_, item)| item.loan_id);
+        let referenced =
+            items.iter().filter(|(_, item)| needs_existing_loan(item)).map(|(_, item)| item.loan_id);
         let loans: Vec<u128> = referenced.collect::<HashSet<_>>().into_iter().collect();
         for chunk in loans.chunks(256) {
             self.loans.extend(chunk.iter().copied().zip(books.loans(chunk)?));
@@ -147,8 +148,10 @@ impl Preview {
         }
         let loan_accounts = self.loans.values().flatten().map(|loan| loan.account);
         let referenced = items.iter().flat_map(|(_, item)| [item.debit, item.credit, product(item)]);
-        let missing_ids: HashSet<u128> =
-            referenced.chain(loan_accounts).filter(|id| *id != 0 && !self.accounts.contains_key(id)).collect();
+        let missing_ids: HashSet<u128> = referenced
+            .chain(loan_accounts)
+            .filter(|id| *id != 0 && !self.accounts.contains_key(id))
+            .collect();
         let missing_ids: Vec<u128> = missing_ids.into_iter().collect();
         let Some(found) = books.positions(&missing_ids)? else { return Ok(false) };
         let known = found.iter().map(|position| position.as_ref().map(PreviewAccount::of));
@@ -241,7 +244,8 @@ impl Preview {
             return Ok(());
         };
         let reason = ItemStatus::Loan(rejection.number()).reason().unwrap_or(Reason::Forbidden);
-        let message = format!("product {} does not allow it: {}", format_id(item.product_id), rejection.name());
+        let message =
+            format!("product {} does not allow it: {}", format_id(item.product_id), rejection.name());
         Err(ItemError::new(reason, message))
     }
 
@@ -249,7 +253,9 @@ impl Preview {
     fn check_debit(&self, item: &Item, id: u128, amount: u128) -> Result<(), ItemError> {
         let account = self.account(item, id, false)?;
         let is_today = item.on.is_none_or(|on| on <= self.today);
-        let available = account.and_then(|account| account.debit_capacity).filter(|available| is_today && *available < amount);
+        let available = account
+            .and_then(|account| account.debit_capacity)
+            .filter(|available| is_today && *available < amount);
         let Some(available) = available else { return Ok(()) };
         let message = format!(
             "account {} has {} {} available, but {} is required",
@@ -264,7 +270,8 @@ impl Preview {
     /// Checks that the payee's account can be credited.
     fn check_credit(&self, item: &Item, amount: u128) -> Result<(), ItemError> {
         let account = self.account(item, item.credit, self.opens_accounts)?;
-        let headroom = account.and_then(|account| account.credit_capacity).filter(|headroom| *headroom < amount);
+        let headroom =
+            account.and_then(|account| account.credit_capacity).filter(|headroom| *headroom < amount);
         if headroom.is_none() || item.on.is_some_and(|on| on > self.today) {
             return Ok(());
         }
@@ -274,8 +281,9 @@ impl Preview {
 
     /// Validates and returns one of the item's accounts. Returns `None` if the file opens it.
     fn account(&self, item: &Item, id: u128, may_open: bool) -> Result<Option<PreviewAccount>, ItemError> {
-        let reject =
-            |reason, message: &str| Err(ItemError::new(reason, format!("account {} {message}", format_id(id))));
+        let reject = |reason, message: &str| {
+            Err(ItemError::new(reason, format!("account {} {message}", format_id(id))))
+        };
         if id == 0 {
             return Err(ItemError::new(Reason::AccountIncorrect, "no account is specified"));
         }

@@ -18,14 +18,14 @@
 //! `REMOTE_FILES_MAX` remote files are queried. Among payments with the same id, payee and amount, only the
 //! first `DATE_CANDIDATES_MAX` unmatched ones are compared with an earlier payment.
 
-use crate::ledger::PaymentLedger;
 use crate::check::LISTED_ERRORS_MAX;
-use crate::file_store::{FileStoreError, FileStore, FileInspection};
+use crate::file_store::{FileInspection, FileStore, FileStoreError};
 use crate::ids::FileIds;
-use crate::item::{Operation, FileElement, Item, ItemSource};
+use crate::item::{FileElement, Item, ItemSource, Operation};
 use crate::item_hash::hash;
 use crate::item_outcomes::Spool;
-use crate::outcome::{Outcome, IsoStatus};
+use crate::ledger::PaymentLedger;
+use crate::outcome::{IsoStatus, Outcome};
 use crate::payment_index::{HashFilter, IndexedPayment, RUN_ITEMS as WINDOW};
 use crate::run::RunError;
 use crate::shared_ids::qualifier;
@@ -137,10 +137,19 @@ struct FileOverlap {
 }
 
 impl FileOverlap {
-    fn record(&mut self, confidence: MatchConfidence, duplicate: DuplicateMatch, certain: &mut Vec<DuplicateMatch>) {
+    fn record(
+        &mut self,
+        confidence: MatchConfidence,
+        duplicate: DuplicateMatch,
+        certain: &mut Vec<DuplicateMatch>,
+    ) {
         self.equal_amount_count += u64::from(!duplicate.is_changed);
         self.has_explicit_id |= duplicate.has_explicit_id;
-        if confidence == MatchConfidence::Certain { certain.push(duplicate) } else { self.likely.push(duplicate) }
+        if confidence == MatchConfidence::Certain {
+            certain.push(duplicate)
+        } else {
+            self.likely.push(duplicate)
+        }
     }
 
     /// Returns whether most of a file's `items` items are in the earlier file. A single payment without an id
@@ -216,8 +225,9 @@ fn find_in_remote_files(
     mut items: Items<'_>,
     (found, overlaps): (&[DuplicateMatch], &mut [FileOverlap]),
 ) -> Result<Vec<DuplicateMatch>, RunError> {
-    let is_new =
-        |(position, _): &(u64, Item)| found.binary_search_by_key(position, |duplicate| duplicate.position).is_err();
+    let is_new = |(position, _): &(u64, Item)| {
+        found.binary_search_by_key(position, |duplicate| duplicate.position).is_err()
+    };
     let mut remote_matches = Vec::new();
     loop {
         let mut batch = items.take(LOOKUP_BATCH_SIZE)?;
@@ -226,25 +236,36 @@ fn find_in_remote_files(
         }
         batch.retain(is_new);
         for file_index in remote_files {
-            let (Some(entry), Some(overlap)) = (files.get(*file_index as usize), overlaps.get_mut(*file_index as usize))
+            let (Some(entry), Some(overlap)) =
+                (files.get(*file_index as usize), overlaps.get_mut(*file_index as usize))
             else {
                 continue;
             };
             let before = remote_matches.len();
             for (confidence, duplicate) in find_in_ledger(ledger, entry, inspected, &batch)? {
-                overlap.record(confidence, DuplicateMatch { file: *file_index, ..duplicate }, &mut remote_matches);
+                overlap.record(
+                    confidence,
+                    DuplicateMatch { file: *file_index, ..duplicate },
+                    &mut remote_matches,
+                );
             }
-            let certain: Vec<u64> = remote_matches[before..].iter().map(|duplicate| duplicate.position).collect();
+            let certain: Vec<u64> =
+                remote_matches[before..].iter().map(|duplicate| duplicate.position).collect();
             batch.retain(|(position, _)| !certain.contains(position));
         }
     }
 }
 
 /// Builds the report of duplicate and new items.
-fn build_report(mut items: Items<'_>, found: &[DuplicateMatch], files: &[BatchEntry]) -> Result<Duplicates, RunError> {
+fn build_report(
+    mut items: Items<'_>,
+    found: &[DuplicateMatch],
+    files: &[BatchEntry],
+) -> Result<Duplicates, RunError> {
     let positions: Vec<u64> = found.iter().map(|duplicate| duplicate.position).collect();
     let changed = found.iter().filter(|duplicate| duplicate.is_changed).count() as u64;
-    let mut duplicates = Duplicates { count: positions.len() as u64, changed, positions, ..Duplicates::default() };
+    let mut duplicates =
+        Duplicates { count: positions.len() as u64, changed, positions, ..Duplicates::default() };
     while let Some((position, item)) = items.next()? {
         let id = || item.name().unwrap_or(&item.end_to_end_id).to_owned();
         let (amount, ledger, item_number) = (item.specified_amount(), item.ledger, position + 1);
@@ -255,13 +276,26 @@ fn build_report(mut items: Items<'_>, found: &[DuplicateMatch], files: &[BatchEn
                 let earlier_message_id = earlier_message_id.unwrap_or_default();
                 let earlier_amount = if is_changed { earlier_amount } else { amount };
                 let (position, id) = (item_number, id());
-                duplicates.samples.push(Duplicate { position, id, amount, ledger, earlier_message_id, is_paid, earlier_amount });
+                duplicates.samples.push(Duplicate {
+                    position,
+                    id,
+                    amount,
+                    ledger,
+                    earlier_message_id,
+                    is_paid,
+                    earlier_amount,
+                });
             }
             Ok(_) => {}
             Err(_) => {
                 duplicates.new_count += 1;
                 if duplicates.new_samples.len() < LISTED_ERRORS_MAX {
-                    duplicates.new_samples.push(NewPayment { position: item_number, id: id(), amount, ledger });
+                    duplicates.new_samples.push(NewPayment {
+                        position: item_number,
+                        id: id(),
+                        amount,
+                        ledger,
+                    });
                 }
             }
         }
@@ -271,9 +305,13 @@ fn build_report(mut items: Items<'_>, found: &[DuplicateMatch], files: &[BatchEn
 
 /// Returns the same party's other files that have paid or will pay something in the new file's date range, in
 /// order of submission.
-fn earlier_files(ledger: &dyn PaymentLedger, inspected: &FileInspection) -> Result<Vec<BatchEntry>, RunError> {
+fn earlier_files(
+    ledger: &dyn PaymentLedger,
+    inspected: &FileInspection,
+) -> Result<Vec<BatchEntry>, RunError> {
     let file = &inspected.file;
-    let first_item_date = inspected.checked.days.keys().next().map_or(file.first_on.get(), |day| day.number());
+    let first_item_date =
+        inspected.checked.days.keys().next().map_or(file.first_on.get(), |day| day.number());
     let first = first_item_date.min(file.first_on.get()) - DUPLICATE_WINDOW_DAYS;
     let mut entries = ledger.batches(None)?;
     let party = &inspected.checked.head.initiator;
@@ -471,14 +509,26 @@ impl Window {
                     others.extend(self.best_match(&previous, entry, &mut free, false).map(|_| previous));
                     continue;
                 };
-                if !self.record_match(file_dir, entry, (&previous, matched), (&mut free, &mut outcomes), found)? {
+                if !self.record_match(
+                    file_dir,
+                    entry,
+                    (&previous, matched),
+                    (&mut free, &mut outcomes),
+                    found,
+                )? {
                     return Ok(false);
                 }
             }
         }
         for previous in others {
             if let Some(matched) = self.best_match(&previous, entry, &mut free, false)
-                && !self.record_match(file_dir, entry, (&previous, matched), (&mut free, &mut outcomes), found)?
+                && !self.record_match(
+                    file_dir,
+                    entry,
+                    (&previous, matched),
+                    (&mut free, &mut outcomes),
+                    found,
+                )?
             {
                 return Ok(false);
             }
@@ -496,12 +546,16 @@ impl Window {
         has_same_amount: bool,
     ) -> Option<(MatchConfidence, usize)> {
         let min_amount = if has_same_amount { previous.amount } else { 0 };
-        let from = self.payments.partition_point(|other| (other.hash, other.amount) < (previous.hash, min_amount));
+        let from =
+            self.payments.partition_point(|other| (other.hash, other.amount) < (previous.hash, min_amount));
         let is_candidate = |other: &IndexedPayment| {
             other.hash == previous.hash && (!has_same_amount || other.amount == previous.amount)
         };
-        let count =
-            self.payments[from..].iter().take(SHARED_ID_MAX + 1).take_while(|other| is_candidate(other)).count();
+        let count = self.payments[from..]
+            .iter()
+            .take(SHARED_ID_MAX + 1)
+            .take_while(|other| is_candidate(other))
+            .count();
         if !has_same_amount && count > SHARED_ID_MAX {
             return None;
         }
@@ -611,7 +665,8 @@ fn find_in_ledger(
             let (position, item) = candidate;
             let Some(transfer) = transfer else {
                 // The first item with this id may have been rejected or omitted.
-                let is_shared = item.name().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
+                let is_shared =
+                    item.name().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
                 others.extend((is_shared && item.disambiguator.is_some()).then_some(candidate));
                 continue;
             };
@@ -632,7 +687,11 @@ fn find_in_ledger(
                 has_explicit_id: item.name().is_some(),
             };
             let is_identified = !is_changed || item.name().is_some();
-            found.extend(confidence(item, !is_changed).filter(|_| is_identified).map(|confidence| (confidence, duplicate)));
+            found.extend(
+                confidence(item, !is_changed)
+                    .filter(|_| is_identified)
+                    .map(|confidence| (confidence, duplicate)),
+            );
         }
         candidates = others;
     }
@@ -657,7 +716,10 @@ mod tests {
             Some(MatchConfidence::Certain),
             "a corrected amount"
         );
-        assert_eq!(confidence_of(Some(tuesday), monday, Some(monday), true), Some(MatchConfidence::IfSameList));
+        assert_eq!(
+            confidence_of(Some(tuesday), monday, Some(monday), true),
+            Some(MatchConfidence::IfSameList)
+        );
         assert_eq!(confidence_of(None, tuesday, None, false), Some(MatchConfidence::IfSameList));
         assert_eq!(confidence_of(Some(next_week), monday, Some(monday), true), None, "weekly wages");
     }

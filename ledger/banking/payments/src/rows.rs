@@ -2,10 +2,10 @@
 
 pub use crate::rules::FIELDS;
 
-use crate::values::{self, AmountSeparators, excerpt};
-use crate::item::{Operation, DUE, LegacyIds, Item, Party, Texts};
+use crate::item::{DUE, Item, LegacyIds, Operation, Party, Texts};
 use crate::reason::{ItemError, Reason};
 use crate::rules::{DateOrder, Rules};
+use crate::values::{self, AmountSeparators, excerpt};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_tabular::{IntegerFormat, folded, is_scientific_notation, plain_number, tidy};
 use fen_terms::{Day, Percent, Rate};
@@ -27,7 +27,12 @@ const NAME_CHARACTERS_MAX: usize = 140;
 
 /// Parses a row into an item. Errors are recorded in the item, so that it is rejected and the rest of the
 /// file is still processed.
-pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, separators: AmountSeparators, order: Option<DateOrder>) -> Item {
+pub(crate) fn item(
+    row: &FieldRow<'_>,
+    rules: &Rules,
+    separators: AmountSeparators,
+    order: Option<DateOrder>,
+) -> Item {
     let [id, instruction_id, act, loan_id, product_id, debit, credit, amount, currency, on, ..] = *row;
     let mut item = Item {
         end_to_end_id: truncate_id(id).to_owned(),
@@ -64,7 +69,8 @@ pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, separators: AmountSeparato
         if let Some(id) = parse_id(name, rules) {
             *target = id;
         } else {
-            let message = format!("'{}' is not a valid {message} id{}", excerpt(name), spreadsheet_hint(name));
+            let message =
+                format!("'{}' is not a valid {message} id{}", excerpt(name), spreadsheet_hint(name));
             item.error.get_or_insert_with(|| Box::new(ItemError::new(Reason::AccountIncorrect, message)));
         }
     }
@@ -186,7 +192,9 @@ impl YearLastDate<'_> {
     /// Returns whether the text could be either of two dates.
     pub(crate) fn is_ambiguous(self) -> bool {
         let number = |part: &str| part.parse::<u8>().ok();
-        !cannot_be_month(self.first) && !cannot_be_month(self.second) && number(self.first) != number(self.second)
+        !cannot_be_month(self.first)
+            && !cannot_be_month(self.second)
+            && number(self.first) != number(self.second)
     }
 
     fn day(self, order: DateOrder) -> Option<Day> {
@@ -203,8 +211,10 @@ fn cannot_be_month(part: &str) -> bool {
 /// Splits a date such as `04/11/2026` or `4-11-2026` into its parts.
 pub(crate) fn year_last_date(text: &str) -> Option<YearLastDate<'_>> {
     let text = without_midnight(text);
-    let separator =
-        text.chars().find(|character| !character.is_ascii_digit()).filter(|separator| matches!(separator, '/' | '-'))?;
+    let separator = text
+        .chars()
+        .find(|character| !character.is_ascii_digit())
+        .filter(|separator| matches!(separator, '/' | '-'))?;
     let mut parts = text.split(separator);
     let (first, second, year) = (parts.next()?, parts.next()?, parts.next()?);
     let is_number = |part: &str, digits: &[usize]| {
@@ -227,7 +237,10 @@ fn day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemError> {
     parsed.map(Some).ok_or_else(|| {
         let message = match (parse_serial_date(text), year_last, order) {
             (Some(day), ..) => {
-                format!("'{}' is a spreadsheet's serial number for {day}: format the column as a date", excerpt(text))
+                format!(
+                    "'{}' is a spreadsheet's serial number for {day}: format the column as a date",
+                    excerpt(text)
+                )
             }
             (None, Some(year_last), None) if year_last.is_ambiguous() => format!(
                 "'{}' could be day first or month first: set [csv] dates = \"dd/mm/yyyy\" or \
@@ -332,7 +345,11 @@ pub(crate) fn parse_terms(
         "" => None,
         text => {
             let digits = text.strip_suffix(".0").unwrap_or(text);
-            Some(digits.parse().map_err(|_| invalid(format!("'{}' is not a number of periods", excerpt(text))))?)
+            Some(
+                digits
+                    .parse()
+                    .map_err(|_| invalid(format!("'{}' is not a number of periods", excerpt(text))))?,
+            )
         }
     };
     Ok(Some(Box::new(SpecifiedTerms {
@@ -420,7 +437,8 @@ mod tests {
         }
         assert_eq!(parse_id("1.23E+15", &Rules::default()), None);
         assert!(
-            parse_id("1234.56.78903", &with_namespace).is_some() && parse_id("E15", &with_namespace).is_some(),
+            parse_id("1234.56.78903", &with_namespace).is_some()
+                && parse_id("E15", &with_namespace).is_some(),
             "these are names"
         );
         assert!(parse_id("Anna", &with_namespace).is_some() && parse_id("Anna", &Rules::default()).is_none());

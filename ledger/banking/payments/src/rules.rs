@@ -1,8 +1,8 @@
 //! A bank's rules for accepting payment files, in TOML: what columns mean, which accounts are opened, when a
 //! file needs approval, and on which days it is executed. Unknown keys are rejected.
 
-use crate::values::{self, AmountSeparators};
 use crate::legacy_accounts::legacy_ids;
+use crate::values::{self, AmountSeparators};
 use fen_book::loan::holidays::{Holidays, Roll, WEEKDAYS};
 use fen_book::{AccountFlags, Code};
 use fen_tabular::{Separators, TextEncoding};
@@ -225,7 +225,9 @@ impl Rules {
             return Err("csv: delimiter and quote must be ASCII characters".into());
         }
         if self.csv.encoding.is_some() && self.encoding().is_none() {
-            return Err("csv.encoding: unknown encoding; use for example utf-8, windows-1252 or gb18030".into());
+            return Err(
+                "csv.encoding: unknown encoding; use for example utf-8, windows-1252 or gb18030".into()
+            );
         }
         let is_decimal = |separator: char| matches!(separator, '.' | ',');
         if !self.csv.decimal.is_none_or(is_decimal)
@@ -289,9 +291,8 @@ impl Rules {
         let mut flags = AccountFlags::NONE;
         for name in self.open.iter().flat_map(|open| &open.flags) {
             let disallowed = [AccountFlags::LINKED, AccountFlags::IMPORTED, AccountFlags::CLOSED];
-            let found = AccountFlags::NAMES
-                .iter()
-                .find(|(known, flag)| known == name && !disallowed.contains(flag));
+            let found =
+                AccountFlags::NAMES.iter().find(|(known, flag)| known == name && !disallowed.contains(flag));
             let (_, flag) = found.ok_or_else(|| format!("open.flags: '{name}' is not an allowed flag"))?;
             flags = flags.with(*flag);
         }
@@ -331,7 +332,10 @@ impl Rules {
             working_days: days("working_days", &self.dates.working_days)?,
         };
         if !holidays.rises() || WEEKDAYS.iter().all(|(day, _)| holidays.weekend.contains(day)) {
-            return Err("dates: list each day once, in ascending order, and leave at least one business day per week".to_owned());
+            return Err(
+                "dates: list each day once, in ascending order, and leave at least one business day per week"
+                    .to_owned(),
+            );
         }
         Ok(holidays)
     }
@@ -353,8 +357,10 @@ impl Rules {
         if self.dates.zone_hours != 0 {
             return Err("dates: give zone or zone_hours, not both".to_owned());
         }
-        let offset =
-            name.strip_prefix('+').map(|decode| (1, decode)).or(name.strip_prefix('-').map(|decode| (-1, decode)));
+        let offset = name
+            .strip_prefix('+')
+            .map(|decode| (1, decode))
+            .or(name.strip_prefix('-').map(|decode| (-1, decode)));
         let zone = match offset {
             Some((sign, decode)) => minutes(decode)
                 .and_then(|minutes| Offset::from_seconds(sign * i32::from(minutes) * 60).ok())
@@ -371,7 +377,10 @@ impl Rules {
             return (Day::MIN, 0);
         };
         let (hour, minute) = (local_time.hour().unsigned_abs(), local_time.minute().unsigned_abs());
-        (Day::parse(&local_time.date().to_string()).unwrap_or(Day::MIN), u16::from(hour) * 60 + u16::from(minute))
+        (
+            Day::parse(&local_time.date().to_string()).unwrap_or(Day::MIN),
+            u16::from(hour) * 60 + u16::from(minute),
+        )
     }
 
     /// Returns the date of a timestamp as written, or in the bank's time zone if both the timestamp and the
@@ -450,13 +459,21 @@ mod tests {
         let half_past_four = 16 * 60 + 30;
         assert_eq!(rules.earliest_business_day(thursday, (thursday, half_past_four)), thursday);
         assert_eq!(rules.earliest_business_day(thursday, (thursday, half_past_four + 1)), friday);
-        assert_eq!(rules.earliest_business_day(thursday, (friday, 60)), friday, "Thursday has ended but is not closed yet");
+        assert_eq!(
+            rules.earliest_business_day(thursday, (friday, 60)),
+            friday,
+            "Thursday has ended but is not closed yet"
+        );
         assert_eq!(
             rules.earliest_business_day(friday, (thursday, half_past_four + 1)),
             friday,
             "Thursday is closed already"
         );
-        assert_eq!(rules.earliest_business_day(friday, (friday, 1_439)), day("2026-10-06"), "a weekend and a holiday");
+        assert_eq!(
+            rules.earliest_business_day(friday, (friday, 1_439)),
+            day("2026-10-06"),
+            "a weekend and a holiday"
+        );
         assert_eq!(rules.earliest_business_day(day("2026-10-03"), (friday, 0)), day("2026-10-06"));
         assert!(Rules::parse("[dates]\nweekend = [\"sun\"]").unwrap_err().contains("'sun'"));
     }

@@ -15,17 +15,17 @@
 
 mod collect;
 
-use crate::ledger::{LedgerError, ItemCommands, PaymentLedger, BatchLimits, PendingOutcomes};
 use crate::booking_dates;
 use crate::ids::FileIds;
-use crate::item::{Operation, DUE, FileElement, Item, ItemSource, Sum};
+use crate::item::{DUE, FileElement, Item, ItemSource, Operation, Sum};
 use crate::item_hash::hash;
 use crate::item_outcomes::Spool;
-use crate::outcome::{ItemStatus, Outcome, IsoStatus};
-use crate::throttle::Throttle;
+use crate::ledger::{BatchLimits, ItemCommands, LedgerError, PaymentLedger, PendingOutcomes};
+use crate::outcome::{IsoStatus, ItemStatus, Outcome};
 use crate::plan::Planner;
 use crate::reason::{FileError, Reason};
 use crate::rules::{PastDates, Rules};
+use crate::throttle::Throttle;
 pub(crate) use collect::is_attempt;
 use collect::is_insufficient_funds;
 use fen_book::batches::{Acceptance, BatchEntry, BatchOrder, BatchProgress, BatchState, Decision, Next};
@@ -333,8 +333,11 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// preserves the file's order.
     fn enqueue(&mut self, item: Item, position: u64, previous: Outcome) -> Result<(), RunError> {
         let is_transfer = item.operation == Operation::Transfer;
-        let kind_changes =
-            if is_transfer { !self.chunk.loan_operations.is_empty() } else { !self.chunk.transfers.is_empty() };
+        let kind_changes = if is_transfer {
+            !self.chunk.loan_operations.is_empty()
+        } else {
+            !self.chunk.transfers.is_empty()
+        };
         if kind_changes {
             self.send()?;
         }
@@ -346,8 +349,14 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         }
         let (planner, source_item) = (&self.planner, &sent_item.item);
         match self.pass {
-            ItemPass::Execute if is_transfer => self.chunk.transfers.push(planner.transfer(source_item, sent_item.id)),
-            ItemPass::Execute => self.chunk.loan_operations.push(planner.loan_command(source_item, sent_item.id, source_item.amount)),
+            ItemPass::Execute if is_transfer => {
+                self.chunk.transfers.push(planner.transfer(source_item, sent_item.id))
+            }
+            ItemPass::Execute => self.chunk.loan_operations.push(planner.loan_command(
+                source_item,
+                sent_item.id,
+                source_item.amount,
+            )),
             ItemPass::Hold => self.chunk.transfers.push(planner.hold(source_item, sent_item.id)),
             ItemPass::Post => self.chunk.transfers.push(planner.post(source_item, sent_item.id)),
             ItemPass::Void => {
@@ -436,9 +445,13 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let is_collected = self.job.rules.collect.allows_partial_or_retry();
         let entries = std::mem::take(&mut chunk.entries).into_iter();
         let retained = entries.map(|chunk_item| match chunk_item {
-            ChunkItem::Requested(requested_ids) if results.next().flatten().is_some() => ChunkItem::Requested(requested_ids),
+            ChunkItem::Requested(requested_ids) if results.next().flatten().is_some() => {
+                ChunkItem::Requested(requested_ids)
+            }
             // The loan records the amounts collected by later attempts.
-            ChunkItem::Requested(requested_ids) if requested_ids.item.operation == Operation::Repay && is_collected => {
+            ChunkItem::Requested(requested_ids)
+                if requested_ids.item.operation == Operation::Repay && is_collected =>
+            {
                 ChunkItem::Retry(requested_ids)
             }
             ChunkItem::Requested(requested_ids) => {
@@ -465,7 +478,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         for chunk_item in entries {
             let (position, ledger, outcome) = match chunk_item {
                 ChunkItem::Decided(position, ledger, outcome) => (position, ledger, outcome),
-                ChunkItem::Retry(sent_item) => (sent_item.position, sent_item.item.ledger, self.collect(&sent_item)?),
+                ChunkItem::Retry(sent_item) => {
+                    (sent_item.position, sent_item.item.ledger, self.collect(&sent_item)?)
+                }
                 ChunkItem::Requested(sent_item) => {
                     let result = results.next().expect("a reply has one result per event");
                     let is_held_again =
@@ -495,7 +510,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         if sent_item.item.amount == DUE {
             // If the account is now empty, it may have covered only part of the amount due.
             let is_open = is_insufficient_funds(status)
-                || (is_settled && self.books.available(sent_item.item.debit, sent_item.item.loan_id)? == Some(0));
+                || (is_settled
+                    && self.books.available(sent_item.item.debit, sent_item.item.loan_id)? == Some(0));
             if self.pass == ItemPass::Execute && rule.allows_partial_or_retry() && is_open {
                 let outcome = self.collect(sent_item)?;
                 // The first attempt is the latest collection, unless more was collected since.
@@ -505,10 +521,16 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             return self.due_repayment_outcome(sent_item, status, timestamp);
         }
         match self.pass {
-            ItemPass::Execute if is_insufficient_funds(status) && sent_item.item.operation == Operation::Repay && rule.allows_partial_or_retry() => {
+            ItemPass::Execute
+                if is_insufficient_funds(status)
+                    && sent_item.item.operation == Operation::Repay
+                    && rule.allows_partial_or_retry() =>
+            {
                 return self.collect(sent_item);
             }
-            ItemPass::Hold if is_settled => return Ok(Outcome { status: ItemStatus::Held, timestamp, moved: 0 }),
+            ItemPass::Hold if is_settled => {
+                return Ok(Outcome { status: ItemStatus::Held, timestamp, moved: 0 });
+            }
             ItemPass::Execute | ItemPass::Hold | ItemPass::Post => {}
             ItemPass::Void => {
                 let batch_status = if self.job.entry.cancelled_by.is_empty() {
@@ -524,7 +546,12 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     }
 
     /// Returns the outcome of a repayment of the full amount due. The amount is read from the loan.
-    fn due_repayment_outcome(&self, sent_item: &SentItem, status: ItemStatus, timestamp: Timestamp) -> Result<Outcome, RunError> {
+    fn due_repayment_outcome(
+        &self,
+        sent_item: &SentItem,
+        status: ItemStatus,
+        timestamp: Timestamp,
+    ) -> Result<Outcome, RunError> {
         if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
             return Ok(Outcome { status: ItemStatus::NothingDue, timestamp, moved: 0 });
         }

@@ -7,7 +7,7 @@
 //! release 0.3.0. **Limits.** Memory use grows with the number of ids that occur more than once in a file.
 
 use crate::item::{FileElement, Format, Item, ItemSource};
-use crate::item_hash::{hash, instruction, full_hash};
+use crate::item_hash::{full_hash, hash, instruction};
 use crate::reason::{FileError, ItemError, Reason};
 use std::collections::HashSet;
 
@@ -48,7 +48,8 @@ impl<S: ItemSource> Disambiguator<S> {
             return;
         }
         let suffix = qualifier(item, &self.block);
-        let may_be_duplicate = |duplicates: &HashSet<u64>| duplicates.contains(&full_hash(&name, item, &self.block));
+        let may_be_duplicate =
+            |duplicates: &HashSet<u64>| duplicates.contains(&full_hash(&name, item, &self.block));
         let is_duplicate = self.shared.duplicates.as_ref().is_none_or(may_be_duplicate)
             && !self.seen_qualified.insert(match &self.shared.duplicates {
                 Some(_) => format!("{name}\0{suffix}"),
@@ -119,7 +120,11 @@ mod tests {
         let names = FileIds::new("party", "M");
         let ids: Vec<u128> = (0..).zip(&parsed).map(|(position, item)| names.item(item, position)).collect();
         let legacy_item = Item { end_to_end_id: "LOHN".to_owned(), ..Item::default() };
-        assert_eq!(ids[0], names.item(&legacy_item, 0), "the first item keeps the id that earlier releases used");
+        assert_eq!(
+            ids[0],
+            names.item(&legacy_item, 0),
+            "the first item keeps the id that earlier releases used"
+        );
         assert_ne!(ids[0], ids[1]);
         let errors: Vec<bool> = parsed.iter().map(|item| item.error.is_some()).collect();
         assert_eq!(errors, [false, false, true, false]);

@@ -11,18 +11,18 @@
 //! **Invariants.** Each day has one message id and one content, so an instruction is executed exactly once on
 //! each of its dates. A day never starts before the previous day's file has been entered.
 
-use crate::ledger::PaymentLedger;
-use crate::values::{currency_code, money, format_id};
-use crate::file_store::{FileStoreError, FileStore, Submission};
+use crate::file_store::{FileStore, FileStoreError, Submission};
 use crate::ids::FileIds;
-use crate::item::{Operation, DUE, FileElement, Item, Texts};
-use crate::open::open;
+use crate::item::{DUE, FileElement, Item, Operation, Texts};
+use crate::ledger::PaymentLedger;
 use crate::normalize_id::normalize_id;
+use crate::open::open;
 use crate::reason::{FileError, Reason};
 use crate::rules::Rules;
 use crate::run::RunError;
 pub use crate::texts::RegistrationSummary;
-use crate::texts::{InstructionTextWriter, INITIATOR, RemittanceStore};
+use crate::texts::{INITIATOR, InstructionTextWriter, RemittanceStore};
+use crate::values::{currency_code, format_id, money};
 use fen_book::batches::{BatchFile, BatchOrder, BatchStatus, Instruction, Which};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period};
@@ -57,7 +57,8 @@ pub fn register(
     (recurrence, today): (&Recurrence, Day),
 ) -> Result<RegistrationSummary, RunError> {
     let mut source = open(BufReader::new(file), rules)?;
-    let (mut summary, mut text_writer) = (RegistrationSummary::default(), InstructionTextWriter::begin(file_store.directory())?);
+    let (mut summary, mut text_writer) =
+        (RegistrationSummary::default(), InstructionTextWriter::begin(file_store.directory())?);
     let existing = books.standing_instructions(Which::All)?.found.into_iter();
     let mut existing: HashMap<String, Vec<Instruction>> =
         existing.fold(HashMap::new(), |mut existing, instruction| {
@@ -80,7 +81,8 @@ pub fn register(
         };
         let same_name = existing.entry(normalize_id(name)).or_default();
         let is_match = |existing: &&Instruction| is_same_payment(existing, &requested);
-        if let Some(existing) = same_name.iter().find(is_match).filter(|_| same_name.iter().all(|existing| existing.name != name))
+        if let Some(existing) =
+            same_name.iter().find(is_match).filter(|_| same_name.iter().all(|existing| existing.name != name))
         {
             requested.name.clone_from(&existing.name);
         }
@@ -113,17 +115,27 @@ fn is_same_payment(one: &Instruction, other: &Instruction) -> bool {
 }
 
 /// Converts an item to an instruction, or returns the reason why it cannot be one.
-fn instruction(item: &Item, recurrence: &Recurrence, rules: &Rules, today: Day) -> Result<Instruction, String> {
+fn instruction(
+    item: &Item,
+    recurrence: &Recurrence,
+    rules: &Rules,
+    today: Day,
+) -> Result<Instruction, String> {
     if let Some(error) = &item.error {
         return Err(error.to_string());
     }
     if item.operation == Operation::Disburse {
-        return Err("a loan disbursement cannot recur: only transfers and repayments can be standing instructions".to_owned());
+        return Err(
+            "a loan disbursement cannot recur: only transfers and repayments can be standing instructions"
+                .to_owned(),
+        );
     }
     if rules.needs_approval(item.control_sum()) {
-        return Err("the amount exceeds the approval threshold (release.above in the rules): submit it as a \
+        return Err(
+            "the amount exceeds the approval threshold (release.above in the rules): submit it as a \
              payment file each time, for a second person to approve"
-            .to_owned());
+                .to_owned(),
+        );
     }
     let first_on = item.on.or(recurrence.from).or_else(|| today.plus_days(1)).unwrap_or(today);
     if first_on < today {
@@ -198,7 +210,8 @@ fn enter(
     std::fs::remove_file(&path).map_err(disk_error)?;
     // No instruction that needs approval was accepted, so the day's total needs none either.
     let file = BatchFile { needs_release: false, ..inspection?.file };
-    let mut texts = |item: &Item| -> Option<Texts> { Some(remittance_store.for_instruction(item.name()?)?.texts) };
+    let mut texts =
+        |item: &Item| -> Option<Texts> { Some(remittance_store.for_instruction(item.name()?)?.texts) };
     file_store.open_stored(&file)?.rewrite_texts(&mut texts)?;
     let reply = books.registry(&BatchOrder::Enter(Box::new(file)))?;
     let status = reply.outcome.status;
@@ -210,7 +223,11 @@ fn enter(
 }
 
 fn write(out: &mut impl Write, message_id: &str, due_instructions: &[Instruction]) -> std::io::Result<()> {
-    writeln!(out, "{}", json!({"message_id": message_id, "initiator": INITIATOR, "items": due_instructions.len()}))?;
+    writeln!(
+        out,
+        "{}",
+        json!({"message_id": message_id, "initiator": INITIATOR, "items": due_instructions.len()})
+    )?;
     for instruction in due_instructions {
         let ledger = instruction.ledger.get();
         let action = if instruction.loan_id == 0 { Operation::Transfer } else { Operation::Repay };

@@ -15,24 +15,24 @@
 //! `texts/nodes.rs`.
 
 mod instructions;
+mod lookup;
 mod nodes;
 mod search;
 mod store;
-mod lookup;
 
 pub use fen_connection::{TextNodes, TextsChunk};
 pub use instructions::RegistrationSummary;
-pub(crate) use instructions::{InstructionTextWriter, INITIATOR, is_instruction_key};
-pub(crate) use nodes::{erase_on_nodes, replicate};
-pub use search::{TextSearchPage, SearchCursor, SearchTerms};
-pub(crate) use store::erase;
+pub(crate) use instructions::{INITIATOR, InstructionTextWriter, is_instruction_key};
 pub use lookup::RemittanceStore;
+pub(crate) use nodes::{erase_on_nodes, replicate};
+pub use search::{SearchCursor, SearchTerms, TextSearchPage};
+pub(crate) use store::erase;
 
 use crate::encrypted::{self, PaymentFilePart};
 use crate::format;
-use crate::frame::{FrameWriter, FrameReader};
+use crate::frame::{FrameReader, FrameWriter};
 use crate::ids::FileIds;
-use crate::item::{Operation, FileElement, Format, Item, Party, Texts};
+use crate::item::{FileElement, Format, Item, Operation, Party, Texts};
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
@@ -166,7 +166,12 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
             let party = Party { name: rest.text()?, account: rest.text()? };
             let mut texts = Texts::default();
             *if is_collection { &mut texts.creditor } else { &mut texts.debtor } = party;
-            Some(TextRecord::Block(RemittanceInfo { block_id, texts, is_collection, ..RemittanceInfo::default() }))
+            Some(TextRecord::Block(RemittanceInfo {
+                block_id,
+                texts,
+                is_collection,
+                ..RemittanceInfo::default()
+            }))
         }
         ITEM => {
             let (position, block_offset) = (rest.number()?.try_into().ok()?, rest.number()?.try_into().ok()?);
@@ -284,7 +289,11 @@ fn try_read_exact(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<bool> {
 fn length(header: [u8; 8]) -> io::Result<usize> {
     let [a, b, c, d, ..] = header;
     let length = usize::try_from(u32::from_le_bytes([a, b, c, d])).unwrap_or(usize::MAX);
-    if length > RECORD_BYTES_MAX { Err(io::Error::other("a remittance text record is corrupt")) } else { Ok(length) }
+    if length > RECORD_BYTES_MAX {
+        Err(io::Error::other("a remittance text record is corrupt"))
+    } else {
+        Ok(length)
+    }
 }
 
 #[cfg(test)]
@@ -323,14 +332,21 @@ mod tests {
             assert_eq!(found.texts.creditor, party(&number.to_string()));
         }
         assert_eq!(store.find(7).unwrap(), None);
-        let mut remittance_store = RemittanceStore::new([(file_ids.key(), directory.path().to_owned())].into());
-        let mut search = |text: &str, from| remittance_store.search(&SearchTerms::parse(text).unwrap(), &[file_ids.key()], from);
+        let mut remittance_store =
+            RemittanceStore::new([(file_ids.key(), directory.path().to_owned())].into());
+        let mut search = |text: &str, from| {
+            remittance_store.search(&SearchTerms::parse(text).unwrap(), &[file_ids.key()], from)
+        };
         let found = search("RENT 70. payer", None);
         assert_eq!(found.payments[0].0, file_ids.item(&item(70), 0), "{found:?}");
         let first = search("rent", None);
         let second = search("rent", first.next);
         assert_eq!(first.payments.len(), second.payments.len());
-        assert_eq!(second.payments[0].0, file_ids.item(&item(50), 0), "the second page resumes where the first ended");
+        assert_eq!(
+            second.payments[0].0,
+            file_ids.item(&item(50), 0),
+            "the second page resumes where the first ended"
+        );
         // A part collected on a later day is matched to its item by loan and date.
         let part = FileIds::derived(file_ids.item(&repayment, 0), "2026-03-04 1");
         let day = |text| fen_terms::Day::parse(text).unwrap();
@@ -341,10 +357,16 @@ mod tests {
         assert_eq!(collected(&mut store, 78, "2026-03-04"), None);
         let erased_id = file_ids.item(&item(70), 0);
         assert!(erase(directory.path(), file_ids, erased_id).unwrap());
-        assert!(erase(directory.path(), file_ids, erased_id).unwrap(), "erasure can be repeated for a node that was down");
+        assert!(
+            erase(directory.path(), file_ids, erased_id).unwrap(),
+            "erasure can be repeated for a node that was down"
+        );
         assert!(!erase(directory.path(), file_ids, 7).unwrap());
         assert_eq!(store.find(erased_id).unwrap(), None);
-        assert!(store.find(file_ids.item(&item(71), 0)).unwrap().is_some(), "the neighbouring record is intact");
+        assert!(
+            store.find(file_ids.item(&item(71), 0)).unwrap().is_some(),
+            "the neighbouring record is intact"
+        );
         let bytes = std::fs::read(directory.path().join(FILE_NAMES[0])).unwrap();
         assert!(!bytes.windows(8).any(|window| window == b"rent 70."), "no trace of the text remains");
     }

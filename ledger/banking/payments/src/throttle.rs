@@ -4,8 +4,8 @@
 //! Other traffic is detected when the ledger's command count grows by more than the file's own commands.
 //! Without other traffic, a file runs at full speed.
 
-use crate::ledger::BatchLimits;
 use crate::item::{FileElement, Format, ItemSource};
+use crate::ledger::BatchLimits;
 use crate::reason::FileError;
 use fen_store::background::lower_priority;
 use std::panic::resume_unwind;
@@ -126,7 +126,11 @@ mod tests {
         let capacity = BatchLimits { transfers: 1, orders: 1, chain: 1, in_flight: 12 };
         let (mut command_count, mut throttle) = (7, Throttle::new(7));
         for _ in 0..3 {
-            assert_eq!(throttle.in_flight_max(command_count, capacity), 12, "the file's own commands do not count as other traffic");
+            assert_eq!(
+                throttle.in_flight_max(command_count, capacity),
+                12,
+                "the file's own commands do not count as other traffic"
+            );
             command_count += 1;
             throttle.pause(|| command_count);
         }

@@ -52,7 +52,9 @@ impl Uploads {
     pub fn remove_expired(&self) {
         let is_expired = |path: &Path| {
             let modified = path.metadata().and_then(|metadata| metadata.modified());
-            modified.is_ok_and(|modified| SystemTime::now().duration_since(modified).is_ok_and(|age| age > RETENTION))
+            modified.is_ok_and(|modified| {
+                SystemTime::now().duration_since(modified).is_ok_and(|age| age > RETENTION)
+            })
         };
         let paths = fs::read_dir(&self.0).into_iter().flatten().flatten().map(|file| file.path());
         for path in paths.filter(|path| is_expired(path)) {

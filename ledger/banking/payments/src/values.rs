@@ -1,7 +1,7 @@
 //! Parses the values in payment files: amounts into minor units, and account identifiers into ids.
 
 use crate::reason::{ItemError, Reason};
-use fen_tabular::{AmountFormat, AmountErrorKind, folded};
+use fen_tabular::{AmountErrorKind, AmountFormat, folded};
 use fen_terms::Currency;
 use std::fmt::{self, Write as _};
 use uuid::Uuid;
@@ -135,7 +135,10 @@ impl AmountSeparators {
             Ok(minor) => Ok(minor),
             Err(_) => Err(ItemError::new(
                 Reason::AmountInvalid,
-                format!("the amount '{}' is negative; swap the debit and credit accounts instead", excerpt(text)),
+                format!(
+                    "the amount '{}' is negative; swap the debit and credit accounts instead",
+                    excerpt(text)
+                ),
             )),
         }
     }
@@ -208,8 +211,9 @@ pub fn id(text: &str) -> Option<u128> {
 /// # Errors
 /// Returns AC01 if the text is not a valid IBAN.
 pub fn iban_account(text: &str) -> Result<u128, ItemError> {
-    let invalid =
-        |message: &str| Err(ItemError::new(Reason::AccountIncorrect, format!("'{}' {message}", excerpt(text))));
+    let invalid = |message: &str| {
+        Err(ItemError::new(Reason::AccountIncorrect, format!("'{}' {message}", excerpt(text))))
+    };
     if text.len() < 15
         || text.len() > 34
         || !text.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit())
@@ -233,8 +237,11 @@ pub fn iban_account(text: &str) -> Result<u128, ItemError> {
 /// Returns the account id for a loosely formatted IBAN: in lower case, with any spaces or hyphens between
 /// groups, or prefixed with the word IBAN. Returns `None` if it is not valid.
 pub fn lenient_iban(text: &str) -> Option<u128> {
-    let normalized: String =
-        text.chars().filter(|character| !is_iban_separator(*character)).collect::<String>().to_ascii_uppercase();
+    let normalized: String = text
+        .chars()
+        .filter(|character| !is_iban_separator(*character))
+        .collect::<String>()
+        .to_ascii_uppercase();
     let number = normalized.strip_prefix("IBAN").map_or(&*normalized, |rest| rest.trim_start_matches(':'));
     iban_account(number).ok()
 }

@@ -7,7 +7,7 @@ mod golden;
 
 use fen_book::batches::Acceptance;
 use fen_payments::check::{CheckedFile, check};
-use fen_payments::item::{Operation, FileElement, Item};
+use fen_payments::item::{FileElement, Item, Operation};
 use fen_payments::open::open;
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::rules::Rules;
@@ -96,7 +96,11 @@ fn oldest_message_versions_parse_identically() {
     assert_eq!(items(&first, &rules), items(&plain(), &rules));
     assert_eq!(validate(&first).unwrap().format.name(), "pain.001.001.03");
     let with_newer_element = first.replacen("</EndToEndId>", "</EndToEndId><UETR>x</UETR>", 1);
-    assert!(rejection(&with_newer_element).message.contains("<UETR> must not stand here"), "{}", rejection(&with_newer_element));
+    assert!(
+        rejection(&with_newer_element).message.contains("<UETR> must not stand here"),
+        "{}",
+        rejection(&with_newer_element)
+    );
 
     let debit = "<?xml version=\"1.0\"?><Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:pain.008.001.02\">\
         <CstmrDrctDbtInitn><GrpHdr><MsgId>D-1</MsgId><CreDtTm>2026-03-02T10:00:00</CreDtTm><NbOfTxs>1</NbOfTxs>\
@@ -273,10 +277,17 @@ fn unknown_column_rejects_the_file() {
 #[test]
 fn invalid_json_line_is_rejected_with_location() {
     let item = r#"{"id": "a", "act": "transfer", "amount": "1.50", "currency": "CNY"}"#;
-    let duplicated = rejection(&format!("{item}\n{}\n", item.replace("\"id\"", "\"amount\": \"9.50\", \"id\"")));
-    assert_eq!((duplicated.location.as_str(), duplicated.message.as_str()), ("line 2", "'amount' stands there twice"));
+    let duplicated =
+        rejection(&format!("{item}\n{}\n", item.replace("\"id\"", "\"amount\": \"9.50\", \"id\"")));
+    assert_eq!(
+        (duplicated.location.as_str(), duplicated.message.as_str()),
+        ("line 2", "'amount' stands there twice")
+    );
     let broken = rejection(&format!("{item}\n\n{{\"id\": \"b\", 7}}\n"));
-    assert_eq!((broken.location.as_str(), broken.message.as_str()), ("line 3, column 13", "key must be a string"));
+    assert_eq!(
+        (broken.location.as_str(), broken.message.as_str()),
+        ("line 3, column 13", "key must be a string")
+    );
     let truncated = rejection(&format!("{item}\n{{\"id\"\n"));
     assert_eq!(truncated.location, "line 2, column 5");
 }

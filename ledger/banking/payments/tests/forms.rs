@@ -114,13 +114,17 @@ fn ambiguous_values_are_rejected_with_a_reason() {
     let day = CSV.replace("2026-12-21", "02/03/2026");
     let error = items(day.as_bytes(), "").unwrap_err();
     assert!(
-        error.message.contains("'02/03/2026' may begin with the day") && error.help.unwrap().contains("dates =")
+        error.message.contains("'02/03/2026' may begin with the day")
+            && error.help.unwrap().contains("dates =")
     );
     // A spreadsheet's total row also sums the account numbers.
     let total = format!("{CSV}Total,transfer,2,2003,3234.50,CNY,,\n");
     assert!(errors(&total)[0].contains("calls itself a total"), "{:?}", errors(&total));
     let total_error = items(format!("{CSV}Total,,,,3234.60,,,\n").as_bytes(), "").unwrap_err();
-    assert_eq!(total_error.to_string(), "line 4: the total says 3234.60, the rows above come to 3234.50 (AM10)");
+    assert_eq!(
+        total_error.to_string(),
+        "line 4: the total says 3234.60, the rows above come to 3234.50 (AM10)"
+    );
     let encoding_error = items(&windows_1252(CSV), "").unwrap_err();
     assert!(encoding_error.help.unwrap().contains("encoding = \"windows-1252\""));
 }

@@ -8,7 +8,7 @@ mod affix;
 mod number;
 mod separators;
 
-pub use separators::{Separators, SeparatorDetector};
+pub use separators::{SeparatorDetector, Separators};
 
 use affix::Affixes;
 use number::ParsedNumber;
@@ -211,7 +211,8 @@ mod tests {
     const INFERRED: AmountFormat = AmountFormat::of(2);
     const POINT: AmountFormat = AmountFormat { decimal: Some('.'), ..INFERRED };
     const COMMA: AmountFormat = AmountFormat { decimal: Some(','), thousands: Some('.'), ..INFERRED };
-    const THREE_DECIMALS: AmountFormat = AmountFormat { decimals: 3, decimal: Some(','), thousands: Some(' '), ..INFERRED };
+    const THREE_DECIMALS: AmountFormat =
+        AmountFormat { decimals: 3, decimal: Some(','), thousands: Some(' '), ..INFERRED };
     const NO_DECIMALS: AmountFormat = AmountFormat::of(0);
 
     #[test]
@@ -309,7 +310,10 @@ mod tests {
             ("7,25 H", 725),
         ] {
             assert_eq!(marked.read(text), Ok(minor), "{text}");
-            assert_eq!(INFERRED.read(text).map_err(|error| error.kind), Err(AmountErrorKind::UnexpectedMarker));
+            assert_eq!(
+                INFERRED.read(text).map_err(|error| error.kind),
+                Err(AmountErrorKind::UnexpectedMarker)
+            );
         }
         assert_eq!(marked.read("-7.25 CR").map_err(|error| error.kind), Err(AmountErrorKind::MultipleSigns));
     }
@@ -317,7 +321,8 @@ mod tests {
     #[test]
     fn ambiguous_and_invalid_amounts_are_rejected() {
         use AmountErrorKind::{
-            MisplacedDecimalSeparator, Ambiguous, Empty, Grouping, TooManyDecimals, NotANumber, Scientific, MultipleSigns,
+            Ambiguous, Empty, Grouping, MisplacedDecimalSeparator, MultipleSigns, NotANumber, Scientific,
+            TooManyDecimals,
         };
         let (point, comma) = (SeparatorName('.'), SeparatorName(','));
         for (format, text, kind) in [

@@ -57,8 +57,13 @@ pub fn confusable_hint(text: &str, offset: usize) -> Option<String> {
     if line.trim_start().starts_with("```") {
         return Some("lines with ``` are code fences from a chat or document: remove them".to_owned());
     }
-    let (character, description) = line.chars().find_map(|character| describe_confusable(character).map(|description| (character, description)))?;
-    Some(format!("this line contains {description} (U+{:04X}): replace it with plain ASCII", u32::from(character)))
+    let (character, description) = line
+        .chars()
+        .find_map(|character| describe_confusable(character).map(|description| (character, description)))?;
+    Some(format!(
+        "this line contains {description} (U+{:04X}): replace it with plain ASCII",
+        u32::from(character)
+    ))
 }
 
 /// Describes a character that is easily mistaken for another.
@@ -114,7 +119,10 @@ mod tests {
             b"# a\n# b\ncolumn = \"W\xe4hrung, Stra\xdfe\"\n",
             "line 3: the text is not UTF-8 (it looks like windows-1252)",
         );
-        assert_error_contains("a = 1\ncolumn = \u{201c}x\u{201d}\n".as_bytes(), "there is a typographic quote (U+201C)");
+        assert_error_contains(
+            "a = 1\ncolumn = \u{201c}x\u{201d}\n".as_bytes(),
+            "there is a typographic quote (U+201C)",
+        );
         assert_error_contains("column\u{a0}= \"x\"\n".as_bytes(), "a space that does not break (U+00A0)");
         assert_error_contains("column\u{ff1d}\"x\"\n".as_bytes(), "a full-width sign (U+FF1D)");
         assert_error_contains(b"```toml\ncolumn = \"x\"\n```\n", "take them away");

@@ -40,10 +40,10 @@ mod spreadsheet;
 mod table;
 mod text;
 
-pub use amount::{AmountError, AmountFormat, AmountErrorKind, Separators, SeparatorDetector};
-pub use document::{from_toml, confusable_hint, read_document, read_document_file};
+pub use amount::{AmountError, AmountErrorKind, AmountFormat, SeparatorDetector, Separators};
+pub use document::{confusable_hint, from_toml, read_document, read_document_file};
 pub use name::{folded, is_total_label, same_name, tidy};
 pub use number::{IntegerFormat, is_scientific_notation, padded, plain_number, strip_leading_zeros};
 pub use spreadsheet::as_text_cell;
-pub use table::{AmbiguousColumnError, HeaderRow, Table, TableError, TableConfig, TableRow};
+pub use table::{AmbiguousColumnError, HeaderRow, Table, TableConfig, TableError, TableRow};
 pub use text::{EncodingError, NotTextError, TextEncoding, TextReader};

@@ -112,7 +112,8 @@ impl<R> CountedLines<R> {
     }
 
     fn retain(&mut self, text: &[u8]) {
-        let consumed = usize::try_from(self.record_offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
+        let consumed =
+            usize::try_from(self.record_offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
         let consumed = consumed.min(self.retained.len());
         self.retained.drain(..consumed);
         self.retained_offset += consumed as u64;
@@ -128,7 +129,8 @@ impl<R> CountedLines<R> {
         let mut index = 0;
         while index < text.len() {
             if self.is_between_lines {
-                let line_endings = text[index..].iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count();
+                let line_endings =
+                    text[index..].iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count();
                 text[index..index + line_endings].iter().for_each(|byte| self.count.end(*byte));
                 index += line_endings;
                 if index == text.len() {

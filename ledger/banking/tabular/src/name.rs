@@ -34,7 +34,8 @@ pub fn tidy(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
     }
-    let plain = |character: char| if character.is_whitespace() && !character.is_ascii() { ' ' } else { character };
+    let plain =
+        |character: char| if character.is_whitespace() && !character.is_ascii() { ' ' } else { character };
     let normalized: String = text.nfc().filter(|character| !is_invisible(*character)).map(plain).collect();
     if normalized == text { Cow::Borrowed(text) } else { Cow::Owned(normalized) }
 }

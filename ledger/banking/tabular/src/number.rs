@@ -30,9 +30,12 @@ pub fn plain_number(text: &str) -> Option<(Cow<'_, str>, IntegerFormat)> {
         return None;
     }
     let mut groups = text.split(separator);
-    let has_leading_group = groups.next().is_some_and(|leading_group| (1..=3).contains(&leading_group.len()) && is_digits(leading_group));
-    let is_grouped =
-        has_leading_group && !text.starts_with('0') && groups.all(|group| group.len() == 3 && is_digits(group));
+    let has_leading_group = groups
+        .next()
+        .is_some_and(|leading_group| (1..=3).contains(&leading_group.len()) && is_digits(leading_group));
+    let is_grouped = has_leading_group
+        && !text.starts_with('0')
+        && groups.all(|group| group.len() == 3 && is_digits(group));
     is_grouped.then(|| (Cow::Owned(text.replace(separator, "")), IntegerFormat::Grouped(separator)))
 }
 
@@ -68,7 +71,10 @@ mod tests {
             (strip_leading_zeros("0001"), strip_leading_zeros("000"), strip_leading_zeros("1")),
             (Some("1"), Some("0"), None)
         );
-        assert_eq!((strip_leading_zeros("00a"), strip_leading_zeros("0"), strip_leading_zeros("0,5")), (None, None, None));
+        assert_eq!(
+            (strip_leading_zeros("00a"), strip_leading_zeros("0"), strip_leading_zeros("0,5")),
+            (None, None, None)
+        );
         assert_eq!((padded("17", 4).as_deref(), padded("17", 2), padded("x", 4)), (Some("0017"), None, None));
     }
 

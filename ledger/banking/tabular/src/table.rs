@@ -147,7 +147,8 @@ impl std::fmt::Display for AmbiguousColumnError {
             return write!(f, "'{name}' matches any of {found:?}; spell it exactly as in the file");
         }
         let numbers: Vec<String> = positions.iter().map(usize::to_string).collect();
-        let times = if positions.len() == 2 { "twice".to_owned() } else { format!("{} times", positions.len()) };
+        let times =
+            if positions.len() == 2 { "twice".to_owned() } else { format!("{} times", positions.len()) };
         write!(
             f,
             "'{name}' appears in the header {times}; select the column by its number: {}",
@@ -285,7 +286,8 @@ impl<R: Read> Table<R> {
             (0..self.header.len()).filter(|column| is_match(&self.header[*column])).collect()
         };
         let exact = matching(&|header_name| header_name == name.trim());
-        let found = if exact.is_empty() { matching(&|header_name| same_name(header_name, name)) } else { exact };
+        let found =
+            if exact.is_empty() { matching(&|header_name| same_name(header_name, name)) } else { exact };
         if let [] | [_] = found[..] {
             return Ok(found.first().copied());
         }
@@ -412,7 +414,10 @@ mod tests {
     use super::*;
 
     fn config(columns: &[&str]) -> TableConfig {
-        TableConfig { columns: columns.iter().map(|name| (*name).to_owned()).collect(), ..TableConfig::default() }
+        TableConfig {
+            columns: columns.iter().map(|name| (*name).to_owned()).collect(),
+            ..TableConfig::default()
+        }
     }
 
     /// Returns the line and first two cells of each row, or its error.

@@ -250,7 +250,10 @@ impl<R: Read> TextReader<R> {
             self.input.drain(..length);
         }
         let utf_16_encoding = bom.map(|(encoding, _)| encoding).or_else(|| detect_utf_16(&self.input));
-        let configured = self.configured.map(|configured| configured.0).filter(|configured| !configured.is_ascii_compatible());
+        let configured = self
+            .configured
+            .map(|configured| configured.0)
+            .filter(|configured| !configured.is_ascii_compatible());
         self.decoder = utf_16_encoding.or(configured).map(Encoding::new_decoder_without_bom_handling);
     }
 
@@ -374,7 +377,10 @@ mod tests {
         for configured in [None, Some("utf-8"), Some("latin-1"), Some("gb18030")] {
             assert_eq!(read(format!("\u{feff}{TEXT}").as_bytes(), configured).as_deref(), Ok(TEXT));
             for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-                assert_eq!(read(&utf_16(&format!("\u{feff}{TEXT}"), to_bytes), configured).as_deref(), Ok(TEXT));
+                assert_eq!(
+                    read(&utf_16(&format!("\u{feff}{TEXT}"), to_bytes), configured).as_deref(),
+                    Ok(TEXT)
+                );
                 assert_eq!(read(&utf_16(TEXT, to_bytes), configured).as_deref(), Ok(TEXT));
             }
         }
@@ -470,9 +476,11 @@ mod tests {
             }
         }
         let utf_16_bytes = utf_16("\u{feff}ja\n", u16::to_le_bytes);
-        for chunks in
-            [vec!["ja\n\u{e4}".into()], vec![utf_16_bytes.clone()], vec![utf_16_bytes[..1].to_vec(), utf_16_bytes[1..].to_vec()]]
-        {
+        for chunks in [
+            vec!["ja\n\u{e4}".into()],
+            vec![utf_16_bytes.clone()],
+            vec![utf_16_bytes[..1].to_vec(), utf_16_bytes[1..].to_vec()],
+        ] {
             let mut reader = TextReader::interactive(Chunks(chunks), None);
             let mut line = [0; 3];
             reader.read_exact(&mut line).unwrap();

@@ -3,7 +3,7 @@
 pub use fen_json::agreement_reply::{DepositResponse, HoldResponse, RuleResponse};
 
 use fen_book::AccountId;
-use fen_connection::{ConnectionError, Connection, question};
+use fen_connection::{Connection, ConnectionError, question};
 
 /// The spending rule and holds of an account.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -18,7 +18,10 @@ pub struct SpendingRestrictions {
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
-pub fn deposit(connection: &dyn Connection, account: AccountId) -> Result<Option<DepositResponse>, ConnectionError> {
+pub fn deposit(
+    connection: &dyn Connection,
+    account: AccountId,
+) -> Result<Option<DepositResponse>, ConnectionError> {
     match connection.run_report(question::Deposits(vec![account])) {
         Err(ConnectionError::Rejected(_)) => Ok(None),
         result => Ok(result?.pop().flatten()),
@@ -29,10 +32,16 @@ pub fn deposit(connection: &dyn Connection, account: AccountId) -> Result<Option
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
-pub fn spending_restrictions(connection: &dyn Connection, account: AccountId) -> Result<SpendingRestrictions, ConnectionError> {
+pub fn spending_restrictions(
+    connection: &dyn Connection,
+    account: AccountId,
+) -> Result<SpendingRestrictions, ConnectionError> {
     let agreement = match connection.run_report(question::Rules(vec![account])) {
         Err(ConnectionError::Rejected(_)) => None,
         result => result?.pop().flatten(),
     };
-    Ok(agreement.map_or_else(SpendingRestrictions::default, |agreement| SpendingRestrictions { rule: agreement.rule, holds: agreement.holds }))
+    Ok(agreement.map_or_else(SpendingRestrictions::default, |agreement| SpendingRestrictions {
+        rule: agreement.rule,
+        holds: agreement.holds,
+    }))
 }

@@ -51,7 +51,10 @@ impl<'b> DecisionService<'b> {
         // Consent withdrawals are stored on the customer's shard.
         let is_sharded = || recorder.connection.shards().is_some_and(|shards| shards > 1);
         if case.account.is_none() && !case.shared.is_empty() && is_sharded() {
-            return Some(("account", "is missing: the ledger needs it to check whether consent was withdrawn"));
+            return Some((
+                "account",
+                "is missing: the ledger needs it to check whether consent was withdrawn",
+            ));
         }
         recorder.missing_field(case)
     }

@@ -3,7 +3,7 @@
 
 use crate::loan::LoanResponse;
 use fen_book::Transfer;
-use fen_connection::{ConnectionError, Connection, question};
+use fen_connection::{Connection, ConnectionError, question};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Account, AccountId, AccountSearch, Code, Direction, LoanId, Period, TransferSearch};
 
@@ -61,7 +61,10 @@ pub enum Unsettled {
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
-pub fn unsettled(connection: &dyn Connection, accounts: &[Account]) -> Result<Option<Unsettled>, ConnectionError> {
+pub fn unsettled(
+    connection: &dyn Connection,
+    accounts: &[Account],
+) -> Result<Option<Unsettled>, ConnectionError> {
     let has_money = |account: &&Account| {
         account.debits_posted != account.credits_posted
             || !account.debits_pending.is_zero()
@@ -83,7 +86,10 @@ pub fn unsettled(connection: &dyn Connection, accounts: &[Account]) -> Result<Op
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
-pub fn recent_disbursements(connection: &dyn Connection, limit: u32) -> Result<Vec<Transfer>, ConnectionError> {
+pub fn recent_disbursements(
+    connection: &dyn Connection,
+    limit: u32,
+) -> Result<Vec<Transfer>, ConnectionError> {
     let search = TransferSearch {
         code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
         // The results also include transfers between a loan's control accounts.
@@ -98,7 +104,10 @@ pub fn recent_disbursements(connection: &dyn Connection, limit: u32) -> Result<V
 }
 
 /// Returns the loans disbursed to an account, in the order of their first draws.
-fn loans_disbursed_to(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanId>, ConnectionError> {
+fn loans_disbursed_to(
+    connection: &dyn Connection,
+    account: &Account,
+) -> Result<Vec<LoanId>, ConnectionError> {
     let search = TransferSearch {
         credit_account_id: Some(account.id),
         code: Bounds::only(Code::new(DISBURSEMENT_CODE)),

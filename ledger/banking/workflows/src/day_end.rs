@@ -3,12 +3,12 @@
 //!
 //! If interrupted at any point, the same call resumes the work and produces the same ledger state.
 
-use crate::files::{Due, PaymentFiles, FilesError, LoadedRules};
+use crate::files::{Due, FilesError, LoadedRules, PaymentFiles};
 use fen_book::BusinessDate;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::status::LoanStatus;
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 
 /// The progress or final result of a day-end run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -96,9 +96,9 @@ fn chunk(connection: &dyn Connection, through: BusinessDate) -> Result<DayEndRep
         LoanReply::Product(outcome) => {
             Err(ConnectionError::Rejected(format!("the day was not closed: {}", outcome.status.name())))
         }
-        LoanReply::Orders(_) => {
-            Err(ConnectionError::Unreachable("unexpected response from the ledger to a day-end command".to_owned()))
-        }
+        LoanReply::Orders(_) => Err(ConnectionError::Unreachable(
+            "unexpected response from the ledger to a day-end command".to_owned(),
+        )),
     }
 }
 

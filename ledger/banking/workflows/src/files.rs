@@ -9,7 +9,7 @@ mod remaining_work;
 mod standing;
 
 pub use error::FilesError;
-pub use fen_payments::standing::{RegistrationSummary, Recurrence};
+pub use fen_payments::standing::{Recurrence, RegistrationSummary};
 pub use remaining_work::is_runnable;
 
 use crate::first_day;
@@ -18,20 +18,21 @@ use fen_book::batches::{
 };
 use fen_book::{AccountId, BusinessDate, EVENTS_MAX};
 use fen_connection::TextNodes;
-use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _, known_accounts};
 use fen_payments::booking_dates::MovedItems;
 use fen_payments::file_store::{
-    FileStoreError, FileStore, FileInspection, Submission, content_of_new, erase_everywhere, inspect as look_at, format_sum,
+    FileInspection, FileStore, FileStoreError, Submission, content_of_new, erase_everywhere, format_sum,
+    inspect as look_at,
 };
-use fen_payments::legacy_accounts::ResolvingSource;
 use fen_payments::item::{Item, ItemSource};
+use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _, known_accounts};
+use fen_payments::legacy_accounts::ResolvingSource;
 use fen_payments::preview::{Rejections, preview};
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::{self, Duplicates};
 use fen_payments::report::{lines, status_report};
 use fen_payments::rules::Rules;
 use fen_payments::run::RunResult;
-use fen_payments::texts::{RemittanceStore, RemittanceInfo};
+use fen_payments::texts::{RemittanceInfo, RemittanceStore};
 use fen_payments::uploads;
 use fen_terms::Day;
 use remaining_work::needs_outcome_fetch;
@@ -248,16 +249,29 @@ impl<'b> PaymentFiles<'b> {
     ) -> Result<Submission<'s>, FilesError> {
         let today = self.business_date()?.unwrap_or(loaded_rules.now().0);
         let chain_max = self.books.batch_limits().chain;
-        Ok(Submission { by: submitted_by, message_id, today, now: loaded_rules.now(), chain_max, only_new: false })
+        Ok(Submission {
+            by: submitted_by,
+            message_id,
+            today,
+            now: loaded_rules.now(),
+            chain_max,
+            only_new: false,
+        })
     }
 
     /// Performs a dry run of submitting a file.
     ///
     /// # Errors
     /// Returns an error if the whole file would be rejected or a ledger request fails.
-    pub fn check(&self, path: &Path, loaded_rules: &LoadedRules, message_id: Option<&str>) -> Result<Check, FilesError> {
+    pub fn check(
+        &self,
+        path: &Path,
+        loaded_rules: &LoadedRules,
+        message_id: Option<&str>,
+    ) -> Result<Check, FilesError> {
         let (rules, submission) = (&loaded_rules.rules, self.submission(loaded_rules, "", message_id)?);
-        let mut inspection = look_at(path, rules, &submission, &mut |bytes| self.notify(FileEvent::Read(bytes)))?;
+        let mut inspection =
+            look_at(path, rules, &submission, &mut |bytes| self.notify(FileEvent::Read(bytes)))?;
         if self.business_date()?.is_none() {
             inspection = inspection.for_new_ledger(rules);
             check_first_date(&inspection, submission.now.0)?;
@@ -332,7 +346,8 @@ impl<'b> PaymentFiles<'b> {
                 self.skip_duplicates(&inspection, is_new)?
             }
             DuplicatePolicy::PayOnlyNew => {
-                let count = self.store.open_stored(&inspection.file)?.count_duplicates(inspection.file.items)?;
+                let count =
+                    self.store.open_stored(&inspection.file)?.count_duplicates(inspection.file.items)?;
                 Duplicates { count, ..Duplicates::default() }
             }
             DuplicatePolicy::Hold | DuplicatePolicy::PayAgain => Duplicates::default(),
@@ -375,8 +390,7 @@ impl<'b> PaymentFiles<'b> {
                 )
             }
             Ok(_) if inspection.file.acceptance != Acceptance::Items => {
-                let message =
-                    "the file is all-or-nothing, and earlier files already paid some of its items";
+                let message = "the file is all-or-nothing, and earlier files already paid some of its items";
                 Some(
                     FileError::of(Reason::Duplicate, "group header", message)
                         .help("send the new payments in a separate file"),
@@ -463,7 +477,8 @@ impl<'b> PaymentFiles<'b> {
         if is_runnable(entry) || needs_outcome_fetch(&self.store, entry)? {
             let stored = self.store.find(entry)?;
             let (day, _) = now(&stored.rules);
-            let mut on_progress = |progress: &BatchProgress| self.notify(FileEvent::Progress(&entry.file, progress));
+            let mut on_progress =
+                |progress: &BatchProgress| self.notify(FileEvent::Progress(&entry.file, progress));
             finished = Some(stored.execute(&self.books, entry, day, &mut on_progress)?);
         }
         if self.is_stored_locally(entry) {
@@ -532,7 +547,9 @@ impl<'b> PaymentFiles<'b> {
             Err(error) if self.nodes.is_none() => return Err(error.into()),
             Err(_not_local) => false,
         };
-        let Some(nodes) = &self.nodes else { return Ok(EraseResult { existed: erased_locally, missing: Vec::new() }) };
+        let Some(nodes) = &self.nodes else {
+            return Ok(EraseResult { existed: erased_locally, missing: Vec::new() });
+        };
         let (missing, erased_on_nodes) = erase_everywhere(nodes, entry, item.as_ref())?;
         Ok(EraseResult { existed: erased_locally || erased_on_nodes, missing })
     }
@@ -577,7 +594,9 @@ impl<'b> PaymentFiles<'b> {
 
 /// Rejects a loan file that would give a new ledger a first business date that looks mistyped.
 fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), FilesError> {
-    let Some(message) = inspection.starts_on.and_then(|first| first_day::implausibility(first, today)) else { return Ok(()) };
+    let Some(message) = inspection.starts_on.and_then(|first| first_day::implausibility(first, today)) else {
+        return Ok(());
+    };
     let error = FileError::of(Reason::DateInvalid, "", message).help("check the years in the loans' dates");
     Err(FileStoreError::Rejected(error).into())
 }
@@ -585,7 +604,8 @@ fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), Files
 /// Builds the error for a file whose message id is already in use.
 fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileError {
     if known.file.content == inspection.file.content {
-        let describe = |file: &BatchFile| format!("{} items totalling {}", file.items, format_sum(file, file.sum));
+        let describe =
+            |file: &BatchFile| format!("{} items totalling {}", file.items, format_sum(file, file.sum));
         let (registered, found) = (describe(&known.file), describe(&inspection.file));
         let message = format!("the file was registered with {registered}, but now has {found}");
         return FileError::of(Reason::ControlSumWrong, "", message)
@@ -628,5 +648,6 @@ pub fn reason(written: Option<RemittanceInfo>, is_credit: bool) -> Option<String
     let all = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
     let all = on_one_line(&all);
     let truncated: String = all.chars().take(REASON_CHARACTERS_MAX).collect();
-    Some(if truncated.len() < all.len() { truncated + "..." } else { truncated }).filter(|reason| !reason.is_empty())
+    Some(if truncated.len() < all.len() { truncated + "..." } else { truncated })
+        .filter(|reason| !reason.is_empty())
 }

@@ -14,8 +14,11 @@ pub fn implausibility(first: Day, today: Day) -> Option<String> {
     let is_near = (-DAYS_AT_ONCE_MAX..=DAYS_AHEAD_MAX).contains(&ahead);
     let direction = if ahead > 0 { "after" } else { "before" };
     (!is_near).then(|| {
-        format!("the ledger has no business date yet, and {first} would be its first: that is {} days \
-             {direction} today, {today}", ahead.abs())
+        format!(
+            "the ledger has no business date yet, and {first} would be its first: that is {} days \
+             {direction} today, {today}",
+            ahead.abs()
+        )
     })
 }
 

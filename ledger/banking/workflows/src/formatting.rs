@@ -21,7 +21,8 @@ pub fn decimals(ledger: u32) -> u8 {
 pub fn amount(text: &str, ledger: u32) -> Option<u128> {
     let decimals = decimals(ledger);
     // `2.000` means two thousand in some locales.
-    let is_unambiguous = text.split_once('.').is_none_or(|(_, fraction)| fraction.len() <= usize::from(decimals));
+    let is_unambiguous =
+        text.split_once('.').is_none_or(|(_, fraction)| fraction.len() <= usize::from(decimals));
     Money::parse(text, decimals).filter(|_| is_unambiguous).map(Money::get)
 }
 

@@ -9,14 +9,14 @@ use fen_book::clearing::{POSTING_STEPS, step_id};
 use fen_book::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use fen_book::reversal::returned_payment;
 use fen_book::{AccountId, Balances, BusinessDate, TransferId};
-use fen_connection::{ConnectionError, Connection, question};
+use fen_connection::{Connection, ConnectionError, question};
 use fen_deposits::{
-    Deposit, DepositTerms, Movement, InterestBreakdown, RunningDeposit, TakenBack, PostingKind, interest_with_taken_back,
-    breakdown_with_reversals,
+    Deposit, DepositTerms, InterestBreakdown, Movement, PostingKind, RunningDeposit, TakenBack,
+    breakdown_with_reversals, interest_with_taken_back,
 };
 use fen_json::deposit_terms::parse_terms;
 use fen_ledger::statement::LINES_MAX;
-use fen_ledger::{Direction, Period, StatementQuery, StatementLine};
+use fen_ledger::{Direction, Period, StatementLine, StatementQuery};
 use fen_terms::{Currency, Day};
 use std::collections::BTreeMap;
 
@@ -93,8 +93,11 @@ fn read(
     account: AccountId,
     value_date_override: Option<(TransferId, Day)>,
 ) -> Result<DepositHistory, InterestError> {
-    let view =
-        books.run_report(question::Deposits(vec![account]))?.pop().flatten().ok_or(InterestError::NotADeposit)?;
+    let view = books
+        .run_report(question::Deposits(vec![account]))?
+        .pop()
+        .flatten()
+        .ok_or(InterestError::NotADeposit)?;
     let ledger = books.account(account)?.map_or(0, |account| account.ledger.get());
     let currency = Currency::from_number(ledger)
         .ok_or_else(|| InterestError::Terms(format!("ledger {ledger} is not a currency")))?;
@@ -231,7 +234,9 @@ fn movements(
     let (mut paid, mut reversals): (BTreeMap<u128, (Day, i128)>, _) = (BTreeMap::new(), Vec::new());
     let (mut after, mut carried_balance) = (None, None);
     loop {
-        let Some((page, next)) = books.statement(request, after)? else { return Err(InterestError::NotADeposit) };
+        let Some((page, next)) = books.statement(request, after)? else {
+            return Err(InterestError::NotADeposit);
+        };
         if let Some(error) = page.faults.first() {
             return Err(InterestError::Terms(format!("cannot read the complete history: {error}")));
         }
@@ -252,7 +257,8 @@ fn movements(
                 continue;
             }
             let value_date = value_dates.get(&line.transfer.id.get()).copied();
-            let value_on = value_date.unwrap_or_else(|| default_value_date(deposit, line, booked_on)).max(opened_on);
+            let value_on =
+                value_date.unwrap_or_else(|| default_value_date(deposit, line, booked_on)).max(opened_on);
             let sum = by_day.entry(value_on).or_default();
             *sum = sum.saturating_add(amount);
             if let Some(payment) = returned_payment(&line.transfer) {

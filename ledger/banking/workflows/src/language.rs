@@ -200,7 +200,8 @@ mod tests {
             (0, "zero and 0/100 CNY", "人民币零元整"),
             (2_178, "twenty-one and 78/100 CNY", "人民币贰拾壹元柒角捌分"),
         ] {
-            let spelled = [Language::English, Language::Chinese].map(|language| language.spell_amount(156, minor));
+            let spelled =
+                [Language::English, Language::Chinese].map(|language| language.spell_amount(156, minor));
             assert_eq!(spelled, [english, chinese], "{minor}");
         }
         assert_eq!(Language::English.spell_amount(392, 1_015), "one thousand fifteen JPY");

@@ -4,7 +4,7 @@ use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::LoanOrder;
 use fen_book::{Outcome, Reply, Transfer};
-use fen_connection::{ConnectionError, Connection};
+use fen_connection::{Connection, ConnectionError};
 use fen_ledger::Body;
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -61,7 +61,8 @@ pub fn execute(books: &dyn Connection, order: &Value) -> Result<CommandOutcome, 
     let field_error = |field, reason| OrderError::Field { field, reason };
     // Validated here, so that an invalid field gives the same error for local and remote ledgers.
     let json = fen_json::parse(&line).map_err(|error| field_error(String::new(), error.to_string()))?;
-    let order = fen_json::command::parse_command(&json).map_err(|error| field_error(error.field, error.reason))?;
+    let order =
+        fen_json::command::parse_command(&json).map_err(|error| field_error(error.field, error.reason))?;
     let reply = books.execute_parsed(&line, order)?;
     let reply: Value =
         serde_json::from_str(&reply).map_err(|error| OrderError::InvalidResponse(error.to_string()))?;
@@ -98,7 +99,10 @@ pub fn execute_loan_command(books: &dyn Connection, order: LoanOrder) -> Result<
 ///
 /// # Errors
 /// Same as [`execute`].
-pub fn execute_agreement_command(books: &dyn Connection, order: AgreementOrder) -> Result<CommandOutcome, OrderError> {
+pub fn execute_agreement_command(
+    books: &dyn Connection,
+    order: AgreementOrder,
+) -> Result<CommandOutcome, OrderError> {
     let command = AgreementCommand::Orders(vec![order]).encode();
     let Reply::Agreements(outcomes) = books.execute(Body::Agreements(command))? else {
         return Err(unexpected_response());

@@ -3,7 +3,7 @@
 //! **Invariant.** Every follow-up to a payment or reservation has an id derived from the original's id, so it
 //! executes once regardless of how often or by which client it is requested.
 
-use crate::order::{OrderError, CommandOutcome, execute_agreement_command, pay};
+use crate::order::{CommandOutcome, OrderError, execute_agreement_command, pay};
 use fen_accounting::{AccountingError, exchange};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::{ACCRUED_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
@@ -15,7 +15,7 @@ use fen_book::reversal::{TRIES_MAX, further_reversal_id, takes_back};
 use fen_book::{
     AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
-use fen_connection::{ConnectionError, Connection, question};
+use fen_connection::{Connection, ConnectionError, question};
 use fen_payments::ids::{FileIds, reversal};
 
 /// The default payment code.
@@ -174,8 +174,10 @@ fn irreversible_reason(payment: &Transfer) -> Option<&'static str> {
         ACCRUED_CODE | DISCOUNT_CODE => {
             "this is a day-end accrual: it is calculated from the terms, and each day-end updates it"
         }
-        _ => "the ledger posted this automatically, as the terms require: refund an amount with a \
-             separate payment",
+        _ => {
+            "the ledger posted this automatically, as the terms require: refund an amount with a \
+             separate payment"
+        }
     })
 }
 
@@ -233,7 +235,11 @@ mod tests {
             let payment = Transfer { id: TransferId::new(7), code: Code::new(code), ..Transfer::default() };
             let generated = Transfer { id: TransferId::new(u128::MAX << 64 | 7), ..payment };
             assert!(irreversible_reason(&generated).is_some(), "{code}");
-            assert_eq!(irreversible_reason(&payment), None, "{code}: a client's payment is reversible regardless of its code");
+            assert_eq!(
+                irreversible_reason(&payment),
+                None,
+                "{code}: a client's payment is reversible regardless of its code"
+            );
         }
         for flags in [TransferFlags::PENDING, TransferFlags::VOID_PENDING_TRANSFER] {
             assert!(irreversible_reason(&Transfer { flags, ..Transfer::default() }).is_some(), "{flags:?}");

@@ -3,7 +3,7 @@
 //! **Invariant.** A retry with the same id is idempotent, even if the first attempt settled the loan and
 //! nothing is owed any more.
 
-use crate::order::{OrderError, CommandOutcome, execute};
+use crate::order::{CommandOutcome, OrderError, execute};
 use fen_connection::Connection;
 use fen_terms::Day;
 use serde_json::{Value, json};

@@ -19,7 +19,7 @@ use crate::loan::loans::Loans;
 use crate::payment_files::Batches;
 use crate::pendings::Pendings;
 use crate::purpose::register::Purposes;
-use crate::purpose::{RemotePayee, PaymentStep};
+use crate::purpose::{PaymentStep, RemotePayee};
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use crate::receivables::register::Receivables;
 use crate::tail::Tail;

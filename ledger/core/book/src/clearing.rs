@@ -171,7 +171,7 @@ pub fn as_submitted(record: &Transfer) -> Transfer {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{as_submitted as as_asked};
+pub use self::as_submitted as as_asked;
 
 #[cfg(test)]
 mod tests {
@@ -204,7 +204,11 @@ mod tests {
         assert_eq!(steps.map(|step| step_id(TransferId::new(7), step).get()), EXPECTED_IDS);
         let high_id = u128::MAX ^ 1;
         for id in steps.map(|step| step_id(TransferId::new(high_id), step).get()) {
-            assert_eq!(id >> 80, high_id >> 81, "a step id keeps the transfer's time bits and is never a bank id");
+            assert_eq!(
+                id >> 80,
+                high_id >> 81,
+                "a step id keeps the transfer's time bits and is never a bank id"
+            );
         }
     }
 

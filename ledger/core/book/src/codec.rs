@@ -123,7 +123,10 @@ impl<'a> Reader<'a> {
         }
     }
 
-    #[allow(clippy::option_option, reason = "the outer `None` means truncated input; the inner option is the decoded value")]
+    #[allow(
+        clippy::option_option,
+        reason = "the outer `None` means truncated input; the inner option is the decoded value"
+    )]
     pub(crate) fn optional<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<Option<T>> {
         if self.flag()? { read(self).map(Some) } else { Some(None) }
     }

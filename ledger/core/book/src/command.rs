@@ -135,7 +135,9 @@ impl<'a> Command<'a> {
             kind::PULSE if body.is_empty() => Command::Pulse,
             kind::CREATE_ACCOUNTS => Command::CreateAccounts(decode_events(body)?),
             kind::CREATE_TRANSFERS => Command::CreateTransfers(decode_events(body)?),
-            kind::CREATE_TRANSFERS_WITH_BALANCES => Command::CreateTransfersWithBalances(decode_events(body)?),
+            kind::CREATE_TRANSFERS_WITH_BALANCES => {
+                Command::CreateTransfersWithBalances(decode_events(body)?)
+            }
             kind::OPEN_ACCOUNTS => Command::OpenAccounts(decode_events(body)?),
             kind::SET_LIMITS => Command::SetLimits(decode_events(body)?),
             kind::END_CHAINS => Command::EndChains(decode_events(body)?),
@@ -157,10 +159,15 @@ impl<'a> Command<'a> {
             ),
             kind::CALLER => {
                 let name = core::str::from_utf8(body).ok().filter(|name| name.len() <= NAME_MAX);
-                Command::Caller(name.ok_or_else(|| format!("{} bytes are not a valid caller name", body.len()))?)
+                Command::Caller(
+                    name.ok_or_else(|| format!("{} bytes are not a valid caller name", body.len()))?,
+                )
             }
             _ => {
-                return Err(format!("kind {number} with {} bytes is not a valid command in this release", body.len()));
+                return Err(format!(
+                    "kind {number} with {} bytes is not a valid command in this release",
+                    body.len()
+                ));
             }
         };
         let (count, max) = (command.event_count(), command.event_count_max());

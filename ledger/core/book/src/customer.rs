@@ -172,7 +172,8 @@ impl Spending {
         let (is_same_day, is_same_year) =
             (reserved_on == Some(today), reserved_on.is_some_and(|day| day.ymd().0 == today.ymd().0));
         day_total = day_total.saturating_add(increase).saturating_sub(if is_same_day { decrease } else { 0 });
-        year_total = year_total.saturating_add(increase).saturating_sub(if is_same_year { decrease } else { 0 });
+        year_total =
+            year_total.saturating_add(increase).saturating_sub(if is_same_year { decrease } else { 0 });
         *self = Self { day_total, year_total, day: Some(today) };
     }
 }
@@ -289,7 +290,9 @@ impl Customers {
 
     /// Returns whether there is data for the fields added by later releases.
     pub(crate) fn has_extensions(&self) -> bool {
-        self.by_number.values().any(|entry| !entry.paid_in_other_currencies.is_empty() || !entry.since.is_empty())
+        self.by_number
+            .values()
+            .any(|entry| !entry.paid_in_other_currencies.is_empty() || !entry.since.is_empty())
     }
 
     /// Writes the customer fields added by later releases, after all the original fields.
@@ -310,8 +313,8 @@ impl Customers {
         for entry in self.by_number.values_mut() {
             entry.paid_in_other_currencies =
                 reader.map(|reader| Some((LedgerCode::new(reader.u32()?), reader.spending()?)))?;
-            entry.since =
-                reader.map(|reader| Some((AccountSlot::new(reader.u32()?), Timestamp::new(reader.u64()?))))?;
+            entry.since = reader
+                .map(|reader| Some((AccountSlot::new(reader.u32()?), Timestamp::new(reader.u64()?))))?;
         }
         Some(())
     }
@@ -325,7 +328,8 @@ impl Customers {
             by_number.insert(number, customer);
         }
         let is_restricted = |entry: &Customer| entry.record.state != CustomerState::Active;
-        let restricted = by_number.iter().filter(|(_, entry)| is_restricted(entry)).map(|(number, _)| *number);
+        let restricted =
+            by_number.iter().filter(|(_, entry)| is_restricted(entry)).map(|(number, _)| *number);
         Some(Self { restricted: restricted.collect(), by_number })
     }
 }

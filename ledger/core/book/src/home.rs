@@ -184,7 +184,9 @@ mod tests {
         }
         let mut counts = vec![0_u32; usize::from(SLOTS)];
         for customer in 1..=409_600 {
-            let Home::Slot(slot) = home(account(customer, 0)) else { panic!("a customer account has a slot") };
+            let Home::Slot(slot) = home(account(customer, 0)) else {
+                panic!("a customer account has a slot")
+            };
             counts[usize::from(slot.number())] += 1;
         }
         assert!(counts.iter().all(|count| (50..200).contains(count)), "about 100 customers in each slot");
@@ -206,7 +208,10 @@ mod tests {
         let members: Vec<u16> = (0..SLOTS).filter(|slot| set.has(Slot(*slot))).collect();
         assert_eq!(members, [0, 63, 64, 4_095]);
         assert_eq!(set.without(&set), Slots::NONE);
-        assert!(!set.holds(AccountId::new(u128::from(u64::MAX) << 64 | 5)), "the bank's own accounts are in no slot");
+        assert!(
+            !set.holds(AccountId::new(u128::from(u64::MAX) << 64 | 5)),
+            "the bank's own accounts are in no slot"
+        );
     }
 
     const FIXED: [u16; 4] = [1385, 3517, 485, 3490];

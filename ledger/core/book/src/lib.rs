@@ -88,8 +88,8 @@ pub use opening::{AccountOpening, ChainEnd, LimitChange};
 pub use plan::first_difference;
 pub use prefetch::{Named, Prefetch};
 pub use quantity::{
-    AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX, Timestamp,
-    TimeoutSeconds, TransferId,
+    AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX,
+    TimeoutSeconds, Timestamp, TransferId,
 };
 pub use read::{Entry, Position, TimestampRange};
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};

@@ -28,7 +28,7 @@ use crate::loan::command::LoanCommand;
 use crate::loan::product::ProductId;
 use crate::opening::LimitChange;
 use crate::payment_files::BatchOrder;
-use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, Timestamp, TimeoutSeconds};
+use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 use zerocopy::FromBytes;
 
@@ -230,7 +230,7 @@ pub fn last_in(records: &[Transfer]) -> Option<NonMoneyRecord> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{ReadStep as Piece};
+pub use self::ReadStep as Piece;
 
 #[cfg(test)]
 mod tests {

@@ -231,7 +231,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         while pages.len() < pages_max && self.next_frozen < self.states.len() {
             let page = self.next_frozen;
             if self.states[page] == PageState::Frozen {
-                self.states[page] = if self.last_saved[page] == 0 { PageState::Clean } else { PageState::Dirty };
+                self.states[page] =
+                    if self.last_saved[page] == 0 { PageState::Clean } else { PageState::Dirty };
                 pages.push(self.copy(page));
             }
             self.next_frozen = page.saturating_add(1);

@@ -214,13 +214,17 @@ impl Pendings {
 
     /// Returns an account's pending transfers, oldest first.
     pub fn of_account(&self, slot: AccountSlot) -> impl Iterator<Item = &Pending> {
-        self.by_account.range((slot, Timestamp::ZERO)..=(slot, Timestamp::MAX)).map(|(_, position)| self.table.get(*position))
+        self.by_account
+            .range((slot, Timestamp::ZERO)..=(slot, Timestamp::MAX))
+            .map(|(_, position)| self.table.get(*position))
     }
 
     /// Returns the in-flight payments to other shards, which have no records yet.
     pub fn unrecorded(&self) -> impl Iterator<Item = &Pending> {
         let all = if self.unrecorded_len == 0 { 0 } else { self.table.len() };
-        let open = (0..all).map(|position| self.table.get(position)).filter(|pending| !pending.transfer.id.is_zero());
+        let open = (0..all)
+            .map(|position| self.table.get(position))
+            .filter(|pending| !pending.transfer.id.is_zero());
         open.filter(|pending| !pending.is_recorded())
     }
 
@@ -252,7 +256,9 @@ impl Pendings {
 
     /// Returns the open transfers of a chain, in chain order.
     pub fn of_chain(&self, chain: Timestamp) -> impl Iterator<Item = &Pending> {
-        self.by_chain.range((chain, Timestamp::ZERO)..=(chain, Timestamp::MAX)).map(|(_, position)| self.table.get(*position))
+        self.by_chain
+            .range((chain, Timestamp::ZERO)..=(chain, Timestamp::MAX))
+            .map(|(_, position)| self.table.get(*position))
     }
 
     /// Prefetches the index entry at an id's home position.

@@ -33,14 +33,19 @@ impl Named {
         let mut keys = Self::default();
         match command {
             Command::CreateTransfers(events) | Command::CreateTransfersWithBalances(events) => {
-                let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+                let resolving_flags =
+                    TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
                 // The event that resolves a cross-shard payment refers to a payment that has no record yet.
                 let resolves_cross_shard = |event: &&Transfer| {
-                    event.flags.contains(TransferFlags::TO_ELSEWHERE) && event.flags.intersects(resolving_flags)
+                    event.flags.contains(TransferFlags::TO_ELSEWHERE)
+                        && event.flags.intersects(resolving_flags)
                 };
                 keys.ids.reserve(events.len());
-                keys.ids.extend(events.iter().filter(|event| !resolves_cross_shard(event)).map(|event| event.id));
-                let resolving = events.iter().filter(|event| event.flags.intersects(resolving_flags) && !resolves_cross_shard(event));
+                keys.ids
+                    .extend(events.iter().filter(|event| !resolves_cross_shard(event)).map(|event| event.id));
+                let resolving = events
+                    .iter()
+                    .filter(|event| event.flags.intersects(resolving_flags) && !resolves_cross_shard(event));
                 keys.pending_ids.extend(resolving.map(|event| event.pending_id));
                 events.iter().for_each(|event| keys.note_reversal(event));
                 if events.iter().any(|event| takes_back(event).is_some()) {
@@ -63,8 +68,7 @@ impl Named {
             Command::CreateAccounts(events) => events.iter().for_each(|account| keys.add_account(account)),
             Command::OpenAccounts(events) => {
                 events.iter().for_each(|event| keys.add_account(&event.account));
-                keys
-                    .ids
+                keys.ids
                     .extend(events.iter().filter(|event| event.has_balance()).map(|event| event.transfer_id));
             }
             Command::Loans(body) => keys.ids.extend(LoanCommand::transfer_ids(body)),

@@ -180,7 +180,7 @@ impl Amount {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{Timestamp as Stamp, TIMESTAMP_MAX as STAMP_MAX};
+pub use self::{TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp};
 
 #[cfg(test)]
 mod tests {

@@ -30,7 +30,8 @@ impl HashedSlots {
     /// Creates a buffer with capacity for about `count` entries.
     pub(crate) fn with_capacity(count: usize) -> Self {
         let count = count.min(INITIAL_CAPACITY_MAX);
-        let partition_capacity = (count / PARTITIONS).saturating_add(count / PARTITIONS / 16).saturating_add(64);
+        let partition_capacity =
+            (count / PARTITIONS).saturating_add(count / PARTITIONS / 16).saturating_add(64);
         let entries = vec![(0, 0); PARTITIONS.saturating_mul(partition_capacity)];
         Self { entries, partition_capacity, lens: vec![0; PARTITIONS], overflow: Vec::new() }
     }
@@ -40,7 +41,8 @@ impl HashedSlots {
         let partition = usize::try_from(hash >> 24).unwrap_or(0);
         let len = &mut self.lens[partition];
         if *len < self.partition_capacity {
-            self.entries[partition.saturating_mul(self.partition_capacity).saturating_add(*len)] = (hash, slot);
+            self.entries[partition.saturating_mul(self.partition_capacity).saturating_add(*len)] =
+                (hash, slot);
             *len = len.saturating_add(1);
         } else {
             self.overflow.push((hash, slot));

@@ -53,7 +53,8 @@ impl Book {
                 continue;
             }
             loans.register.records.get_mut(to_usize(slot)).set_moved_away(leaves);
-            let product_entry = loans.products.get_mut(&product_id).expect("a loan's product must be in the catalog");
+            let product_entry =
+                loans.products.get_mut(&product_id).expect("a loan's product must be in the catalog");
             let zero = Unbilled::default();
             let (before, after) = if leaves { (&unbilled, &zero) } else { (&zero, &unbilled) };
             product_entry.accruals.replace(before, after);
@@ -87,7 +88,8 @@ impl Book {
             let owner = self.accounts.get(self.deposits.record(index).account).id;
             if moving.holds(owner) && self.deposits.earns_on(index, today) {
                 let group = self.deposits.group_of(index);
-                let (terms, from) = (self.deposits.terms_since_opening(index), self.deposits.accrues_from(index));
+                let (terms, from) =
+                    (self.deposits.terms_since_opening(index), self.deposits.accrues_from(index));
                 let earned =
                     Accruing { terms: &terms }.earned_by(&self.accruing_balances(index, today), from, today);
                 moved.entry(group).or_default().add(&earned, true);
@@ -99,7 +101,9 @@ impl Book {
             let accruing = Accruing { terms: &self.deposits.accrual_product(group).terms };
             let moved_share = moved.get(&group).map_or((0, 0), |earned| accruing.in_minor_units(earned));
             let part = match side {
-                Side::Parent => (payable.saturating_sub(moved_share.0), receivable.saturating_sub(moved_share.1)),
+                Side::Parent => {
+                    (payable.saturating_sub(moved_share.0), receivable.saturating_sub(moved_share.1))
+                }
                 Side::Child => moved_share,
             };
             retained.insert(group, part);

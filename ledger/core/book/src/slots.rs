@@ -167,7 +167,8 @@ impl SlotIndex {
 
 #[inline]
 fn entry_of(hash: u32, slot: u32) -> u64 {
-    (u64::from(hash) << 32) | u64::from(slot.checked_add(1).expect("the largest slot number is reserved for none"))
+    (u64::from(hash) << 32)
+        | u64::from(slot.checked_add(1).expect("the largest slot number is reserved for none"))
 }
 
 #[inline]

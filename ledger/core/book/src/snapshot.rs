@@ -290,8 +290,8 @@ impl Restore {
             Some(Table::DepositSteps) => self.deposit_steps.restore_page(bytes),
             Some(Table::ValueDays) => self.value_days.restore_page(bytes),
             Some(Table::Behaviour) => {
-                let (version, callers) =
-                    Behaviour::read_from_prefix(bytes).map_err(|_| "the behaviour version must be two bytes")?;
+                let (version, callers) = Behaviour::read_from_prefix(bytes)
+                    .map_err(|_| "the behaviour version must be two bytes")?;
                 self.behaviour = version;
                 self.callers = Callers::read(callers).unwrap_or_default();
             }
@@ -310,8 +310,8 @@ impl Restore {
             table: &mut PagedTable<T, N>,
             len: u64,
         ) -> Result<(), String> {
-            let len =
-                usize::try_from(len).map_err(|_| format!("{len} {name} do not fit in this machine's memory"))?;
+            let len = usize::try_from(len)
+                .map_err(|_| format!("{len} {name} do not fit in this machine's memory"))?;
             if table.restore_len(len) { Ok(()) } else { Err(format!("the pages do not hold {len} {name}")) }
         }
         let header = self.header;

@@ -179,7 +179,10 @@ impl Tail {
     /// Appends a record after space was made for it.
     #[inline]
     pub(crate) fn push(&mut self, record: &Transfer, slots: [AccountSlot; 2]) {
-        assert!(record.timestamp >= self.last_transfer_timestamp, "timestamps must not decrease along the journal");
+        assert!(
+            record.timestamp >= self.last_transfer_timestamp,
+            "timestamps must not decrease along the journal"
+        );
         self.last_transfer_timestamp = record.timestamp;
         let position = index_to_slot(self.open.records.len()).get();
         self.index.insert(record, position);

@@ -1,7 +1,7 @@
 //! The transfer record: 128 bytes, with the same layout in a client's request, the log, the journal and a
 //! lookup result.
 
-use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
+use crate::quantity::{AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The code of a late entry: an accounting transfer that takes effect on the closed day in `user_data_32`. It

@@ -13,8 +13,8 @@ use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Band, Funder, Limits, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::{
-    Account, AccountId, Amount, Behaviour, Book, BusinessDate, Command, LedgerCode, Prefetch, Reply, Timestamp,
-    Transfer,
+    Account, AccountId, Amount, Behaviour, Book, BusinessDate, Command, LedgerCode, Prefetch, Reply,
+    Timestamp, Transfer,
 };
 use fen_terms::{Day, Percent};
 use proptest::prelude::*;

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod admission;
 #[path = "against_model/main.rs"]
 mod against_model;
 mod bank_days;
@@ -13,14 +14,13 @@ mod common;
 mod compact;
 mod decisions;
 mod deposits;
-mod admission;
+mod early_settlement;
 mod funders;
-mod loan_invariants;
 #[cfg(feature = "planted")]
 mod lists;
-mod published_scenarios;
-mod loan_daily_interest;
 mod loan_corrected;
+mod loan_daily_interest;
+mod loan_invariants;
 mod loan_limits;
 #[path = "loan_model/main.rs"]
 mod loan_model;
@@ -29,9 +29,9 @@ mod loan_rules;
 mod loans;
 mod openings;
 mod payment_restrictions;
+mod published_scenarios;
 mod purpose;
 #[path = "random_bank/main.rs"]
 mod random_bank;
 mod receivables;
-mod early_settlement;
 mod world;

@@ -49,7 +49,8 @@ fn restore_rejects_closed_days_out_of_order() {
     let restored = restore(&header, &pages).unwrap();
     assert_eq!(restored.loans().business_date(), Some(date("2018-09-14")));
     let page = pages.iter_mut().find(|page| page.table == Table::Loans).unwrap();
-    let (first_offset, second_offset) = (offset_of(&page.bytes, date("2018-09-12")), offset_of(&page.bytes, date("2018-09-13")));
+    let (first_offset, second_offset) =
+        (offset_of(&page.bytes, date("2018-09-12")), offset_of(&page.bytes, date("2018-09-13")));
     assert_eq!(second_offset, first_offset + LINE_BYTES);
     page.bytes[first_offset..second_offset + LINE_BYTES].rotate_left(LINE_BYTES);
     assert!(restore(&header, &pages).is_err(), "a later day before an earlier one");

@@ -37,7 +37,11 @@ fn the_caller_is_found_near_each_record() {
     assert_eq!(book.callers_told().since, None, "the first release records no callers");
     book.behave(Behaviour::SECOND);
     pay(&mut book, 2);
-    assert_eq!((book.tail().next_number().get(), caller(&book, 2)), (2, None), "no caller has been named yet");
+    assert_eq!(
+        (book.tail().next_number().get(), caller(&book, 2)),
+        (2, None),
+        "no caller has been named yet"
+    );
     book.asked_by("person/clerk-1");
     for id in 3..=u128::from(CALLER_RECORD_INTERVAL) + 10 {
         pay(&mut book, id);

@@ -178,7 +178,11 @@ impl Fixture {
     fn restart(&mut self) {
         self.pages.checkpoint(&mut self.book, 1);
         let restored = self.pages.restore();
-        assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint contains the complete loan state");
+        assert_eq!(
+            loan_state_bytes(&restored),
+            loan_state_bytes(&self.book),
+            "a checkpoint contains the complete loan state"
+        );
         self.book = restored;
         // A restored book has no dirty pages, so only later changes are written again.
         self.audit("restored");
@@ -228,9 +232,11 @@ impl Fixture {
                 .filter(|view| view.standing.days_past_due >= 30)
                 .map(|view| view.outstanding.principal)
                 .sum();
-            let reported: Money = product.vintages.values().map(|vintage| vintage.principal_past_due_30).sum();
+            let reported: Money =
+                product.vintages.values().map(|vintage| vintage.principal_past_due_30).sum();
             assert_eq!(reported, late);
-            let first = of_product().filter(|view| view.facts.is_first_time_borrower && !view.drawn.is_zero());
+            let first =
+                of_product().filter(|view| view.facts.is_first_time_borrower && !view.drawn.is_zero());
             assert_eq!(product.first_time_loans, count(first.count()));
         }
     }
@@ -384,7 +390,8 @@ fn run_scenario(seed: u64) -> (usize, usize) {
             let operation = operation(next_id, loans, today, (&accepted_ids, rarity), &mut rng);
             let mut statuses = Vec::new();
             for fixture in &mut fixtures {
-                let LoanReply::Orders(outcomes) = fixture.loans(&LoanCommand::Orders(vec![operation.clone()]))
+                let LoanReply::Orders(outcomes) =
+                    fixture.loans(&LoanCommand::Orders(vec![operation.clone()]))
                 else {
                     panic!("expected a reply to loan operations")
                 };
@@ -429,5 +436,8 @@ fn compact_state_matches_the_fold() {
         folded += folded_count;
     }
     println!("{compact} compact loans, {folded} folded");
-    assert!(compact * 2 > folded && folded > 0, "both kinds of loan are covered: {compact} compact, {folded} folded");
+    assert!(
+        compact * 2 > folded && folded > 0,
+        "both kinds of loan are covered: {compact} compact, {folded} folded"
+    );
 }

@@ -86,7 +86,10 @@ fn decided_loan(decision: CreditDecision) -> DecidedLoan {
     draw.facts.decision = decision.id;
     let (id, loan_id) = (900 + decision.id, 800 + decision.id);
     let action = LoanAction::Disburse(Box::new(draw));
-    DecidedLoan { decision, order: LoanOrder { id, loan_id, effective_on: BusinessDate::default(), act: action } }
+    DecidedLoan {
+        decision,
+        order: LoanOrder { id, loan_id, effective_on: BusinessDate::default(), act: action },
+    }
 }
 
 fn lend(fixture: &mut World, loans: &[DecidedLoan]) -> Vec<Status> {
@@ -122,12 +125,19 @@ fn loan_is_disbursed_with_its_decision() {
     ] {
         assert_eq!(lend(&mut fixture, &[loan]), [status]);
     }
-    assert_eq!((fixture.debit_balance(ANNA), fixture.book.decisions().get(19)), (-2_300_000, None), "nothing is partially applied");
+    assert_eq!(
+        (fixture.debit_balance(ANNA), fixture.book.decisions().get(19)),
+        (-2_300_000, None),
+        "nothing is partially applied"
+    );
 
     fixture.put(&Product { is_stopped: true, ..microloan() });
     let stopped = Status::Loan(LoanStatus::ProductStopped);
     assert_eq!(lend(&mut fixture, &[decided_loan(new)]), [stopped]);
-    assert!(fixture.book.decisions().get(19).is_some(), "the decision is recorded even though the loan is rejected");
+    assert!(
+        fixture.book.decisions().get(19).is_some(),
+        "the decision is recorded even though the loan is rejected"
+    );
 }
 
 #[test]
@@ -136,8 +146,14 @@ fn withdrawn_consent_rejects_later_decisions() {
     let shared = vec![SharedRecord { consent: 5, record: [4; 32] }];
     let decision_with = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
     assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created);
-    assert_eq!(apply_agreement(&mut fixture, ANNA, AgreementAction::WithdrawConsent { consent: 5 }), Status::Created);
-    assert_eq!(apply_agreement(&mut fixture, ANNA, AgreementAction::WithdrawConsent { consent: 5 }), Status::Exists);
+    assert_eq!(
+        apply_agreement(&mut fixture, ANNA, AgreementAction::WithdrawConsent { consent: 5 }),
+        Status::Created
+    );
+    assert_eq!(
+        apply_agreement(&mut fixture, ANNA, AgreementAction::WithdrawConsent { consent: 5 }),
+        Status::Exists
+    );
     assert_eq!(decide(&mut fixture, &decision_with(2)), Status::ConsentWithdrawn);
     assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Exists, "an earlier decision remains valid");
     assert_eq!(fixture.book.decisions().get(5), None, "a consent is not a decision");
@@ -166,7 +182,11 @@ fn shared_data_requires_customer_opt_in() {
         assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created, "the customer has no record");
         apply_agreement(&mut fixture, ANNA, AgreementAction::SetCustomer(Box::new(record(false))));
         assert_eq!(decide(&mut fixture, &decision_with(2)), rejected);
-        assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Exists, "an earlier decision remains valid");
+        assert_eq!(
+            decide(&mut fixture, &decision_with(1)),
+            Status::Exists,
+            "an earlier decision remains valid"
+        );
         assert_eq!(
             decide(&mut fixture, &decision(3, "440")),
             Status::Created,
@@ -182,17 +202,30 @@ fn sandbox_limits_approvals() {
     let mut fixture = World::new(&microloan());
     fixture.lend("2018-09-11", 1_000_000);
     let decision_with = |id, sandbox| CreditDecision { sandbox: Some(sandbox), ..decision(id, "440") };
-    let sandbox = Sandbox { approvals: 3, amount: Amount::new(2_500_000), last_day: Day::parse("2018-09-11") };
+    let sandbox =
+        Sandbox { approvals: 3, amount: Amount::new(2_500_000), last_day: Day::parse("2018-09-11") };
     assert_eq!(decide(&mut fixture, &decision_with(1, sandbox)), Status::Created);
     assert_eq!(decide(&mut fixture, &decision_with(2, sandbox)), Status::Created);
-    assert_eq!(decide(&mut fixture, &decision_with(3, sandbox)), Status::ExceedsSandbox, "1,000,000 exceeds the remaining 500,000");
+    assert_eq!(
+        decide(&mut fixture, &decision_with(3, sandbox)),
+        Status::ExceedsSandbox,
+        "1,000,000 exceeds the remaining 500,000"
+    );
     let referred = CreditDecision { outcome: DecisionOutcome::Refer, ..decision_with(3, sandbox) };
     assert_eq!(decide(&mut fixture, &referred), Status::Created, "a referral to a person is still allowed");
     let wider = Sandbox { approvals: 2, amount: Amount::MAX, ..sandbox };
-    assert_eq!(decide(&mut fixture, &decision_with(4, wider)), Status::ExceedsSandbox, "the limit of two approvals is reached");
+    assert_eq!(
+        decide(&mut fixture, &decision_with(4, wider)),
+        Status::ExceedsSandbox,
+        "the limit of two approvals is reached"
+    );
     let open = Sandbox { approvals: 3, ..wider };
     fixture.day_end("2018-09-11");
-    assert_eq!(decide(&mut fixture, &decision_with(4, open)), Status::ExceedsSandbox, "the sandbox has expired");
+    assert_eq!(
+        decide(&mut fixture, &decision_with(4, open)),
+        Status::ExceedsSandbox,
+        "the sandbox has expired"
+    );
     assert_eq!(decide(&mut fixture, &decision_with(4, Sandbox { last_day: None, ..open })), Status::Created);
 }
 

@@ -1,9 +1,9 @@
 //! Checks deposits in the book against the whole-lifetime interest calculation. Both must produce the same
 //! postings on the same days, regardless of checkpoints and of how many days are closed at once.
 
+mod bank_postings;
 mod certificates;
 mod scenarios;
-mod bank_postings;
 
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus as Status;
@@ -185,7 +185,11 @@ impl Bank {
             restore.page(*table, *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
-        assert_eq!(deposit_state_bytes(&book), deposit_state_bytes(&self.book), "a checkpoint contains the complete deposit state");
+        assert_eq!(
+            deposit_state_bytes(&book),
+            deposit_state_bytes(&self.book),
+            "a checkpoint contains the complete deposit state"
+        );
         Self { book, ..self }
     }
 }
@@ -551,7 +555,8 @@ fn transfer_earns_from_its_value_date() {
     let value = |bank: &mut Bank, transfer, on: &str| {
         let transfer_id = TransferId::new(transfer);
         let action = AgreementAction::ValueTransfer { transfer_id, value_on: day(on), correction: None };
-        let operation = AgreementOrder { account_id: SAVINGS, effective_on: BusinessDate::default(), act: action };
+        let operation =
+            AgreementOrder { account_id: SAVINGS, effective_on: BusinessDate::default(), act: action };
         bank.deposit(&AgreementCommand::Orders(vec![operation]))
     };
     let start_bank = |dates: &[&str]| {

@@ -52,7 +52,8 @@ fn instalment_keeps_paid_amount_when_schedule_changes() {
         world.lend("2018-09-11", 1_000_000);
         world.day_end("2018-09-20");
         let in_advance = Some(InAdvance::LastInstalments);
-        let repayment = LoanAction::Repay { account_id: AccountId::ZERO, amount: Amount::new(150_000), in_advance };
+        let repayment =
+            LoanAction::Repay { account_id: AccountId::ZERO, amount: Amount::new(150_000), in_advance };
         assert_eq!(world.apply_action("2018-09-21", repayment), LoanStatus::Created);
         assert_eq!(world.apply_action("2018-09-21", prepay(400_000)), LoanStatus::Created);
         let principal: Vec<i128> = world.view().rows.iter().map(|row| row.due.principal.get()).collect();

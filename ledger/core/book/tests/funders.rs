@@ -52,7 +52,10 @@ fn pay(fixture: &mut World, (debit, credit): (AccountId, AccountId), amount: u12
 fn only_the_banks_share_of_interest_is_income() {
     let mut fixture = funded(Behaviour::FIFTH);
     fixture.day_end("2018-09-20");
-    assert_eq!((fixture.control_balance(Role::InterestAccrued), fixture.control_balance(Role::InterestIncome)), (2_500, -2_500));
+    assert_eq!(
+        (fixture.control_balance(Role::InterestAccrued), fixture.control_balance(Role::InterestIncome)),
+        (2_500, -2_500)
+    );
     fixture.day_end("2018-10-10");
     // 30 days are billed: 150.00.
     assert_eq!(
@@ -61,7 +64,10 @@ fn only_the_banks_share_of_interest_is_income() {
     );
     assert_eq!(fixture.control_balance(FUNDER), 500_000, "the funder's principal, with no unpaid interest");
     assert_eq!(fixture.repay("2018-10-11", 215_000), LoanStatus::Created);
-    assert_eq!((fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)), (0, -7_500));
+    assert_eq!(
+        (fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)),
+        (0, -7_500)
+    );
     assert_eq!(fixture.control_balance(FUNDER), 400_000 - 7_500);
 }
 
@@ -71,7 +77,11 @@ fn funder_loses_principal_but_not_unpaid_interest() {
     fixture.day_end("2018-10-10");
     assert_eq!(fixture.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
     assert_eq!(fixture.control_balance(FUNDER), 500_000);
-    assert_eq!(fixture.control_balance(Role::WrittenOff), 500_000 + 7_500, "the bank's half of the principal and of the interest");
+    assert_eq!(
+        fixture.control_balance(Role::WrittenOff),
+        500_000 + 7_500,
+        "the bank's half of the principal and of the interest"
+    );
     // Everything is recovered, and each party gets its share.
     fixture.fund_anna(15_000);
     let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(1_015_000) };
@@ -99,7 +109,12 @@ fn funder_balance_is_settled_by_transfers() {
     // The audit and checkpoints account for the settlement.
     fixture.day_end("2018-09-30");
     for role in Role::ALL.iter().filter(|role| **role != Role::InterestIncome) {
-        assert_eq!(fixture.control_balance(*role), 0, "{}: the balance is zero once everything is paid", role.name());
+        assert_eq!(
+            fixture.control_balance(*role),
+            0,
+            "{}: the balance is zero once everything is paid",
+            role.name()
+        );
     }
     let principal = control_account(MICROLOAN, Role::Principal);
     assert_eq!(pay(&mut fixture, (CASH, principal), 1), CreateTransferStatus::CreditAccountIsAControlAccount);

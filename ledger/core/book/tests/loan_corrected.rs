@@ -145,7 +145,11 @@ fn draw_on_a_due_date_is_included_in_that_instalment() {
     assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-02-01"), [60_000, 60_000, 60_000]);
     assert_eq!(principal_after_draw(Behaviour::FOURTH, "2026-02-01"), [30_000, 60_000, 90_000]);
     assert_eq!(principal_after_draw(Behaviour::FIRST, "2026-02-01"), [60_000, 60_000, 60_000]);
-    assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-03-01"), [30_000, 60_000, 90_000], "earlier instalments are unchanged");
+    assert_eq!(
+        principal_after_draw(Behaviour::FIFTH, "2026-03-01"),
+        [30_000, 60_000, 90_000],
+        "earlier instalments are unchanged"
+    );
 }
 
 #[test]
@@ -169,7 +173,11 @@ fn restructured_loan_is_under_observation_for_a_year() {
     assert_eq!(world.view().watched_until, None);
 
     let old = restructured(&product, Behaviour::FIRST);
-    assert_eq!(old.view().standing.class, Class::Normal, "loans under the first behaviour version have no observation period");
+    assert_eq!(
+        old.view().standing.class,
+        Class::Normal,
+        "loans under the first behaviour version have no observation period"
+    );
 }
 
 #[test]
@@ -224,7 +232,10 @@ fn payment_after_closure_is_a_refundable_overpayment() {
     let mut old = self::world(&microloan(), Behaviour::FIRST);
     old.fund_anna(1_000_000);
     old.lend("2026-01-01", 100_000);
-    old.apply_action("2026-01-01", LoanAction::Prepay { account_id: AccountId::ZERO, amount: Amount::new(100_000) });
+    old.apply_action(
+        "2026-01-01",
+        LoanAction::Prepay { account_id: AccountId::ZERO, amount: Amount::new(100_000) },
+    );
     assert_eq!(old.repay("2026-01-01", 5_000), LoanStatus::LoanClosed);
 }
 
@@ -260,7 +271,10 @@ fn restructuring_day_accrues_interest_once() {
         let before = world.view().payoff;
         let first_due_on = Some(date("2026-02-10"));
         let restructure = Reschedule { first_due_on, periods: Some(5), ..Reschedule::default() };
-        assert_eq!(world.apply_action("2026-01-10", LoanAction::Reschedule(restructure)), LoanStatus::Created);
+        assert_eq!(
+            world.apply_action("2026-01-10", LoanAction::Reschedule(restructure)),
+            LoanStatus::Created
+        );
         assert_eq!(world.view().payoff == before, behaviour == Behaviour::FIFTH, "{behaviour}");
         let due = Day::parse("2026-02-10").unwrap();
         let rows = world.view().rows;
@@ -282,7 +296,10 @@ fn subsidy_covers_an_extended_term() {
         let mut world = world(&product, Behaviour::FIFTH);
         let terms = SpecifiedTerms { periods: Some(periods), ..opening(1).terms };
         let opening = Opening { terms, ..opening(1_000_000) };
-        assert_eq!(world.apply_action("2026-01-01", LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
+        assert_eq!(
+            world.apply_action("2026-01-01", LoanAction::Disburse(Box::new(opening))),
+            LoanStatus::Created
+        );
         if longer.is_some() {
             let change = Reschedule { periods: longer, ..Reschedule::default() };
             assert_eq!(world.apply_action("2026-01-01", LoanAction::Reschedule(change)), LoanStatus::Created);
@@ -311,7 +328,10 @@ fn nothing_is_billed_on_a_loan_that_was_written_off() {
     }
     let second = world.next_id;
     world.day_end("2026-06-20");
-    assert_eq!(world.apply_action("2026-06-21", LoanAction::Reverse { event_id: second }), LoanStatus::Created);
+    assert_eq!(
+        world.apply_action("2026-06-21", LoanAction::Reverse { event_id: second }),
+        LoanStatus::Created
+    );
     world.day_end("2026-06-30");
     assert_eq!([Role::FeeReceivable, Role::FeeIncome].map(|role| world.control_balance(role)), [0, 0]);
     assert_eq!(world.view().outstanding.total(), Money::ZERO);
@@ -426,7 +446,10 @@ fn bullet_term_change_matches_loan_opened_with_that_term() {
             ..SpecifiedTerms::default()
         };
         let opening = Opening { terms, ..opening(1_000_000) };
-        assert_eq!(world.apply_action("2026-01-31", LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
+        assert_eq!(
+            world.apply_action("2026-01-31", LoanAction::Disburse(Box::new(opening))),
+            LoanStatus::Created
+        );
         world.day_end("2026-04-09");
         if other.is_some() {
             let change = LoanAction::Reschedule(Reschedule { periods: other, ..Reschedule::default() });
@@ -451,10 +474,14 @@ fn prepaid_bullet_with_new_term_accrues_on_the_remainder() {
     let mut world = world(&product, Behaviour::FIFTH);
     let terms = SpecifiedTerms { periods: Some(12), ..opening(1).terms };
     let opening = Opening { terms, ..opening(1_000_000) };
-    assert_eq!(world.apply_action("2026-01-01", LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
+    assert_eq!(
+        world.apply_action("2026-01-01", LoanAction::Disburse(Box::new(opening))),
+        LoanStatus::Created
+    );
     world.day_end("2026-03-31");
     assert_eq!(world.apply_action("2026-04-01", prepay(Money::new(545_000))), LoanStatus::Created);
-    let term = |periods| LoanAction::Reschedule(Reschedule { periods: Some(periods), ..Reschedule::default() });
+    let term =
+        |periods| LoanAction::Reschedule(Reschedule { periods: Some(periods), ..Reschedule::default() });
     assert_eq!(world.apply_action("2026-04-01", term(2)), LoanStatus::PeriodsMustExceedPast);
     assert_eq!(world.apply_action("2026-04-01", term(8)), LoanStatus::Created);
     let rows = world.view().rows;

@@ -117,13 +117,20 @@ fn event() -> impl Strategy<Value = (i64, EventKind)> {
 fn check(state: &LoanLifecycle<'_>, paid_in: Money) {
     for row in &state.rows {
         for component in Component::ALL {
-            assert!(row.outstanding()[component] >= Money::ZERO, "a row has a negative outstanding amount: {row:?}");
+            assert!(
+                row.outstanding()[component] >= Money::ZERO,
+                "a row has a negative outstanding amount: {row:?}"
+            );
         }
     }
     let sum = |part: fn(&fen_book::loan::row::Row) -> Money| state.rows.iter().map(part).sum::<Money>();
     let credited = sum(|row| row.credited);
     let due = sum(|row| row.due.principal);
-    assert_eq!(due, state.drawn() + credited, "the principal due equals the amount lent plus the amount credited back");
+    assert_eq!(
+        due,
+        state.drawn() + credited,
+        "the principal due equals the amount lent plus the amount credited back"
+    );
     let accounted = sum(|row| row.paid.total()) + state.overpaid;
     assert_eq!(accounted, paid_in + credited, "every net payment is accounted for");
 }

@@ -6,7 +6,9 @@ use crate::world;
 
 use fen_book::loan::control::Role;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Amount, Code, Command, LimitChange, Prefetch, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    Amount, Code, Command, LimitChange, Prefetch, Timestamp, Transfer, TransferFlags, TransferId,
+};
 use world::{ANNA, CASH, CNY, World, microloan};
 
 fn apply(world: &mut World, command: &Command<'_>) {
@@ -43,7 +45,11 @@ fn repayment_respects_the_overdraft_limit() {
     assert_eq!(world.repay("2018-09-11", 50_000), LoanStatus::Created);
     assert_eq!(world.debit_balance(ANNA), 50_000, "overdrawn exactly to the limit");
     assert_eq!(world.repay("2018-09-11", 1), LoanStatus::ExceedsCredits);
-    assert_eq!(world.control_balance(Role::Principal), 965_000, "15,000 paid the first instalment's interest in advance");
+    assert_eq!(
+        world.control_balance(Role::Principal),
+        965_000,
+        "15,000 paid the first instalment's interest in advance"
+    );
 }
 
 #[test]

@@ -76,7 +76,10 @@ fn loan_with_extra_features_is_folded() {
         let mut opening = opening(100_000);
         opening.terms.periods = Some(6);
         let mut world = World::new(&product);
-        assert_eq!(world.apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
+        assert_eq!(
+            world.apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening))),
+            LoanStatus::Created
+        );
         assert_eq!(world.book.loans().folded_count(), folded);
     }
 }
@@ -128,7 +131,11 @@ fn product_without_newer_fields_encodes_as_in_first_release() {
     assert_eq!(bytes(&in_full).last(), Some(&1));
     let with_basis = bytes(&banded("4", "24", Some(RateBasis::Annual)));
     assert_eq!(with_basis[..plain.len() - 1], plain[..plain.len() - 1]);
-    assert_eq!(with_basis[plain.len() - 1..], [2, 1, 0, 1], "later fields follow: here, the annual rate basis");
+    assert_eq!(
+        with_basis[plain.len() - 1..],
+        [2, 1, 0, 1],
+        "later fields follow: here, the annual rate basis"
+    );
     for invalid in [[2, 0, 0, 1], [2, 1, 0, 9], [4, 1, 0, 1], [0, 1, 0, 1]] {
         let invalid = [&plain[..plain.len() - 1], &invalid[..]].concat();
         assert!(LoanCommand::decode(&invalid).is_err(), "{invalid:?}");

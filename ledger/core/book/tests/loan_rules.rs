@@ -50,7 +50,10 @@ fn fees_are_withheld_billed_and_charged_once_when_late() {
     let mut world = World::new(&Product { fees, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.debit_balance(ANNA), -990_000, "1 % is withheld");
-    assert_eq!((world.control_balance(Role::FeeIncome), world.control_balance(Role::FeeReceivable)), (-10_000, 0));
+    assert_eq!(
+        (world.control_balance(Role::FeeIncome), world.control_balance(Role::FeeReceivable)),
+        (-10_000, 0)
+    );
     world.day_end("2018-10-10");
     assert_eq!(world.control_balance(Role::FeeReceivable), 300, "only the first instalment's fee");
     world.day_end("2018-10-12");
@@ -121,7 +124,8 @@ fn instalments_paid_in_advance_keep_their_principal_when_the_term_is_shortened()
     let mut world =
         World::new(&Product { prepayment, in_advance: InAdvance::LastInstalments, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
-    let last = LoanAction::Repay { account_id: AccountId::ZERO, amount: Amount::new(400_000), in_advance: None };
+    let last =
+        LoanAction::Repay { account_id: AccountId::ZERO, amount: Amount::new(400_000), in_advance: None };
     assert_eq!(world.apply_action("2018-09-11", last), LoanStatus::Created);
     let paid: Vec<i128> = world.view().rows.iter().map(|row| row.paid.principal.get()).collect();
     assert_eq!(settle(&mut world, "2018-09-11", 500_000), LoanStatus::Created);
@@ -179,7 +183,10 @@ fn debt_is_reamortised_or_restructured_with_a_new_period() {
         ..Reschedule::default()
     };
     let without_first_due = Reschedule { first_due_on: None, ..by_weeks };
-    assert_eq!(world.apply_action("2018-11-21", LoanAction::Reschedule(without_first_due)), LoanStatus::RescheduleMustNameOne);
+    assert_eq!(
+        world.apply_action("2018-11-21", LoanAction::Reschedule(without_first_due)),
+        LoanStatus::RescheduleMustNameOne
+    );
     assert_eq!(world.apply_action("2018-11-21", LoanAction::Reschedule(by_weeks)), LoanStatus::Created);
     let instalments = world.view().rows.into_iter().filter(|row| row.due.principal.is_positive());
     let days: Vec<String> = instalments.map(|row| row.due_on.to_string()).collect();
@@ -336,15 +343,27 @@ fn intraday_settlement_recognises_interest_income_once() {
     let mut world = World::new(&Product { funders, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-09-20");
-    assert_eq!((world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)), (5_000, -5_000));
+    assert_eq!(
+        (world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)),
+        (5_000, -5_000)
+    );
     world.fund_anna(5_000);
     assert_eq!(settle(&mut world, "2018-09-21", 1_005_000), LoanStatus::Created);
-    assert_eq!((world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)), (0, -2_500));
+    assert_eq!(
+        (world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)),
+        (0, -2_500)
+    );
     let reversed = LoanAction::Reverse { event_id: world.next_id };
     assert_eq!(world.apply_action("2018-09-21", reversed), LoanStatus::Created);
-    assert_eq!((world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)), (5_000, -5_000));
+    assert_eq!(
+        (world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)),
+        (5_000, -5_000)
+    );
     assert_eq!(world.apply_action("2018-09-21", LoanAction::WriteOff), LoanStatus::Created);
-    assert_eq!((world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)), (0, 0));
+    assert_eq!(
+        (world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)),
+        (0, 0)
+    );
     assert_eq!(world.view().payoff, Money::ZERO, "a written-off loan has no payoff amount");
     let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(400_000) };
     assert_eq!(world.apply_action("2018-09-21", recover), LoanStatus::Created);
@@ -364,7 +383,11 @@ fn due_dates_skip_non_business_days() {
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(due_dates(&world), ["2018-10-11", "2018-11-12", "2018-12-12", "2019-01-11", "2019-02-11"]);
     let interest: Vec<i128> = world.view().rows.iter().map(|row| row.due.interest.get()).collect();
-    assert_eq!(interest, [15_000, 12_800, 9_000, 6_000, 3_100], "interest follows the adjusted period lengths");
+    assert_eq!(
+        interest,
+        [15_000, 12_800, 9_000, 6_000, 3_100],
+        "interest follows the adjusted period lengths"
+    );
     let shift = Some((date("2018-11-12"), date("2018-11-17")));
     let act = LoanAction::Reschedule(Reschedule { shift, ..Reschedule::default() });
     assert_eq!(world.apply_action("2018-09-11", act), LoanStatus::Created);
@@ -397,10 +420,7 @@ fn subsidy_reduces_interest_up_to_the_borrower_cap() {
     };
     assert_eq!(second(&mut world), LoanStatus::Created);
     let second_loan = world.book.loans().view(2, world.book.accounts()).unwrap();
-    assert!(
-        second_loan.rows.iter().all(|row| row.subsidised.is_zero()),
-        "the per-borrower cap is exhausted"
-    );
+    assert!(second_loan.rows.iter().all(|row| row.subsidised.is_zero()), "the per-borrower cap is exhausted");
 }
 
 #[test]
@@ -424,8 +444,15 @@ fn losses_and_recoveries_are_compensated_and_shared() {
     let mut world = World::new(&Product { compensation: Some(compensation), funders, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.apply_action("2018-09-11", LoanAction::WriteOff), LoanStatus::Created);
-    assert_eq!(world.control_balance(Role::CompensationReceivable), 700_000, "80 %, but no more than the cap");
-    assert_eq!((world.control_balance(Role::WrittenOff), world.control_balance(Role::Funder0)), (150_000, 150_000));
+    assert_eq!(
+        world.control_balance(Role::CompensationReceivable),
+        700_000,
+        "80 %, but no more than the cap"
+    );
+    assert_eq!(
+        (world.control_balance(Role::WrittenOff), world.control_balance(Role::Funder0)),
+        (150_000, 150_000)
+    );
     let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(500_000) };
     assert_eq!(world.apply_action("2018-09-11", recover), LoanStatus::Created);
     assert_eq!(world.control_balance(Role::CompensationReceivable), 400_000, "80 % of the remaining loss");
@@ -459,8 +486,10 @@ fn restructuring_respreads_overdue_amounts() {
     assert_eq!(rows[0].due.interest, Money::new(15_500), "31 days on the full principal");
     world.day_end("2019-01-21");
     assert_eq!(world.view().standing.days_past_due, 1);
-    let incomplete =
-        LoanAction::Reschedule(Reschedule { first_due_on: Some(date("2019-03-01")), ..Reschedule::default() });
+    let incomplete = LoanAction::Reschedule(Reschedule {
+        first_due_on: Some(date("2019-03-01")),
+        ..Reschedule::default()
+    });
     assert_eq!(world.apply_action("2019-01-22", incomplete), LoanStatus::RescheduleMustNameOne);
 }
 
@@ -561,13 +590,21 @@ fn draw_after_early_settlement_accrues_from_its_date() {
         assert_eq!(world.control_balance(Role::InterestAccrued), 0, "a settled loan accrues nothing");
         let income = world.control_balance(Role::InterestIncome);
         assert_eq!(world.lend("2018-09-26", 600_000), LoanStatus::Created);
-        assert_eq!(world.control_balance(Role::InterestAccrued), 0, "a new draw accrues nothing on its first day");
+        assert_eq!(
+            world.control_balance(Role::InterestAccrued),
+            0,
+            "a new draw accrues nothing on its first day"
+        );
         world.day_end("2018-10-05");
         assert_eq!(world.control_balance(Role::InterestAccrued), 3_000, "600,000 at 0.05 % for ten days");
         assert_eq!(world.control_balance(Role::InterestIncome), income - 3_000);
         world.day_end("2018-10-10");
         assert_eq!(world.control_balance(Role::InterestAccrued), 0, "billed");
-        assert_eq!(world.control_balance(Role::InterestIncome), income - 4_500, "fifteen days to the due date");
+        assert_eq!(
+            world.control_balance(Role::InterestIncome),
+            income - 4_500,
+            "fifteen days to the due date"
+        );
         assert_eq!(world.view().payoff.get(), 604_500, "the draw plus its billed interest");
     }
 }

@@ -66,11 +66,15 @@ fn arrears_reclassify_the_loan_and_suspend_income() {
     world.day_end("2019-01-09");
     assert_eq!(world.control_balance(Role::Provision), -300_000);
     assert_eq!(world.control_balance(Role::InterestIncome), 0);
-    let suspended = world.control_balance(Role::InterestReceivable) + world.control_balance(Role::PenaltyReceivable);
+    let suspended =
+        world.control_balance(Role::InterestReceivable) + world.control_balance(Role::PenaltyReceivable);
     assert_eq!(world.control_balance(Role::Suspense), -suspended);
     assert_eq!(world.repay("2019-01-10", 1_000_000), LoanStatus::Created);
     assert_eq!(world.control_balance(Role::Suspense), 0);
-    assert_eq!(world.control_balance(Role::Provision), -((world.control_balance(Role::Principal) + 99) / 100));
+    assert_eq!(
+        world.control_balance(Role::Provision),
+        -((world.control_balance(Role::Principal) + 99) / 100)
+    );
 }
 
 #[test]
@@ -101,7 +105,10 @@ fn reversal_restores_all_balances() {
     world.repay("2018-10-11", 300_000);
     let repayment_id = world.next_id;
     assert_ne!(world.debit_balance(ANNA), -1_000_000);
-    assert_eq!(world.apply_action("2018-10-21", LoanAction::Reverse { event_id: repayment_id }), LoanStatus::Created);
+    assert_eq!(
+        world.apply_action("2018-10-21", LoanAction::Reverse { event_id: repayment_id }),
+        LoanStatus::Created
+    );
     let reversal_id = world.next_id;
     assert_eq!(world.debit_balance(ANNA), -1_000_000);
     assert_eq!(before, Role::ALL.iter().map(|role| world.control_balance(*role)).collect::<Vec<_>>());
@@ -117,7 +124,11 @@ fn recovery_is_capped_at_the_written_off_amount() {
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-10-10");
     assert_eq!(world.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
-    assert_eq!(world.control_balance(Role::WrittenOff), 1_015_000, "principal, and the interest billed so far");
+    assert_eq!(
+        world.control_balance(Role::WrittenOff),
+        1_015_000,
+        "principal, and the interest billed so far"
+    );
     assert_eq!(world.control_balance(Role::Principal), 0);
     assert_eq!(world.repay("2018-10-11", 1), LoanStatus::LoanWrittenOff);
     let recover = |amount| LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(amount) };
@@ -133,22 +144,36 @@ fn repayment_after_charge_off_is_a_recovery() {
     world.day_end("2018-10-10");
     assert_eq!(world.apply_action("2018-10-11", LoanAction::ChargeOff), LoanStatus::Created);
     assert_eq!(world.apply_action("2018-10-11", LoanAction::ChargeOff), LoanStatus::LoanAlreadyChargedOff);
-    assert_eq!((world.control_balance(Role::WrittenOff), world.control_balance(Role::InterestIncome)), (1_000_000, 0));
+    assert_eq!(
+        (world.control_balance(Role::WrittenOff), world.control_balance(Role::InterestIncome)),
+        (1_000_000, 0)
+    );
     assert_eq!(world.repay("2018-10-11", 215_000), LoanStatus::Created);
     assert_eq!(world.control_balance(Role::Recovery), -215_000);
     world.day_end("2018-11-20");
-    assert_eq!(world.control_balance(Role::InterestReceivable), 0, "no interest is recognised after the charge-off");
+    assert_eq!(
+        world.control_balance(Role::InterestReceivable),
+        0,
+        "no interest is recognised after the charge-off"
+    );
 }
 
 #[test]
 fn charges_waivers_overpayment_and_refund() {
     let mut world = World::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
-    let fee = LoanAction::Charge { kind: ChargeKind::Fee, amount: Amount::new(500), due_on: date("2018-09-20") };
+    let fee =
+        LoanAction::Charge { kind: ChargeKind::Fee, amount: Amount::new(500), due_on: date("2018-09-20") };
     assert_eq!(world.apply_action("2018-09-11", fee), LoanStatus::Created);
     let fee = world.next_id;
-    assert_eq!((world.control_balance(Role::FeeReceivable), world.control_balance(Role::FeeIncome)), (500, -500));
-    assert_eq!(world.apply_action("2018-09-11", LoanAction::Waive { event_id: fee, forgive: None }), LoanStatus::Created);
+    assert_eq!(
+        (world.control_balance(Role::FeeReceivable), world.control_balance(Role::FeeIncome)),
+        (500, -500)
+    );
+    assert_eq!(
+        world.apply_action("2018-09-11", LoanAction::Waive { event_id: fee, forgive: None }),
+        LoanStatus::Created
+    );
     assert_eq!((world.control_balance(Role::FeeReceivable), world.control_balance(Role::Waived)), (0, 500));
     assert_eq!(
         world.apply_action("2018-09-11", LoanAction::Waive { event_id: fee, forgive: None }),
@@ -244,14 +269,21 @@ fn customer_record_and_closed_period_reject_loan_events() {
 #[test]
 fn credit_line_can_be_redrawn() {
     let mut world = World::new(&microloan());
-    assert_eq!(world.apply_action("2018-09-11", LoanAction::OpenLine(Box::new(opening(1_000_000)))), LoanStatus::Created);
+    assert_eq!(
+        world.apply_action("2018-09-11", LoanAction::OpenLine(Box::new(opening(1_000_000)))),
+        LoanStatus::Created
+    );
     assert_eq!(world.repay("2018-09-11", 1), LoanStatus::EventMustNotPrecedeDisbursement);
     assert_eq!(world.lend("2018-09-11", 600_000), LoanStatus::Created);
     assert_eq!(world.lend("2018-09-12", 100_000), LoanStatus::EffectiveOnMustNotFollowBusinessDate);
     assert_eq!(world.lend("2018-09-11", 500_000), LoanStatus::ExceedsLine);
     assert_eq!(world.repay("2018-09-11", 200_000), LoanStatus::Created);
     assert_eq!(world.lend("2018-09-11", 500_000), LoanStatus::Created);
-    assert_eq!(world.control_balance(Role::Principal), 916_440, "16,440 of the repayment was interest in advance");
+    assert_eq!(
+        world.control_balance(Role::Principal),
+        916_440,
+        "16,440 of the repayment was interest in advance"
+    );
 }
 
 #[test]
@@ -265,7 +297,9 @@ fn funder_shares_are_exact_to_the_minor_unit() {
     assert_eq!(world.control_balance(Role::Principal), 466_701, "the bank takes the rounding remainder");
     world.day_end("2018-10-10");
     world.repay("2018-10-11", 215_000);
-    let total_principal = world.control_balance(Role::Principal) + world.control_balance(Role::Funder0) + world.control_balance(Role::Funder1);
+    let total_principal = world.control_balance(Role::Principal)
+        + world.control_balance(Role::Funder0)
+        + world.control_balance(Role::Funder1);
     assert_eq!(total_principal, 800_001 - 7_999, "less the funders' interest, 33.33 % and 20 % of 15,000");
 }
 

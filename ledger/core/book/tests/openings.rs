@@ -98,7 +98,10 @@ fn retried_opening_must_match_the_original() {
     apply(&mut book, &Command::SetLimits(&[change]));
     assert_eq!(pay(&mut book, &[transfer(1, 80, TransferFlags::NONE)]), [CreateTransferStatus::Created]);
     assert_eq!(open(&mut book, &[base])[0].account, Exists);
-    assert_eq!(book.account(AccountId::new(2)).map(|anna_account| anna_account.credits_posted), Some(amount(50)));
+    assert_eq!(
+        book.account(AccountId::new(2)).map(|anna_account| anna_account.credits_posted),
+        Some(amount(50))
+    );
 }
 
 fn pay(book: &mut Book, events: &[Transfer]) -> Vec<CreateTransferStatus> {
@@ -182,7 +185,8 @@ fn pending_chain_resolves_atomically() {
         outcomes.iter().map(|ChainOutcome { outcome, members }| (outcome.status, *members)).collect()
     };
     let without_flags = ChainEnd { flags: TransferFlags::NONE, ..end(20, 12) };
-    let outcomes_seen = end_chains(&[without_flags, end(20, 99), end(21, 12), end(21, 13), end(21, 100), end(30, 12)]);
+    let outcomes_seen =
+        end_chains(&[without_flags, end(20, 99), end(21, 12), end(21, 13), end(21, 100), end(30, 12)]);
     let expected = [
         (CreateTransferStatus::FlagsAreMutuallyExclusive, 0),
         (CreateTransferStatus::PendingTransferNotFound, 0),
@@ -193,5 +197,8 @@ fn pending_chain_resolves_atomically() {
     ];
     assert_eq!(outcomes_seen, expected);
     assert!(book.pendings().is_empty());
-    assert_eq!(book.account(AccountId::new(2)).map(|anna_account| anna_account.debits_posted), Some(Amount::new(60)));
+    assert_eq!(
+        book.account(AccountId::new(2)).map(|anna_account| anna_account.debits_posted),
+        Some(Amount::new(60))
+    );
 }

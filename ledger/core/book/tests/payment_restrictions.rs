@@ -139,7 +139,11 @@ impl TestBank {
 
     fn confirm(&mut self, debtor: AccountId, supplier: AccountId, id: u128, amount: u128) -> &'static str {
         let (amount, due_on, late) = (Amount::new(amount), day("2026-02-10"), LateTerms::default());
-        self.claim(debtor, id, ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere: false, late })
+        self.claim(
+            debtor,
+            id,
+            ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere: false, late },
+        )
     }
 
     fn balance(&self, id: AccountId) -> u128 {
@@ -202,7 +206,11 @@ fn restricted_customer_can_repay_only_own_amount_due() {
         assert!((20_000..25_000).contains(&due), "one of five instalments: {due}");
         assert_eq!(bank.agree(ANNA, restriction), "created");
         assert_eq!(bank.pay(ANNA, FRIEND, 100), expected_status);
-        assert_eq!(bank.repay(1, 100), expected_status, "a friend's loan cannot be repaid, whether due or not");
+        assert_eq!(
+            bank.repay(1, 100),
+            expected_status,
+            "a friend's loan cannot be repaid, whether due or not"
+        );
         assert_eq!(bank.repay(2, due + 100), expected_status);
         assert_eq!(bank.balance(ANNA), 100_000, "{expected_status}");
         assert_eq!(bank.repay(2, due), "created", "the amount due is accepted: {expected_status}");
@@ -391,7 +399,10 @@ fn atomic_operation_is_reversed_only_as_a_whole() {
     assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }), "created");
     let payment_leg = bank.transfer(ANNA, BANK, 900);
     let id = reversal_id(TransferId::new(id));
-    assert_eq!(bank.send(&[Transfer { id, user_data_128: assignment.id, ..payment_leg }]), ["takes_back_a_part"]);
+    assert_eq!(
+        bank.send(&[Transfer { id, user_data_128: assignment.id, ..payment_leg }]),
+        ["takes_back_a_part"]
+    );
     let assignment = Passing { id: id.get(), from: BANK, to: ANNA, ..assignment };
     assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }), "created");
     assert_eq!(bank.balance(ANNA), 100_000);

@@ -9,7 +9,8 @@ use fen_book::purpose::rule::SpendingRule;
 use fen_book::snapshot::Restore;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command,
-    CreateTransferStatus as Paid, LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferFlags, TransferId,
+    CreateTransferStatus as Paid, LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferFlags,
+    TransferId,
 };
 use fen_terms::Day;
 
@@ -199,7 +200,11 @@ fn reservations_and_chains_count_as_spending_until_released() {
         bank.transfer(FUND, STAFF, 600, TransferFlags::LINKED),
         bank.transfer(FUND, STAFF, 401, TransferFlags::NONE),
     ];
-    assert_eq!(bank.send(&chain), [Paid::LinkedEventFailed, Paid::ExceedsTotalMax], "earlier transfers of the chain count");
+    assert_eq!(
+        bank.send(&chain),
+        [Paid::LinkedEventFailed, Paid::ExceedsTotalMax],
+        "earlier transfers of the chain count"
+    );
     let reserved = bank.transfer(FUND, STAFF, 1_000, TransferFlags::PENDING);
     assert_eq!(bank.send(&[reserved]), [Paid::Created]);
     assert_eq!(bank.pay(FUND, STAFF, 1), Paid::ExceedsTotalMax);
@@ -260,11 +265,7 @@ fn joint_hold_needs_matching_approvals() {
     assert_eq!(bank.agree(release(5, 40_000, landlord)), Status::Created);
     assert_eq!(bank.pay(FUND, STAFF, 10_001), Paid::ExceedsHolds, "the parties approved different amounts");
     assert_eq!(bank.agree(release(5, 50_000, landlord)), Status::Created);
-    assert_eq!(
-        bank.agree(release(5, 50_000, landlord)),
-        Status::Exists,
-        "a retry releases nothing more"
-    );
+    assert_eq!(bank.agree(release(5, 50_000, landlord)), Status::Exists, "a retry releases nothing more");
     assert_eq!(bank.pay(FUND, STAFF, 50_001), Paid::ExceedsHolds);
     assert_eq!(bank.pay(FUND, STAFF, 50_000), Paid::Created);
     assert_eq!(
@@ -321,7 +322,11 @@ fn customer_limits_apply_to_all_accounts() {
     let second = AccountId::new(7 << 64 | 2);
     let (ledger, code) = (LedgerCode::new(156), Code::new(2));
     bank.apply(&Command::CreateAccounts(&[Account { id: second, ledger, code, ..Account::default() }]));
-    assert_eq!(bank.pay(FUND, second, 6_500), Paid::Created, "transfers between own accounts are unrestricted");
+    assert_eq!(
+        bank.pay(FUND, second, 6_500),
+        Paid::Created,
+        "transfers between own accounts are unrestricted"
+    );
     assert_eq!(bank.pay(second, SUPPLIER, 6_000), Paid::Created);
     assert_eq!(bank.pay(FUND, SUPPLIER, 4_001), Paid::ExceedsCustomerDayMax);
     let chain = [
@@ -334,7 +339,11 @@ fn customer_limits_apply_to_all_accounts() {
     bank.close_through(day("2026-03-02"));
     assert_eq!(bank.pay(FUND, SUPPLIER, 10_000), Paid::Created, "the daily limit resets on a new day");
     bank.close_through(day("2026-03-03"));
-    assert_eq!(bank.pay(second, SUPPLIER, 5_501), Paid::ExceedsCustomerOwedMax, "the account's balance is 500");
+    assert_eq!(
+        bank.pay(second, SUPPLIER, 5_501),
+        Paid::ExceedsCustomerOwedMax,
+        "the account's balance is 500"
+    );
     assert_eq!(bank.pay(FUND, SUPPLIER, 5_601), Paid::ExceedsCustomerYearMax);
     // The two accounts total 80,000. Incoming payments may raise that to 150,000.
     assert_eq!(bank.pay(BANK, FUND, 70_001), Paid::ExceedsCustomerBalanceMax);

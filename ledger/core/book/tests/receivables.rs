@@ -45,7 +45,10 @@ impl Bank {
             |id, flags| Account { id, ledger: LEDGER, code: Code::new(1), flags, ..Account::default() };
         let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
         let firms = FIRMS.map(|firm| account(firm, no_overdraft));
-        bank.apply(&Command::CreateAccounts(&[account(CASH, AccountFlags::NONE), account(BUYER, no_overdraft)]));
+        bank.apply(&Command::CreateAccounts(&[
+            account(CASH, AccountFlags::NONE),
+            account(BUYER, no_overdraft),
+        ]));
         bank.apply(&Command::CreateAccounts(&firms));
         bank.close_through(day("2026-03-31"));
         for firm in FIRMS {
@@ -86,9 +89,15 @@ impl Bank {
         self.apply(&Command::CreateTransfers(&[transfer]));
     }
 
-    fn submit(&mut self, debtor: AccountId, receivable_id: u128, action: ReceivableAction) -> AgreementStatus {
+    fn submit(
+        &mut self,
+        debtor: AccountId,
+        receivable_id: u128,
+        action: ReceivableAction,
+    ) -> AgreementStatus {
         let action = AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action });
-        let submit = AgreementOrder { account_id: debtor, effective_on: BusinessDate::default(), act: action };
+        let submit =
+            AgreementOrder { account_id: debtor, effective_on: BusinessDate::default(), act: action };
         let command = AgreementCommand::Orders(vec![submit]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
@@ -143,7 +152,11 @@ impl Bank {
             restore.page(table.number(), *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
-        assert_eq!(serialized_receivables(&book), serialized_receivables(&self.book), "a checkpoint preserves all receivable state");
+        assert_eq!(
+            serialized_receivables(&book),
+            serialized_receivables(&self.book),
+            "a checkpoint preserves all receivable state"
+        );
         Self { book, ..self }
     }
 }
@@ -172,7 +185,8 @@ impl Model {
     }
 
     fn holdings(&self, claim: u128) -> BTreeMap<AccountId, u128> {
-        let claim_parts = self.parts.iter().filter(|((claim_id, _), amount)| *claim_id == claim && **amount > 0);
+        let claim_parts =
+            self.parts.iter().filter(|((claim_id, _), amount)| *claim_id == claim && **amount > 0);
         claim_parts.map(|((_, holder), amount)| (*holder, *amount)).collect()
     }
 }
@@ -275,7 +289,11 @@ fn cross_shard_sale_reserves_the_part_until_paid() {
     assert_eq!(bank.submit(BUYER, 1, sell(unknown)).name(), "holder_account_not_found");
     let first = Passing { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
     assert_eq!(bank.submit(BUYER, 1, sell(first)).name(), "created");
-    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 50_000)]), "the part is not assigned before it is paid for");
+    assert_eq!(
+        bank.holdings(1),
+        BTreeMap::from([(FIRMS[0], 50_000)]),
+        "the part is not assigned before it is paid for"
+    );
     let too_large = bank.assignment(FIRMS[0], FIRMS[1], 30_001);
     assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(too_large)).name(), "exceeds_holding");
     let due = bank.book.receivable_payments(9);
@@ -371,7 +389,13 @@ fn late_payment_incurs_agreed_penalty_interest() {
     assert_eq!((bank.book.receivable(1).unwrap().outstanding.get(), bank.balance(BUYER)), (0, 5_953));
     let different_terms = LateTerms { penalty_rate: 170_000, product_id: 0 };
     let (amount, due_on) = (Amount::new(10_000), day("2026-04-30"));
-    let action = ReceivableAction::Confirm { supplier: FIRMS[0], amount, due_on, is_elsewhere: false, late: different_terms };
+    let action = ReceivableAction::Confirm {
+        supplier: FIRMS[0],
+        amount,
+        due_on,
+        is_elsewhere: false,
+        late: different_terms,
+    };
     assert_eq!(bank.submit(BUYER, 1, action.clone()).name(), "exists_with_different_late_terms");
     let unknown = LateTerms { penalty_rate: 0, product_id: 9 };
     let action = ReceivableAction::Confirm {

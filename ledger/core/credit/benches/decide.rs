@@ -6,7 +6,7 @@
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_credit::sample::{SampleRng, model};
 use fen_credit::{
-    Decider, InvalidFeature, FeatureReader, Features, FeatureInput, Model, Policy, Request, Scorer, Scratch,
+    Decider, FeatureInput, FeatureReader, Features, InvalidFeature, Model, Policy, Request, Scorer, Scratch,
 };
 use std::hint::black_box;
 

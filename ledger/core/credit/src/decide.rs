@@ -217,8 +217,8 @@ impl Decider {
             request.subject.map_or_else(|| hash.get().to_vec(), |subject| subject.as_bytes().to_vec());
         let champion = (&self.champion, self.policy.bands.as_slice());
         let challenger = self.policy.challenger.as_ref().zip(self.challenger.as_ref());
-        let challenger_decides =
-            challenger.is_some_and(|(terms, scorer)| is_in_share(terms.share, scorer.model().hash(), &subject));
+        let challenger_decides = challenger
+            .is_some_and(|(terms, scorer)| is_in_share(terms.share, scorer.model().hash(), &subject));
         let challenger = challenger.map(|(terms, scorer)| (scorer, terms.bands.as_slice()));
         let (deciding, shadowing) = match challenger {
             Some(challenger) if challenger_decides => (challenger, Some(champion)),
@@ -288,7 +288,12 @@ impl Decider {
     fn reason(&self, features: &Features, index: usize, points: Points) -> Reason<'_> {
         let feature = &self.schema.features()[index];
         let description = self.policy.reason_texts.get(&feature.name).map(String::as_str);
-        Reason { feature: &feature.name, value: self.schema.format_value(features, index), points, description }
+        Reason {
+            feature: &feature.name,
+            value: self.schema.format_value(features, index),
+            points,
+            description,
+        }
     }
 }
 

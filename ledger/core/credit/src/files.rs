@@ -13,7 +13,10 @@ pub fn open_model(path: &Path) -> Result<Model, FileError> {
     let model = Model::read(&read(path)?)?;
     let expected_hash = path.file_stem().and_then(|stem| FileHash::parse(stem.to_str()?));
     if expected_hash.is_some_and(|expected_hash| expected_hash != model.hash()) {
-        let message = format!("the file was modified: it is named after its hash, but its hash is now {}", model.hash());
+        let message = format!(
+            "the file was modified: it is named after its hash, but its hash is now {}",
+            model.hash()
+        );
         return Err(FileError::file(message));
     }
     Ok(model)
@@ -44,7 +47,8 @@ pub fn store_model(path: &Path, directory: &Path) -> Result<PathBuf, FileError> 
     let written = std::fs::create_dir_all(directory)
         .and_then(|()| std::fs::write(&temp_path, &bytes))
         .and_then(|()| std::fs::rename(&temp_path, &stored_path));
-    written.map_err(|error| FileError::file(format!("{} cannot be written: {error}", stored_path.display())))?;
+    written
+        .map_err(|error| FileError::file(format!("{} cannot be written: {error}", stored_path.display())))?;
     Ok(stored_path)
 }
 

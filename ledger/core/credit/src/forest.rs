@@ -102,7 +102,13 @@ impl Forest {
             Child::Node(node_index) => node_index,
             Child::Leaf => END,
         });
-        self.nodes.push(TreeNode { threshold, deltas: children.map(|(_, delta)| delta.get()), next, feature, rule });
+        self.nodes.push(TreeNode {
+            threshold,
+            deltas: children.map(|(_, delta)| delta.get()),
+            next,
+            feature,
+            rule,
+        });
     }
 
     /// Sums the trees for a row of keys, and adds each feature's contribution to `contributions`.

@@ -77,7 +77,8 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
 fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) -> Result<(), FileError> {
     if header.trees.is_some_and(|declared| declared != trees) {
         let declared = header.trees.unwrap_or_default();
-        let message = format!("the file is truncated or modified: it declares {declared} trees but contains {trees}");
+        let message =
+            format!("the file is truncated or modified: it declares {declared} trees but contains {trees}");
         return Err(FileError::field("tree_sizes", message));
     }
     if trees == 0 {
@@ -99,7 +100,10 @@ fn excerpt(text: &str) -> String {
 }
 
 /// Reads the section after the trees. Returns the line number and text of the pandas categories, if present.
-fn read_trailer<'t>(lines: &mut NumberedLines<'t>, version: &str) -> Result<Option<(usize, &'t str)>, FileError> {
+fn read_trailer<'t>(
+    lines: &mut NumberedLines<'t>,
+    version: &str,
+) -> Result<Option<(usize, &'t str)>, FileError> {
     const KEY: &str = "pandas_categorical:";
     let truncated =
         || Err(FileError::file("the file is truncated after its trees, where categories may be listed"));

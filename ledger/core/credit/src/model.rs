@@ -195,7 +195,9 @@ impl Scorer {
                 (FeatureKind::OneOf(model_values), FeatureKind::OneOf(schema_values)) => {
                     let code = |text: &String| model_values.iter().position(|value| value == text);
                     let code = |text| code(text).and_then(|code| i64::try_from(code).ok());
-                    FeatureReading::Listed(schema_values.iter().map(|text| code(text).unwrap_or(i64::MIN)).collect())
+                    FeatureReading::Listed(
+                        schema_values.iter().map(|text| code(text).unwrap_or(i64::MIN)).collect(),
+                    )
                 }
                 (FeatureKind::OneOf(_), FeatureKind::Number | FeatureKind::Code) => return None,
             };

@@ -252,7 +252,8 @@ impl Policy {
         let text = &*crate::model::text(bytes)?;
         let file: PolicyConfig = toml::from_str(text).map_err(|error| FileError::toml(text, &error))?;
         let Some(currency) = Currency::from_number(file.ledger) else {
-            let message = format!("{} is not an ISO 4217 currency number, such as 156 for the yuan", file.ledger);
+            let message =
+                format!("{} is not an ISO 4217 currency number, such as 156 for the yuan", file.ledger);
             return Err(FileError::field("ledger", message));
         };
         let reasons = file.reasons.unwrap_or(4);
@@ -262,8 +263,8 @@ impl Policy {
         let challenger = file.challenger.map(|config| challenger(&config)).transpose()?;
         let sources = sources(file.sources)?;
         let indexed_sources = sources.iter().enumerate();
-        let source_by_feature =
-            indexed_sources.flat_map(|(index, source)| source.features.iter().map(move |name| (name.clone(), index)));
+        let source_by_feature = indexed_sources
+            .flat_map(|(index, source)| source.features.iter().map(move |name| (name.clone(), index)));
         Ok(Policy {
             source_by_feature: source_by_feature.collect(),
             hash: FileHash::of(bytes),
@@ -301,7 +302,8 @@ fn sandbox(config: &SandboxConfig) -> Result<SandboxLimits, FileError> {
 fn sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
     let mut sources: Vec<FactSource> = Vec::with_capacity(config.len());
     for (index, SourceConfig { name, key, purpose, features }) in config.into_iter().enumerate() {
-        let reject = |field: &str, message: &str| Err(FileError::field(format!("sources[{index}].{field}"), message));
+        let reject =
+            |field: &str, message: &str| Err(FileError::field(format!("sources[{index}].{field}"), message));
         if name.is_empty() || sources.iter().any(|source| source.name == name) {
             return reject("name", "is empty or a duplicate");
         }
@@ -328,7 +330,10 @@ fn challenger(config: &ChallengerConfig) -> Result<Challenger, FileError> {
 
 fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
     let reject = |index: usize, name: &str, message: &str| {
-        Err(FileError::field(format!("{field}[{index}]{}{name}", if name.is_empty() { "" } else { "." }), message))
+        Err(FileError::field(
+            format!("{field}[{index}]{}{name}", if name.is_empty() { "" } else { "." }),
+            message,
+        ))
     };
     if config.is_empty() || config.len() > BANDS_MAX {
         return Err(FileError::field(field, format!("must have 1 to {BANDS_MAX} bands")));
@@ -338,7 +343,11 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
         let is_last = index + 1 == config.len();
         let below = match &band.below {
             Some(_) if is_last => {
-                return reject(index, "below", "must be omitted in the last band, so that every score falls in a band");
+                return reject(
+                    index,
+                    "below",
+                    "must be omitted in the last band, so that every score falls in a band",
+                );
             }
             None if !is_last => return reject(index, "below", "is missing; only the last band omits it"),
             None => None,

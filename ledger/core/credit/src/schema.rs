@@ -135,9 +135,14 @@ pub enum SchemaError {
 impl fmt::Display for SchemaError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::KindMismatch(name) => write!(f, "{name}: is a number for one model and a category for another"),
+            Self::KindMismatch(name) => {
+                write!(f, "{name}: is a number for one model and a category for another")
+            }
             Self::TooMany(count) => {
-                write!(f, "the models require {count} features in total; at most {FEATURES_MAX} are supported")
+                write!(
+                    f,
+                    "the models require {count} features in total; at most {FEATURES_MAX} are supported"
+                )
             }
         }
     }
@@ -152,7 +157,9 @@ impl Schema {
                 std::collections::btree_map::Entry::Vacant(entry) => {
                     entry.insert(feature.clone());
                 }
-                std::collections::btree_map::Entry::Occupied(mut entry) => merge_feature(entry.get_mut(), feature)?,
+                std::collections::btree_map::Entry::Occupied(mut entry) => {
+                    merge_feature(entry.get_mut(), feature)?
+                }
             }
         }
         if by_name.len() > FEATURES_MAX {
@@ -170,7 +177,8 @@ impl Schema {
             }
             hasher.update(b"\n");
         }
-        let indices = features.iter().enumerate().map(|(position, feature)| (feature.name.clone(), position)).collect();
+        let indices =
+            features.iter().enumerate().map(|(position, feature)| (feature.name.clone(), position)).collect();
         Ok(Schema { features, indices, hash: hasher.finalize().into() })
     }
 
@@ -189,9 +197,10 @@ impl Schema {
         let value = match (&feature.kind, input) {
             (_, FeatureInput::Missing) => FeatureValue::MISSING,
             (FeatureKind::OneOf(texts), input) => category_index(texts, input)?,
-            (FeatureKind::Number | FeatureKind::Code, FeatureInput::Number(text) | FeatureInput::Text(text)) => {
-                number(text)?
-            }
+            (
+                FeatureKind::Number | FeatureKind::Code,
+                FeatureInput::Number(text) | FeatureInput::Text(text),
+            ) => number(text)?,
             (FeatureKind::Number | FeatureKind::Code, FeatureInput::Boolean(flag)) => {
                 FeatureValue::from_integer(u32::from(flag))
             }

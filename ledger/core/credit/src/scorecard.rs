@@ -106,7 +106,8 @@ pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
         return Err(FileError::field("characteristic", "the scorecard has none"));
     }
     if file.characteristic.len() > FEATURES_MAX {
-        let message = format!("there are {}; at most {FEATURES_MAX} are supported", file.characteristic.len());
+        let message =
+            format!("there are {}; at most {FEATURES_MAX} are supported", file.characteristic.len());
         return Err(FileError::field("characteristic", message));
     }
     let base = points("scorecard.base", file.scorecard.base)?.get();
@@ -142,7 +143,8 @@ impl CharacteristicFields {
             (None, Some(values)) if !values.is_empty() => {
                 let points = values.values().map(|value| points(&field("values"), *value));
                 // The band of the value at index n has the upper bound n + 1.
-                let upper_bounds = (1..values.len()).map(|end| i64::try_from(end).unwrap_or(i64::MAX)).collect();
+                let upper_bounds =
+                    (1..values.len()).map(|end| i64::try_from(end).unwrap_or(i64::MAX)).collect();
                 (
                     FeatureKind::OneOf(values.keys().cloned().collect()),
                     upper_bounds,
@@ -180,10 +182,13 @@ impl CharacteristicFields {
             return Err(FileError::field(field, message));
         }
         let upper_bounds: Option<Vec<f64>> = bounded.iter().map(|band| band.below).collect();
-        let Some(upper_bounds) = upper_bounds.filter(|upper_bounds| upper_bounds.iter().all(|end| end.is_finite())) else {
+        let Some(upper_bounds) =
+            upper_bounds.filter(|upper_bounds| upper_bounds.iter().all(|end| end.is_finite()))
+        else {
             return Err(FileError::field(field, "every band except the last must have a numeric 'below'"));
         };
-        let upper_bounds: Vec<i64> = upper_bounds.into_iter().map(|end| FeatureValue::ordered(end).key()).collect();
+        let upper_bounds: Vec<i64> =
+            upper_bounds.into_iter().map(|end| FeatureValue::ordered(end).key()).collect();
         if !upper_bounds.is_sorted_by(|one, next| one < next) {
             return Err(FileError::field(field, "the band limits must be in ascending order"));
         }

@@ -16,7 +16,7 @@
 //! has been withdrawn.
 
 use crate::hash::RecordHash;
-use crate::schema::{FeatureReader, FeatureInput};
+use crate::schema::{FeatureInput, FeatureReader};
 use core::fmt;
 use data_encoding::BASE64URL_NOPAD;
 use fen_terms::Day;
@@ -122,7 +122,10 @@ impl Consent {
             Self::Text(text) => text,
         };
         let is_uuid = text.len() == 36
-            && text.bytes().enumerate().all(|(position, byte)| (byte == b'-') == matches!(position, 8 | 13 | 18 | 23));
+            && text
+                .bytes()
+                .enumerate()
+                .all(|(position, byte)| (byte == b'-') == matches!(position, 8 | 13 | 18 | 23));
         if is_uuid { u128::from_str_radix(&text.replace('-', ""), 16).ok() } else { text.parse().ok() }
     }
 }
@@ -173,7 +176,11 @@ pub fn verify_record(
 }
 
 /// Whether a consent covers this use.
-fn check_consent(claims: &Claims, source: &FactSource, (customer, now): (&str, u64)) -> Result<(), SharedRecordError> {
+fn check_consent(
+    claims: &Claims,
+    source: &FactSource,
+    (customer, now): (&str, u64),
+) -> Result<(), SharedRecordError> {
     if claims.sub != customer {
         return Err(SharedRecordError::OtherCustomer(claims.sub.clone()));
     }
@@ -182,7 +189,9 @@ fn check_consent(claims: &Claims, source: &FactSource, (customer, now): (&str, u
     }
     if claims.exp <= now {
         let day = i32::try_from(claims.exp / 86_400).ok().and_then(Day::from_number);
-        return Err(SharedRecordError::Expired(day.map_or_else(|| claims.exp.to_string(), |day| day.to_string())));
+        return Err(SharedRecordError::Expired(
+            day.map_or_else(|| claims.exp.to_string(), |day| day.to_string()),
+        ));
     }
     match claims.facts.keys().find(|name| !source.features.contains(name)) {
         Some(name) => Err(SharedRecordError::Feature(name.clone())),

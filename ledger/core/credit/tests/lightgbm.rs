@@ -22,7 +22,11 @@ fn scores_match_lightgbm() {
         let rows = score_rows(&model, &table);
         assert_eq!(rows.len(), 80, "{path:?}");
         for (position, (actual, expected)) in rows.iter().enumerate() {
-            assert!((actual - expected).abs() < 1e-7, "{path:?}, row {}: got {actual}, expected {expected}", position + 1);
+            assert!(
+                (actual - expected).abs() < 1e-7,
+                "{path:?}, row {}: got {actual}, expected {expected}",
+                position + 1
+            );
         }
         models += 1;
     }
@@ -31,9 +35,13 @@ fn scores_match_lightgbm() {
 
 #[test]
 fn model_file_declares_its_features() {
-    let read = |name: &str| Model::read(&std::fs::read(crate_dir("tests/models").join(name)).unwrap()).unwrap();
+    let read =
+        |name: &str| Model::read(&std::fs::read(crate_dir("tests/models").join(name)).unwrap()).unwrap();
     let plain = read("plain-2.1.0.txt");
-    assert_eq!((plain.format_name().as_str(), plain.trees(), plain.is_probability()), ("LightGBM v2", 12, true));
+    assert_eq!(
+        (plain.format_name().as_str(), plain.trees(), plain.is_probability()),
+        ("LightGBM v2", 12, true)
+    );
     let names: Vec<&str> = plain.features().iter().map(|feature| feature.name.as_str()).collect();
     assert_eq!(names, ["income", "months_employed", "debt", "region", "age"]);
     assert_eq!(plain.features()[3].kind, FeatureKind::Code);
@@ -61,7 +69,10 @@ fn truncated_files_are_rejected_with_location() {
         match Model::read(truncated.as_bytes()) {
             Err(error) => assert!(!error.message.is_empty()),
             // A model that was not saved from Python lacks this last line.
-            Ok(_) => assert!(truncated.trim_end().ends_with("end of parameters") || truncated.ends_with("]]"), "{cut}"),
+            Ok(_) => assert!(
+                truncated.trim_end().ends_with("end of parameters") || truncated.ends_with("]]"),
+                "{cut}"
+            ),
         }
     }
     let cut = original.find("Tree=5").unwrap();

@@ -5,7 +5,7 @@
 mod common;
 
 use fen_credit::{
-    Cause, Decider, Decision, FeatureReader, FileError, FeatureInput, Model, Policy, PolicyOutcome, Request,
+    Cause, Decider, Decision, FeatureInput, FeatureReader, FileError, Model, Policy, PolicyOutcome, Request,
     Scratch, open_policy,
 };
 use fen_terms::Money;
@@ -61,7 +61,10 @@ fn decider(policy: &str) -> Result<Decider, FileError> {
 
 fn decide<'d>(decider: &'d Decider, employed: &str, home: &str, amount: Option<u128>) -> Decision<'d> {
     let mut reader = FeatureReader::new(decider.schema());
-    reader.put("months_employed", if employed.is_empty() { FeatureInput::Missing } else { FeatureInput::Number(employed) });
+    reader.put(
+        "months_employed",
+        if employed.is_empty() { FeatureInput::Missing } else { FeatureInput::Number(employed) },
+    );
     reader.put("home", FeatureInput::Text(home));
     let features = reader.finish().unwrap();
     let amount = amount.map(Money::new);
@@ -110,12 +113,18 @@ fn reasons_support_the_outcome() {
     let decider = decider(POLICY).unwrap();
     let rejected = decide(&decider, "3", "rent", None);
     // Contributions are relative to the midpoints of 5 to 35 and 20 to 40 points.
-    let reasons: Vec<_> =
-        rejected.reasons.iter().map(|reason| (reason.feature, reason.value.as_str(), reason.description)).collect();
+    let reasons: Vec<_> = rejected
+        .reasons
+        .iter()
+        .map(|reason| (reason.feature, reason.value.as_str(), reason.description))
+        .collect();
     assert_eq!(reasons, [("months_employed", "3", None)]);
     assert_eq!(rejected.reasons[0].points.to_string(), "-15");
     let approved = decide(&decider, "20", "own", None);
-    assert_eq!((approved.reasons[0].feature, approved.reasons[0].description), ("home", Some("where you live")));
+    assert_eq!(
+        (approved.reasons[0].feature, approved.reasons[0].description),
+        ("home", Some("where you live"))
+    );
 }
 
 #[test]
@@ -266,7 +275,8 @@ fn models_are_found_next_to_policy_by_name_or_hash() {
 
     let stored = fen_credit::store_model(&directory.join("card"), &directory).unwrap();
     let hash = stored.file_stem().unwrap().to_str().unwrap().to_owned();
-    std::fs::write(directory.join("by-hash.toml"), POLICY.replace("\"card\"", &format!("\"{hash}\""))).unwrap();
+    std::fs::write(directory.join("by-hash.toml"), POLICY.replace("\"card\"", &format!("\"{hash}\"")))
+        .unwrap();
     assert!(open_policy(&directory.join("by-hash.toml")).is_ok());
     std::fs::write(&stored, CARD.replace("300", "500")).unwrap();
     let error = open_policy(&directory.join("by-hash.toml")).unwrap_err();

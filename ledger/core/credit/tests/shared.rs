@@ -6,8 +6,8 @@
 use data_encoding::BASE64URL_NOPAD as BASE64;
 use fen_credit::shared::{SharedRecordError, verify_record};
 use fen_credit::{
-    Cause, ConsentedRecord, Decider, FeatureReader, Features, FeatureInput, Model, Policy, PolicyOutcome, Request,
-    Scratch,
+    Cause, ConsentedRecord, Decider, FeatureInput, FeatureReader, Features, Model, Policy, PolicyOutcome,
+    Request, Scratch,
 };
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 

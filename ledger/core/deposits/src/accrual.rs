@@ -4,9 +4,9 @@
 //! constant factor each time interest is compounded. No fraction ever needs reducing, however often that
 //! happens.
 
+use crate::breakdown_line::BreakdownLine;
 use crate::flow::{Flow, unfinished_from, within};
 use crate::rate::{AnnualRate, Scale};
-use crate::breakdown_line::BreakdownLine;
 use crate::terms::{
     BalanceRule, ChangeRule, ChargedOverdraft, Compounding, DepositTerms, MinimumBy, RoundedEach, Tier,
     TierRule,
@@ -149,7 +149,8 @@ impl RoundingPeriod<'_> {
                 let ticks_end = if self.terms.compounding == Compounding::Daily { self.to } else { *to };
                 let ticks = self.terms.effective_day_count().ticks(start, end, ticks_end, self.opened_on);
                 let lines = sums.breakdown.as_mut().map_or(0, |breakdown| {
-                    (breakdown.until, breakdown.days) = (end, self.terms.effective_day_count().days(start, end, ticks));
+                    (breakdown.until, breakdown.days) =
+                        (end, self.terms.effective_day_count().days(start, end, ticks));
                     breakdown.lines.len()
                 });
                 if has_minimum && start < earns_until {
@@ -157,7 +158,8 @@ impl RoundingPeriod<'_> {
                 }
                 self.add_overdraft(&mut sums, start, ticks)?;
                 if sums.breakdown.as_ref().is_some_and(|breakdown| breakdown.lines.len() == lines) {
-                    let amount = amount_on(&bearing_balances, start) * &sums.one_per_day + self.earning * &sums.one;
+                    let amount =
+                        amount_on(&bearing_balances, start) * &sums.one_per_day + self.earning * &sums.one;
                     sums.add_line(start, AnnualRate::ZERO, (&amount, &BigInt::ZERO), self.scale);
                 }
             }
@@ -216,7 +218,13 @@ impl RoundingPeriod<'_> {
     }
 
     /// Splits a range into runs of days with the same interest, or into single days.
-    fn intervals(&self, bearing_balances: &[(Day, BigInt)], from: Day, to: Day, each_day: bool) -> Vec<(Day, Day)> {
+    fn intervals(
+        &self,
+        bearing_balances: &[(Day, BigInt)],
+        from: Day,
+        to: Day,
+        each_day: bool,
+    ) -> Vec<(Day, Day)> {
         let mut starts = vec![from];
         starts.extend(within(bearing_balances, |(day, _)| *day, from, to).iter().map(|(day, _)| *day));
         starts.extend(self.flow.changes_within(from, to).map(|(day, _)| day));

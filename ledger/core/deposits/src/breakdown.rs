@@ -4,9 +4,9 @@
 //! **Invariant.** A posting's lines sum to its amount except for rounding, because the code that calculates
 //! the interest also produces the lines.
 
+use crate::breakdown_line::{BreakdownLine, MILLION};
 use crate::interval::tax;
 use crate::rate::AnnualRate;
-use crate::breakdown_line::{MILLION, BreakdownLine};
 use crate::settle::{EarlyPart, each_period};
 use crate::status::DepositStatus;
 use crate::terms::{Deposit, TakenBack};
@@ -71,7 +71,14 @@ pub fn breakdown_with_reversals(
             let opened_on = deposit.opened_on;
             let lines = if part.posted == 0 { Vec::new() } else { vec![already_paid_line(opened_on, part)] };
             let interest = part.posted.saturating_neg();
-            result.push(InterestBreakdown { from: opened_on, to: part.on, on: part.on, interest, tax: 0, lines });
+            result.push(InterestBreakdown {
+                from: opened_on,
+                to: part.on,
+                on: part.on,
+                interest,
+                tax: 0,
+                lines,
+            });
         }
         if let Some(current) = result.last_mut() {
             current.interest += interest;

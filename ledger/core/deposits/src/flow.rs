@@ -129,7 +129,8 @@ impl Flow {
     pub(crate) fn with_withdrawals(movements: &[Movement], reversals: &[TakenBack]) -> Flow {
         // The day from which a reversed payment is disregarded always gets a step, regardless of other
         // movements.
-        let ends = reversals.iter().map(|reversal| Movement { on: reversal.since(), amount: 0, booked_on: None });
+        let ends =
+            reversals.iter().map(|reversal| Movement { on: reversal.since(), amount: 0, booked_on: None });
         let mut flow = Self::of(movements.iter().copied().chain(ends));
         let before = core::iter::once(0).chain(flow.steps.iter().map(|(_, balance)| *balance));
         let net_movements: Vec<i128> =
@@ -223,7 +224,10 @@ impl Flow {
     /// Returns the balance before `from`, less all withdrawals from `from` up to but excluding `to`.
     fn opening_less_withdrawals(&self, from: Day, to: Day) -> i128 {
         let steps = self.between(from.plus_days(-1).unwrap_or(from), to);
-        let withdrawals = steps.iter().zip(steps.iter().skip(1)).map(|((_, previous), (_, current))| (previous - current).max(0));
+        let withdrawals = steps
+            .iter()
+            .zip(steps.iter().skip(1))
+            .map(|((_, previous), (_, current))| (previous - current).max(0));
         let opening = steps.first().map_or(0, |(_, balance)| *balance);
         withdrawals.fold(opening, i128::saturating_sub)
     }
@@ -287,7 +291,8 @@ fn windows(from: Day, to: Day, starts: &[i64], qualifying: impl Fn(Day, Day) -> 
     let months = (0..).map_while(|later| first_of_month(from).plus_months(later));
     let days = months.flat_map(|first| starts.iter().filter_map(move |start| first.plus_days(start - 1)));
     let days: Vec<Day> = days.take_while(|day| *day <= to).collect();
-    let complete = days.iter().zip(days.iter().skip(1)).map(|(start, end)| (*start, qualifying(*start, *end)));
+    let complete =
+        days.iter().zip(days.iter().skip(1)).map(|(start, end)| (*start, qualifying(*start, *end)));
     let incomplete = days.last().filter(|day| **day < to).map(|day| (*day, 0));
     complete.chain(incomplete).map(|(start, amount)| (start.max(from), amount)).collect()
 }

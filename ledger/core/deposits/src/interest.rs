@@ -3,7 +3,7 @@
 use crate::annual::{AnnualYield, Average, DAYS_PER_YEAR};
 use crate::flow::Flow;
 use crate::posting::{Posting, PostingKind};
-use crate::settle::{DepositPostings, Withdrawals, separate_part_movement, postings};
+use crate::settle::{DepositPostings, Withdrawals, postings, separate_part_movement};
 use crate::status::DepositStatus;
 use crate::terms::{Backdated, Compounding, Deposit, Movement, TakenBack};
 use fen_terms::Day;
@@ -53,7 +53,8 @@ pub fn interest_with_taken_back(
     let total_interest = sum(&lines, PostingKind::Interest) - sum(&lines, PostingKind::TakenBack);
     let part = separate_part_movement(deposit);
     let all_movements: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
-    let balance = all_movements.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
+    let balance =
+        all_movements.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
     // Withdrawn interest was never part of the principal.
     let drawn = drawn.into_iter().map(|(on, amount)| Movement { on, amount, booked_on: None });
     let flow = Flow::of(all_movements.into_iter().chain(drawn));
@@ -106,13 +107,18 @@ pub fn interest_on_principal_before_fifth(deposit: &Deposit) -> Result<Vec<Posti
 }
 
 /// Returns the postings as they were made when due, plus a correction for the effect of each backdated entry.
-fn postings_with_corrections(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<DepositPostings, DepositStatus> {
+fn postings_with_corrections(
+    deposit: &Deposit,
+    withdrawals: Withdrawals<'_>,
+) -> Result<DepositPostings, DepositStatus> {
     let postings = |movements: &[Movement]| postings(deposit, movements, withdrawals);
     let late_booking_day = |movement: &Movement| {
         movement.booked_on.filter(|day| *day > movement.on).map(|day| day.min(deposit.ends_on()))
     };
     let known = |by: Option<Day>| -> Vec<Movement> {
-        let is_known = |movement: &&Movement| late_booking_day(movement).is_none_or(|day| by.is_some_and(|by| day <= by));
+        let is_known = |movement: &&Movement| {
+            late_booking_day(movement).is_none_or(|day| by.is_some_and(|by| day <= by))
+        };
         deposit.movements.iter().filter(is_known).copied().collect()
     };
     let mut days: Vec<Day> = deposit.movements.iter().filter_map(late_booking_day).collect();

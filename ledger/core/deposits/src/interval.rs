@@ -35,7 +35,8 @@ pub(crate) struct Posted {
 }
 
 /// A callback that receives a period and its posting.
-pub(crate) type PeriodCallback<'a> = &'a mut dyn FnMut(&RoundingPeriod<'_>, &Posted) -> Result<(), DepositStatus>;
+pub(crate) type PeriodCallback<'a> =
+    &'a mut dyn FnMut(&RoundingPeriod<'_>, &Posted) -> Result<(), DepositStatus>;
 
 /// The result of an interval: its postings, the remaining non-earning interest, and the balances on deposit.
 #[derive(Debug)]
@@ -59,7 +60,10 @@ impl DepositInterval<'_> {
     }
 
     /// Returns all postings, and passes each period with its posting to a callback.
-    pub(crate) fn postings_with(&self, on_period: PeriodCallback<'_>) -> Result<IntervalResult, DepositStatus> {
+    pub(crate) fn postings_with(
+        &self,
+        on_period: PeriodCallback<'_>,
+    ) -> Result<IntervalResult, DepositStatus> {
         let scale = Scale::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
         let mut posted = Vec::new();
         // Non-earning interest is withdrawn before interest-bearing funds.
@@ -246,7 +250,11 @@ pub(crate) fn is_in_range(sum: &i128) -> bool {
 pub(crate) fn tax(terms: &DepositTerms, interest: i128) -> Option<i128> {
     let single_tax = |tax: &Withholding| {
         let (numerator, denominator) = (tax.percent.numerator(), tax.percent.denominator());
-        tax.to.round_to_minor(tax.mode, &(BigInt::from(interest) * numerator), &(BigUint::from(denominator) * 100_u8))
+        tax.to.round_to_minor(
+            tax.mode,
+            &(BigInt::from(interest) * numerator),
+            &(BigUint::from(denominator) * 100_u8),
+        )
     };
     terms.taxes().try_fold(0_i128, |sum, tax| sum.checked_add(single_tax(tax)?))
 }

@@ -27,17 +27,17 @@
 mod accrual;
 mod accruing;
 mod annual;
+mod breakdown;
+mod breakdown_line;
 mod count;
 mod exact;
+mod fast_path;
 mod flow;
 mod grid;
 mod interest;
 mod interval;
-mod fast_path;
 mod posting;
 mod rate;
-mod breakdown_line;
-mod breakdown;
 mod running;
 mod settle;
 mod status;
@@ -45,6 +45,8 @@ mod terms;
 
 pub use accruing::{Accrued, Accruing, Shares};
 pub use annual::AnnualYield;
+pub use breakdown::{InterestBreakdown, breakdown, breakdown_with_reversals};
+pub use breakdown_line::{BreakdownLine, MILLION};
 pub use count::Counting;
 pub use interest::{
     Interest, interest, interest_on_balance, interest_on_principal, interest_on_principal_before_fifth,
@@ -52,8 +54,6 @@ pub use interest::{
 };
 pub use posting::{Posting as InterestPosting, PostingKind};
 pub use rate::{AnnualRate, RoundingUnit};
-pub use breakdown_line::{MILLION, BreakdownLine};
-pub use breakdown::{InterestBreakdown, breakdown, breakdown_with_reversals};
 pub use running::{EarnedInPeriod, PeriodEnd, PeriodInterest, RunningDeposit};
 pub use status::{CHANGES_MAX, COMPOUNDINGS_MAX, CORRECTIONS_MAX, DepositStatus, MOVEMENTS_MAX};
 pub use terms::{
@@ -65,4 +65,7 @@ pub use terms::{
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{breakdown as reckoning, PostingKind as What, BreakdownLine as ReckonedLine, InterestBreakdown as Reckoning, breakdown_with_reversals as reckoning_with_taken_back};
+pub use self::{
+    BreakdownLine as ReckonedLine, InterestBreakdown as Reckoning, PostingKind as What,
+    breakdown as reckoning, breakdown_with_reversals as reckoning_with_taken_back,
+};

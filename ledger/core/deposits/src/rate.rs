@@ -117,8 +117,10 @@ impl RoundingUnit {
 
     /// Creates a unit from a fraction. Returns `None` if it is out of range.
     pub fn from_fraction(minor: u128, divisor: u128) -> Option<RoundingUnit> {
-        let is_in_range =
-            minor > 0 && divisor > 0 && divisor <= 1_000_000_000 && minor / divisor <= Money::PRINCIPAL_MAX.get();
+        let is_in_range = minor > 0
+            && divisor > 0
+            && divisor <= 1_000_000_000
+            && minor / divisor <= Money::PRINCIPAL_MAX.get();
         is_in_range.then_some(RoundingUnit { minor, divisor })
     }
 
@@ -158,7 +160,11 @@ impl fmt::Display for AnnualRate {
             (self.0.unsigned_abs() / u128::from(PARTS), self.0.unsigned_abs() % u128::from(PARTS));
         let decimals = format!("{decimals:015}");
         let decimals = decimals.trim_end_matches('0');
-        if decimals.is_empty() { write!(f, "{sign}{integer}") } else { write!(f, "{sign}{integer}.{decimals}") }
+        if decimals.is_empty() {
+            write!(f, "{sign}{integer}")
+        } else {
+            write!(f, "{sign}{integer}.{decimals}")
+        }
     }
 }
 

@@ -4,10 +4,10 @@
 //! whole lifetime. Tested here.
 
 use crate::accrual::{Earned, rates};
+use crate::fast_path;
 use crate::flow::{Flow, HalfMonth, PaidInterest};
 use crate::grid::first_of_month;
 use crate::interval::{DepositInterval, is_in_range};
-use crate::fast_path;
 use crate::rate::Scale;
 use crate::status::DepositStatus;
 use crate::terms::DepositTerms;
@@ -127,7 +127,8 @@ impl RunningDeposit<'_> {
         let flow = Flow::from_balances(balances.iter().copied(), half_month);
         let scale = Scale::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
         let interval = self.interval(&flow);
-        let posted = interval.posted(&interval.period(&scale, &flow, (from, to), is_full_period, 0)?, is_full_period)?;
+        let posted = interval
+            .posted(&interval.period(&scale, &flow, (from, to), is_full_period, 0)?, is_full_period)?;
         let Earned { on_credit, on_overdraft } = posted.earned;
         Ok(EarnedInPeriod { on_credit, on_overdraft, tax: posted.tax })
     }

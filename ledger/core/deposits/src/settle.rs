@@ -77,7 +77,11 @@ pub(crate) fn postings(
         term.lines.extend(posting_lines(&result.postings));
         term.withdrawn_interest.extend(result.paid.withdrawn_interest);
     }
-    Ok(DepositPostings { lines: term.lines, withdrawn_interest: term.withdrawn_interest, on_overdraft: term.on_overdraft })
+    Ok(DepositPostings {
+        lines: term.lines,
+        withdrawn_interest: term.withdrawn_interest,
+        on_overdraft: term.on_overdraft,
+    })
 }
 
 /// Nets the movements of each day.
@@ -114,7 +118,13 @@ fn split_early_withdrawals(
         }
         let withdrawn = movement.amount.saturating_neg();
         let early_amount = match part {
-            Some(part) if containing_withdrawal.take_if(|containing_withdrawal| containing_withdrawal == movement).is_some() => part,
+            Some(part)
+                if containing_withdrawal
+                    .take_if(|containing_withdrawal| containing_withdrawal == movement)
+                    .is_some() =>
+            {
+                part
+            }
             Some(_) | None => withdrawn,
         };
         early_withdrawals.push(EarlyWithdrawal { on: movement.on, amount: Some(early_amount) });
@@ -124,12 +134,16 @@ fn split_early_withdrawals(
     }
     if let Some(separate_part) = separate_part_movement(deposit) {
         if separate_part.on < matures_on {
-            early_withdrawals.push(EarlyWithdrawal { on: separate_part.on, amount: Some(separate_part.amount.saturating_neg()) });
+            early_withdrawals.push(EarlyWithdrawal {
+                on: separate_part.on,
+                amount: Some(separate_part.amount.saturating_neg()),
+            });
         }
     } else if part.is_none() {
         // A term deposit that ends early is withdrawn on that date. For savings, the closure must be
         // explicit.
-        let is_closed = deposit.closed_on.is_some() || (deposit.terms.term.is_some() && early_withdrawals.is_empty());
+        let is_closed =
+            deposit.closed_on.is_some() || (deposit.terms.term.is_some() && early_withdrawals.is_empty());
         if until < matures_on && is_closed {
             early_withdrawals.push(EarlyWithdrawal { on: until, amount: None });
         }
@@ -172,7 +186,12 @@ fn run(
     interval(terms, flow, (from, until), settles).postings()
 }
 
-fn interval<'a>(terms: &'a DepositTerms, flow: &'a Flow, (from, until): (Day, Day), settles: bool) -> DepositInterval<'a> {
+fn interval<'a>(
+    terms: &'a DepositTerms,
+    flow: &'a Flow,
+    (from, until): (Day, Day),
+    settles: bool,
+) -> DepositInterval<'a> {
     DepositInterval { terms, flow, from, until, earning: 0, settles, paid: PaidInterest::default() }
 }
 
@@ -237,11 +256,13 @@ impl<'a> TermDeposit<'a> {
         // treatment.
         let keeps_movements_separate = deposit.terms.early.is_some_and(|early| early.part.is_some())
             || withdrawals == Withdrawals::PrincipalOnly;
-        let movements = if keeps_movements_separate { Cow::Borrowed(movements) } else { Cow::Owned(by_day(movements)) };
+        let movements =
+            if keeps_movements_separate { Cow::Borrowed(movements) } else { Cow::Owned(by_day(movements)) };
         let (ordinary, early_withdrawals) = split_early_withdrawals(deposit, &movements, until, matures_on);
         // After a partial withdrawal from a term deposit, the rest continues to earn until maturity.
         let keeps_earning = deposit.terms.term.is_some() && deposit.terms.early.is_some();
-        let is_fully_withdrawn = early_withdrawals.last().is_some_and(|withdrawal| withdrawal.amount.is_none());
+        let is_fully_withdrawn =
+            early_withdrawals.last().is_some_and(|withdrawal| withdrawal.amount.is_none());
         let mut term = TermDeposit {
             deposit,
             until,
@@ -258,7 +279,11 @@ impl<'a> TermDeposit<'a> {
     }
 
     /// Calculates up to maturity, or to the end date if that comes first.
-    fn mature(&mut self, early_withdrawals: &[EarlyWithdrawal], withdrawals: Withdrawals<'_>) -> Result<(), DepositStatus> {
+    fn mature(
+        &mut self,
+        early_withdrawals: &[EarlyWithdrawal],
+        withdrawals: Withdrawals<'_>,
+    ) -> Result<(), DepositStatus> {
         let opened_on = self.deposit.opened_on;
         let terms = &self.deposit.terms;
         // A specified early part always comes from the principal.
@@ -269,12 +294,16 @@ impl<'a> TermDeposit<'a> {
         let mut planned = run_on(&self.flow, self.settles)?;
         let (mut since, mut paid) = (opened_on, PaidInterest::default());
         for withdrawal in early_withdrawals {
-            let posted = planned.postings.iter().filter(|posted| posted.on >= since && posted.on < withdrawal.on);
+            let posted =
+                planned.postings.iter().filter(|posted| posted.on >= since && posted.on < withdrawal.on);
             if withdraws_interest_first {
                 posted.clone().for_each(|posted| paid.pay(posted.on, posted.net()));
             }
             self.lines.extend(iter_posting_lines(posted));
-            let withdrawn_interest = withdrawal.amount.filter(|_| withdraws_interest_first).map_or(0, |amount| paid.draw(withdrawal.on, amount));
+            let withdrawn_interest = withdrawal
+                .amount
+                .filter(|_| withdraws_interest_first)
+                .map_or(0, |amount| paid.draw(withdrawal.on, amount));
             let balance = self.flow.at(withdrawal.on.plus_days(-1).unwrap_or(withdrawal.on).max(opened_on));
             let mut amount = withdrawal.amount.map_or(balance, |amount| amount - withdrawn_interest);
             if amount > balance {
@@ -329,15 +358,21 @@ impl<'a> TermDeposit<'a> {
     }
 
     /// Returns the interval after maturity, under [`terms_after`]: simple interest, posted at the end.
-    fn after_maturity<'l>(&'l self, after_maturity: AfterMaturity, terms: &'l DepositTerms, days: (Day, Day)) -> DepositInterval<'l> {
+    fn after_maturity<'l>(
+        &'l self,
+        after_maturity: AfterMaturity,
+        terms: &'l DepositTerms,
+        days: (Day, Day),
+    ) -> DepositInterval<'l> {
         let withdrawn_interest: i128 = self.withdrawn_interest.iter().map(|(_, amount)| *amount).sum();
         let paid = self.paid.clone();
         let (earning, paid) = match after_maturity.on {
             MaturedOn::Deposit => (0, paid),
             // Interest that earns interest is part of the principal.
-            MaturedOn::DepositAndInterest => {
-                (self.lines.iter().map(Posting::signed).sum::<i128>() - withdrawn_interest, paid.capitalised())
-            }
+            MaturedOn::DepositAndInterest => (
+                self.lines.iter().map(Posting::signed).sum::<i128>() - withdrawn_interest,
+                paid.capitalised(),
+            ),
         };
         DepositInterval { earning, paid, ..interval(terms, &self.flow, days, true) }
     }
@@ -380,7 +415,8 @@ pub(crate) fn each_period(
             .postings_with(&mut |period, posted| visit(None, period, posted))?;
         return Ok(());
     };
-    let term = TermDeposit::calculate(deposit, &deposit.movements, matures_on, Withdrawals::InterestFirst(&[]))?;
+    let term =
+        TermDeposit::calculate(deposit, &deposit.movements, matures_on, Withdrawals::InterestFirst(&[]))?;
     for TermStage { flow, days: (since, end), part } in &term.stages {
         interval(&deposit.terms, flow, (opened_on, term.until), term.settles).postings_with(
             &mut |period, posted| {

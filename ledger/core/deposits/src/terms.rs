@@ -374,7 +374,10 @@ impl DepositTerms {
 
     /// Returns whether introductory rates apply on `today` to a deposit opened on `opened_on`.
     pub fn has_first_rates(&self, opened_on: Day, today: Day) -> bool {
-        let ends_on = self.introductory.as_ref().map(|introductory| opened_on.plus_months(i32::from(introductory.months)));
+        let ends_on = self
+            .introductory
+            .as_ref()
+            .map(|introductory| opened_on.plus_months(i32::from(introductory.months)));
         ends_on.is_some_and(|ends_on| ends_on.is_none_or(|ends_on| today < ends_on))
     }
 
@@ -389,7 +392,9 @@ impl DepositTerms {
         let regular_rates = RateChange { on: ends_on, tiers };
         Cow::Owned(DepositTerms {
             tiers: introductory.tiers.clone(),
-            changes: core::iter::once(regular_rates).chain(self.changes.iter().skip(later).cloned()).collect(),
+            changes: core::iter::once(regular_rates)
+                .chain(self.changes.iter().skip(later).cloned())
+                .collect(),
             introductory: None,
             ..self.clone()
         })

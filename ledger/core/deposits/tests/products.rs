@@ -23,7 +23,9 @@ fn withdrawing_interest_leaves_the_principal_unchanged() {
         ..simple("12")
     };
     // 1,000.00 earns 10.00 a month, and 990.00 earns 9.90.
-    let after_withdrawing = |withdrawal| lines(&calculate(&[("2026-01-01", "1000"), ("2026-02-01", withdrawal)], "2026-03-01", &terms));
+    let after_withdrawing = |withdrawal| {
+        lines(&calculate(&[("2026-01-01", "1000"), ("2026-02-01", withdrawal)], "2026-03-01", &terms))
+    };
     assert_eq!(after_withdrawing("-10"), ["2026-01-31 interest 10.00", "2026-02-28 interest 10.00"]);
     assert_eq!(after_withdrawing("-20"), ["2026-01-31 interest 10.00", "2026-02-28 interest 9.90"]);
     // Interest is not yet available on its booking date.
@@ -100,7 +102,10 @@ fn each_tax_is_rounded_separately() {
     };
     // Japan: on 9.99, the national tax of 15.315 % is 1.52 and the prefectural tax of 5 % is 0.49. A single
     // tax of 20.315 % would be 2.02.
-    assert_eq!(postings_with(tax(15_315), vec![tax(5_000)]), ["2027-01-01 interest 9.99", "2027-01-01 tax 2.01"]);
+    assert_eq!(
+        postings_with(tax(15_315), vec![tax(5_000)]),
+        ["2027-01-01 interest 9.99", "2027-01-01 tax 2.01"]
+    );
     assert_eq!(postings_with(tax(20_315), Vec::new()), ["2027-01-01 interest 9.99", "2027-01-01 tax 2.02"]);
 }
 
@@ -217,7 +222,10 @@ fn partial_early_withdrawal_is_calculated_separately() {
     let breakdown = breakdown(&deposit, false).unwrap().unwrap();
     let formatted: Vec<String> =
         breakdown.iter().map(|breakdown| format!("{} {}", breakdown.on, money(breakdown.interest))).collect();
-    assert_eq!(formatted, ["2024-03-10 400.00", "2025-03-10 400.00", "2025-09-10 -220.00", "2026-03-10 240.00"]);
+    assert_eq!(
+        formatted,
+        ["2024-03-10 400.00", "2025-03-10 400.00", "2025-09-10 -220.00", "2026-03-10 240.00"]
+    );
     let lines: Vec<String> = breakdown[2]
         .lines
         .iter()

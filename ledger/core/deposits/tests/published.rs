@@ -19,7 +19,10 @@ fn regulation_dd_tiers_on_the_whole_balance() {
         [("1000", "53.90", "5.39"), ("8000", "452.29", "5.65"), ("20000", "1183.61", "5.92")]
     {
         let earned = calculate(&[("2025-01-01", amount)], "2026-01-01", &terms);
-        assert_eq!((money(earned.total_interest), formatted_yield(&earned)), (interest.into(), annual_yield.into()));
+        assert_eq!(
+            (money(earned.total_interest), formatted_yield(&earned)),
+            (interest.into(), annual_yield.into())
+        );
     }
 }
 
@@ -33,7 +36,10 @@ fn regulation_dd_tiers_by_parts() {
         [("2500", "134.75", "5.39"), ("15000", "841.45", "5.61"), ("100000", "5871.79", "5.87")]
     {
         let earned = calculate(&[("2025-01-01", amount)], "2026-01-01", &terms);
-        assert_eq!((money(earned.total_interest), formatted_yield(&earned)), (interest.into(), annual_yield.into()));
+        assert_eq!(
+            (money(earned.total_interest), formatted_yield(&earned)),
+            (interest.into(), annual_yield.into())
+        );
     }
 }
 
@@ -42,12 +48,18 @@ fn regulation_dd_certificates_and_steps() {
     // Appendix A, part I, A: 1,000 earns 30.37 in six months (182 days).
     let daily = |rate| DepositTerms { compounding: Compounding::Daily, ..simple(rate) };
     let half_year = calculate(&[("2025-01-01", "1000")], "2025-07-02", &daily("6"));
-    assert_eq!((money(half_year.total_interest), formatted_yield(&half_year)), ("30.37".into(), "6.18".into()));
+    assert_eq!(
+        (money(half_year.total_interest), formatted_yield(&half_year)),
+        ("30.37".into(), "6.18".into())
+    );
     // Part I, B: two years, at 6 % and then 6.5 %. The published amount is truncated to the cent.
     let rounding = InterestRounding { mode: RoundingMode::Down, ..simple("0").rounding };
     let steps = DepositTerms { changes: vec![change("2026-01-01", "6.5")], rounding, ..daily("6") };
     let two_years = calculate(&[("2025-01-01", "1000")], "2027-01-01", &steps);
-    assert_eq!((money(two_years.total_interest), formatted_yield(&two_years)), ("133.13".into(), "6.45".into()));
+    assert_eq!(
+        (money(two_years.total_interest), formatted_yield(&two_years)),
+        ("133.13".into(), "6.45".into())
+    );
     // Part I, E: a two-year certificate that pays out its 6 % annually yields 6 %.
     let paid_out = DepositTerms {
         compounding: Compounding::None,
@@ -64,7 +76,10 @@ fn regulation_dd_rates_that_change() {
     // Appendix A, part I, B: 91 days at 5 %, 92 at 5.5 %.
     let steps = DepositTerms { changes: vec![change("2025-04-02", "5.5")], ..daily("5") };
     let half_year = calculate(&[("2025-01-01", "1000")], "2025-07-03", &steps);
-    assert_eq!((money(half_year.total_interest), formatted_yield(&half_year)), ("26.68".into(), "5.39".into()));
+    assert_eq!(
+        (money(half_year.total_interest), formatted_yield(&half_year)),
+        ("26.68".into(), "5.39".into())
+    );
     // Part I, C: an introductory rate of 7 % for 91 days, then 5 %.
     let introductory = DepositTerms { changes: vec![change("2025-04-02", "5")], ..daily("7") };
     let year = calculate(&[("2025-01-01", "1000")], "2026-01-01", &introductory);
@@ -83,7 +98,8 @@ fn regulation_dd_rates_that_change() {
 #[test]
 fn regulation_dd_yield_earned_in_a_statement() {
     // Part II, A: 1,500 for 15 days and 500 for another 15 earn 5.25.
-    let earned = calculate(&[("2025-06-01", "1500"), ("2025-06-16", "-1000")], "2025-07-01", &simple("6.3875"));
+    let earned =
+        calculate(&[("2025-06-01", "1500"), ("2025-06-16", "-1000")], "2025-07-01", &simple("6.3875"));
     assert_eq!((money(earned.total_interest), formatted_yield(&earned)), ("5.25".into(), "6.58".into()));
     // An average quarterly balance of 2,000 earns 21.
     let quarter =
@@ -346,7 +362,8 @@ fn daily_overdraft_interest() {
 #[test]
 fn certificates_withdrawn_early() {
     // calculatorlib.com: 10,000 at 4.5 % with a penalty of 90 days' interest.
-    let early = |method| Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None };
+    let early =
+        |method| Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None };
     let forfeit = Early { days: 90, ..early(EarlyWay::LostDays) };
     let terms = DepositTerms { term: Some(Term::Months(12)), early: Some(forfeit), ..simple("4.5") };
     let earned = calculate_closed(&[("2025-01-01", "10000")], "2025-07-01", &terms);
@@ -359,11 +376,17 @@ fn certificates_withdrawn_early() {
         day_count: Counting::Months,
         ..simple("5")
     };
-    assert_eq!(money(calculate_closed(&[("2025-04-15", "50000")], "2025-12-15", &terms).total_interest), "1000.00");
+    assert_eq!(
+        money(calculate_closed(&[("2025-04-15", "50000")], "2025-12-15", &terms).total_interest),
+        "1000.00"
+    );
     // alumniagri.in: a two-year deposit at 8 %, closed after one year, which pays 7 % less one point.
     let cut = Early { annual_rate: Some(rate("7")), less: rate("1"), ..early(EarlyWay::RateCut) };
     let terms = DepositTerms { term: Some(Term::Months(24)), early: Some(cut), ..simple("8") };
-    assert_eq!(money(calculate_closed(&[("2025-01-01", "10000")], "2026-01-01", &terms).total_interest), "600.00");
+    assert_eq!(
+        money(calculate_closed(&[("2025-01-01", "10000")], "2026-01-01", &terms).total_interest),
+        "600.00"
+    );
 }
 
 #[test]
@@ -392,7 +415,10 @@ fn fixed_deposit_closed_early_at_the_held_rate_less_one_point() {
         day_count: Counting::Months,
         ..simple("7")
     };
-    assert_eq!(money(calculate_closed(&[("2025-01-01", "100000")], "2026-01-01", &terms).total_interest), "5000.00");
+    assert_eq!(
+        money(calculate_closed(&[("2025-01-01", "100000")], "2026-01-01", &terms).total_interest),
+        "5000.00"
+    );
 }
 
 #[test]
@@ -411,8 +437,17 @@ fn withholding_tax_rounded_down() {
         ..deposit(&[], "2022-01-01", "2023-01-01", &terms)
     };
     let earned = interest(&deposit).unwrap();
-    let amounts: Vec<(PostingKind, i128)> = earned.postings.iter().map(|line| (line.what, line.amount)).collect();
-    assert_eq!(amounts, [(PostingKind::Interest, 10), (PostingKind::Tax, 2), (PostingKind::Interest, 10), (PostingKind::Tax, 2)]);
+    let amounts: Vec<(PostingKind, i128)> =
+        earned.postings.iter().map(|line| (line.what, line.amount)).collect();
+    assert_eq!(
+        amounts,
+        [
+            (PostingKind::Interest, 10),
+            (PostingKind::Tax, 2),
+            (PostingKind::Interest, 10),
+            (PostingKind::Tax, 2)
+        ]
+    );
     assert_eq!(earned.balance, 1_000_016);
 }
 

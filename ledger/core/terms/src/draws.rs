@@ -45,7 +45,8 @@ impl Terms {
         let Some(percent) = self.down_payment else { return Some(Money::ZERO) };
         let numerator = drawn.get().checked_mul(u128::from(percent.numerator()))?;
         let denominator = u128::from(percent.denominator()).checked_mul(100)?;
-        let down_payment = self.rounding.mode.divide(numerator, denominator, self.rounding.instalment_unit())?;
+        let down_payment =
+            self.rounding.mode.divide(numerator, denominator, self.rounding.instalment_unit())?;
         Some(down_payment.min(drawn))
     }
 }

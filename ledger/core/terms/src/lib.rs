@@ -45,7 +45,6 @@
 #[macro_use]
 mod named;
 
-mod period_interest;
 mod check;
 pub mod cost;
 pub mod currency;
@@ -56,6 +55,7 @@ pub mod factor;
 mod instalment;
 mod level;
 pub mod money;
+mod period_interest;
 pub mod periods;
 pub mod plain;
 pub mod rate;

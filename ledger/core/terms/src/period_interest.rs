@@ -201,7 +201,13 @@ impl Flat {
 
     /// Spreads the balance and the interest billed from period `index` onwards evenly over the remaining
     /// instalments. `period_interest` is the interest of that period.
-    fn level(&self, index: usize, balance: Money, period_interest: &BigUint, lent: &BigUint) -> Option<ExactFraction> {
+    fn level(
+        &self,
+        index: usize,
+        balance: Money,
+        period_interest: &BigUint,
+        lent: &BigUint,
+    ) -> Option<ExactFraction> {
         let later = self.periods.iter().skip(index.saturating_add(1)).map(|factor| factor * lent);
         let all = core::iter::once(period_interest.clone()).chain(later);
         let interest: BigUint = match self.total {

@@ -112,8 +112,11 @@ fn regular(
                 None => disbursed_on.plus_periods(period, index + 1),
             }
             .ok_or(TermsStatus::DueDateOutOfRange)?;
-            let span =
-                if index == 0 { Span::first(from, due, period) } else { Span::regular_period(from, due, period) };
+            let span = if index == 0 {
+                Span::first(from, due, period)
+            } else {
+                Span::regular_period(from, due, period)
+            };
             from = due;
             Ok(span)
         })

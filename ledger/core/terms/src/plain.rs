@@ -78,7 +78,8 @@ impl Plain {
         let (accrual_unit, unit_numerator, unit_denominator) = accrual_units(terms, period);
         let percent = terms.rate.percent;
         let numerator = u128::from(percent.numerator()).checked_mul(unit_numerator)?;
-        let denominator = u128::from(percent.denominator()).checked_mul(100)?.checked_mul(unit_denominator)?;
+        let denominator =
+            u128::from(percent.denominator()).checked_mul(100)?.checked_mul(unit_denominator)?;
         let divisor = gcd(denominator, numerator);
         let plain = Plain {
             amortisation: terms.amortisation,

@@ -129,7 +129,11 @@ mod tests {
         ] {
             for (quarters, rounded) in (0_u128..).zip(expected) {
                 assert_eq!(round_both_ways(mode, quarters, 4, 1), rounded, "{mode} of {quarters}/4");
-                assert_eq!(round_both_ways(mode, quarters * 25, 1, 100), rounded * 100, "{mode} of {quarters}/4 to 100");
+                assert_eq!(
+                    round_both_ways(mode, quarters * 25, 1, 100),
+                    rounded * 100,
+                    "{mode} of {quarters}/4 to 100"
+                );
             }
         }
     }

@@ -4,12 +4,12 @@
 //! The part of an instalment that is not interest is principal, and the last instalment takes the remainder,
 //! so the principal parts always add up.
 
-use crate::period_interest::{PeriodInterest, Owed};
 use crate::day::Day;
 use crate::draws::{ScheduledDraw, schedule_draws};
 pub use crate::instalment::{Instalment, RowKind};
 use crate::level::ExactFraction;
 use crate::money::Money;
+use crate::period_interest::{Owed, PeriodInterest};
 use crate::periods::Span;
 use crate::plain::Plain;
 use crate::terms::{Amortisation, LaterDraws, Terms, TermsStatus};

@@ -38,7 +38,8 @@ impl Clock {
             Clock::Days => days,
             Clock::DaysOfYears => {
                 let (year, _, _) = day.ymd();
-                let elapsed_days = Day::from_ymd(year, 1, 1).map_or(0, |first| i64::from(first.days_until(day)));
+                let elapsed_days =
+                    Day::from_ymd(year, 1, 1).map_or(0, |first| i64::from(first.days_until(day)));
                 let leap_days = if is_leap_year(year) { elapsed_days } else { 0 };
                 days * 366 - (366 * leap_years_before(year) + leap_days)
             }
@@ -86,7 +87,10 @@ impl Accruing {
     /// Returns the interest rate per tick within a period.
     pub fn tick_rate(&self, span: &Span) -> TickRate {
         let is_charged_per_period = self.accrual == Accrual::PerPeriod && span.charged.is_some();
-        if self.day_count == DayCount::ActualActual && self.rate.basis == RateBasis::Annual && !is_charged_per_period {
+        if self.day_count == DayCount::ActualActual
+            && self.rate.basis == RateBasis::Annual
+            && !is_charged_per_period
+        {
             let (numerator, denominator) = (self.rate.percent.numerator(), self.rate.percent.denominator());
             let rate = Factor::new(numerator.into(), u128::from(denominator) * 100 * DAYS_OF_YEARS);
             let rate = rate.unwrap_or(Factor::ZERO);

@@ -3,10 +3,10 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod arbitrary;
 mod common;
 mod contract;
 mod plain;
 mod published;
 mod rejections;
 mod rules;
-mod arbitrary;

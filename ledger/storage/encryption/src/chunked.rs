@@ -47,7 +47,9 @@ impl<W: Write> EncryptedWriter<W> {
     /// Returns an error if the header cannot be written.
     pub fn new(mut inner: W, keys: Arc<Keys>) -> io::Result<Self> {
         let mut file_id = [0; FILE_ID_BYTES];
-        SystemRandom::new().fill(&mut file_id).map_err(|_| io::Error::other("the system's random number generator failed"))?;
+        SystemRandom::new()
+            .fill(&mut file_id)
+            .map_err(|_| io::Error::other("the system's random number generator failed"))?;
         inner.write_all(MAGIC)?;
         inner.write_all(&file_id)?;
         Ok(Self { inner, keys, file_id, number: 0, chunk: Vec::with_capacity(CHUNK_BYTES) })

@@ -127,7 +127,10 @@ impl Keys {
         sealed.extend_from_slice(plaintext);
         let (header, content) = sealed.split_at_mut(HEADER_BYTES);
         let associated_data = Aad::from([&*header, name.as_bytes()].concat());
-        let tag = key.cipher(&salt)?.seal_in_place_separate_tag(fixed_nonce(), associated_data, content).map_err(failed)?;
+        let tag = key
+            .cipher(&salt)?
+            .seal_in_place_separate_tag(fixed_nonce(), associated_data, content)
+            .map_err(failed)?;
         sealed.extend_from_slice(tag.as_ref());
         Ok(sealed)
     }
@@ -137,14 +140,17 @@ impl Keys {
     /// # Errors
     /// Returns an error message if the key is unknown, the name differs or the bytes were modified.
     pub fn open(&self, name: &str, mut sealed: Vec<u8>) -> Result<Vec<u8>, String> {
-        let (header, content) = sealed.split_at_mut_checked(HEADER_BYTES).ok_or("the encrypted file is truncated")?;
+        let (header, content) =
+            sealed.split_at_mut_checked(HEADER_BYTES).ok_or("the encrypted file is truncated")?;
         let key = self.0.iter().find(|key| header[MAGIC.len()..].starts_with(&key.id));
         let key = key.ok_or(UNKNOWN_KEY_ERROR)?;
         let mut salt = [0; SALT_BYTES];
         salt.copy_from_slice(&header[HEADER_BYTES - SALT_BYTES..]);
         let associated_data = Aad::from([&*header, name.as_bytes()].concat());
         let opened = key.cipher(&salt)?.open_in_place(fixed_nonce(), associated_data, content);
-        let length = opened.map_err(|_| "decryption failed: the file is corrupt or was stored under another file's name")?.len();
+        let length = opened
+            .map_err(|_| "decryption failed: the file is corrupt or was stored under another file's name")?
+            .len();
         sealed.truncate(HEADER_BYTES + length);
         Ok(sealed.split_off(HEADER_BYTES))
     }
@@ -160,7 +166,8 @@ impl FileKey {
     fn cipher(&self, salt: &[u8; SALT_BYTES]) -> Result<LessSafeKey, String> {
         let secret = Salt::new(HKDF_SHA256, salt).extract(&self.secret);
         let purpose = [&b"fen backup"[..]];
-        let expanded = secret.expand(&purpose, &AES_256_GCM).map_err(|_| "key derivation failed".to_owned())?;
+        let expanded =
+            secret.expand(&purpose, &AES_256_GCM).map_err(|_| "key derivation failed".to_owned())?;
         Ok(LessSafeKey::new(UnboundKey::from(expanded)))
     }
 }
@@ -180,9 +187,15 @@ mod tests {
             let sealed = old_keys.seal("page", plaintext).unwrap();
             assert_eq!(sealed.len() as u64, plaintext.len() as u64 + SEAL_OVERHEAD_BYTES);
             assert!(is_sealed(&sealed) && !sealed.ends_with(plaintext) || plaintext.is_empty());
-            assert_eq!(rotated_keys.open("page", sealed.clone()).unwrap(), plaintext, "the old key still decrypts");
+            assert_eq!(
+                rotated_keys.open("page", sealed.clone()).unwrap(),
+                plaintext,
+                "the old key still decrypts"
+            );
             assert!(old_keys.is_newest(&sealed) && !rotated_keys.is_newest(&sealed));
-            assert!(rotated_keys.open("another", sealed.clone()).unwrap_err().contains("another one's place"));
+            assert!(
+                rotated_keys.open("another", sealed.clone()).unwrap_err().contains("another one's place")
+            );
             assert!(
                 Keys::read(&new).unwrap().open("page", sealed.clone()).unwrap_err().contains("not given")
             );

@@ -3,8 +3,8 @@
 //! [`keys`] encrypts files that are read and written whole, such as backup files. [`chunked`] encrypts files
 //! that are written sequentially and read at arbitrary offsets, such as payment files.
 
-pub mod keys;
 pub mod chunked;
+pub mod keys;
 
-pub use keys::Keys;
 pub use chunked::{EncryptedWriter, FileContent};
+pub use keys::Keys;

@@ -7,8 +7,8 @@
 //! hold its files.
 
 use crate::run::{
-    HashedEntry, IndexRun, LIST_KEY, bits_for, runs_to_merge, hash, hashed, list_value, page_key, pages, read_list,
-    read_page,
+    HashedEntry, IndexRun, LIST_KEY, bits_for, hash, hashed, list_value, page_key, pages, read_list,
+    read_page, runs_to_merge,
 };
 use crate::{BrokenIndex, FeedError, IndexKind, IndexSource};
 use fen_store::background::{WRITE_CHUNK_BYTES, write_with_pauses};
@@ -109,11 +109,17 @@ impl KindIndex {
     }
 
     /// Calls the callback for each entry of a bucket.
-    fn bucket(&self, run: &IndexRun, bucket: u32, visit: &mut dyn FnMut(HashedEntry)) -> Result<(), BrokenIndex> {
+    fn bucket(
+        &self,
+        run: &IndexRun,
+        bucket: u32,
+        visit: &mut dyn FnMut(HashedEntry),
+    ) -> Result<(), BrokenIndex> {
         let (mut page, mut count) = (0, 1);
         while page < count {
             let key = page_key(run, bucket, page);
-            let value = catch_sled(|| self.tree.get(key))?.ok_or_else(|| broken(&"an index page is missing"))?;
+            let value =
+                catch_sled(|| self.tree.get(key))?.ok_or_else(|| broken(&"an index page is missing"))?;
             let read = read_page(&key, &value);
             let (pages, entries) = read.ok_or_else(|| broken(&"an index page is corrupt"))?;
             entries.for_each(&mut *visit);
@@ -236,7 +242,12 @@ impl Lookup {
     ///
     /// # Errors
     /// Returns [`BrokenIndex`] if the index cannot serve the query.
-    pub fn find(&self, kind: IndexKind, key: u128, is_reversed: bool) -> Result<KeyPositions<'_>, BrokenIndex> {
+    pub fn find(
+        &self,
+        kind: IndexKind,
+        key: u128,
+        is_reversed: bool,
+    ) -> Result<KeyPositions<'_>, BrokenIndex> {
         let indexed = self.open()?.map(|open| open.kinds[kind_index(kind)].clone());
         let indexed = indexed.filter(|indexed| indexed.is_verified);
         let runs = indexed.as_ref().map(|indexed| Arc::clone(&indexed.runs)).unwrap_or_default();
@@ -319,7 +330,8 @@ impl Lookup {
         for run in &old {
             let run_offset = u32::try_from(run.position(0) - base).unwrap_or(u32::MAX);
             for bucket in 0..run.buckets() {
-                indexed.bucket(run, bucket, &mut |(hash, offset)| entries.push((hash, run_offset + offset)))?;
+                indexed
+                    .bucket(run, bucket, &mut |(hash, offset)| entries.push((hash, run_offset + offset)))?;
             }
         }
         entries.sort_unstable();
@@ -367,8 +379,11 @@ impl Lookup {
         let existing = numbers(&self.directory).map_err(io_error)?;
         let newest = existing.last().copied().unwrap_or(0);
         let index_dir = |number: u64| self.directory.join(format!("{PREFIX}{number}"));
-        let reopened =
-            if is_broken { None } else { OpenIndex::open_dir(&index_dir(newest)).ok().map(|open| (newest, open)) };
+        let reopened = if is_broken {
+            None
+        } else {
+            OpenIndex::open_dir(&index_dir(newest)).ok().map(|open| (newest, open))
+        };
         let (number, open) = match reopened {
             Some(reopened) => reopened,
             None => (newest + 1, OpenIndex::open_dir(&index_dir(newest + 1))?),
@@ -431,7 +446,8 @@ impl Iterator for KeyPositions<'_> {
     type Item = Result<Vec<u64>, BrokenIndex>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let next = if self.is_reversed { self.pending_runs.next_back()? } else { self.pending_runs.next()? };
+        let next =
+            if self.is_reversed { self.pending_runs.next_back()? } else { self.pending_runs.next()? };
         let run = *self.runs.get(next)?;
         match self.positions(&run) {
             Ok(positions) => Some(Ok(positions)),
@@ -447,9 +463,10 @@ impl KeyPositions<'_> {
     fn is_replaced(&self, run: &IndexRun) -> bool {
         let Some(indexed) = &self.indexed else { return false };
         match &*locked(&self.lookup.state) {
-            IndexState::Open(open) => {
-                open.kinds.iter().any(|current| current.tree.name() == indexed.tree.name() && !current.runs.contains(run))
-            }
+            IndexState::Open(open) => open
+                .kinds
+                .iter()
+                .any(|current| current.tree.name() == indexed.tree.name() && !current.runs.contains(run)),
             IndexState::Closed | IndexState::Broken(_) => true,
         }
     }

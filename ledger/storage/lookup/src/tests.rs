@@ -53,7 +53,8 @@ impl Units {
         let mut positions = BTreeSet::new();
         for (unit, entries) in (0u64..).zip(&self.units) {
             let of_key = entries.iter().filter(|(other, _)| *other == key);
-            positions.extend(of_key.map(|(_, position)| unit * u64::from(UNIT_POSITIONS) + u64::from(*position)));
+            positions
+                .extend(of_key.map(|(_, position)| unit * u64::from(UNIT_POSITIONS) + u64::from(*position)));
         }
         positions
     }
@@ -80,7 +81,10 @@ fn check(lookup: &Lookup, units: &Units, keys: u32) {
             // Another key may have the same hash, so the index may return extra positions but never fewer.
             let returned_set: BTreeSet<u64> = returned.iter().copied().collect();
             let mut expected = units.positions(key).into_iter().filter(|position| *position < covered);
-            assert!(expected.all(|position| returned_set.contains(&position)), "positions of key {key:x} are missing");
+            assert!(
+                expected.all(|position| returned_set.contains(&position)),
+                "positions of key {key:x} are missing"
+            );
             assert!(returned.is_sorted_by(|one, next| if is_reversed { one >= next } else { one <= next }));
         }
     }
@@ -141,10 +145,16 @@ fn index_of_a_different_ledger_is_rebuilt() {
     let directory = tempfile::tempdir().unwrap();
     let units = Units::random(9, 50, 9);
     feed(&Lookup::new(directory.path()), &units);
-    for other in [Units { ledger_tag: 1, ..units.clone() }, Units { units: units.units[..4].to_vec(), ledger_tag: 0 }] {
+    for other in
+        [Units { ledger_tag: 1, ..units.clone() }, Units { units: units.units[..4].to_vec(), ledger_tag: 0 }]
+    {
         wait_until_closed(directory.path());
         let lookup = Lookup::new(directory.path());
-        assert_eq!(lookup.covered(KIND), 0, "the index serves nothing until it is verified against the source");
+        assert_eq!(
+            lookup.covered(KIND),
+            0,
+            "the index serves nothing until it is verified against the source"
+        );
         assert!(lookup.feed(KIND, &other, &|| true).is_err());
         assert!(lookup.find(KIND, 0, false).is_err());
         feed(&lookup, &other);
@@ -212,7 +222,12 @@ fn corrupt_file_is_detected_and_index_rebuilt() {
                 *byte ^= 0x40;
             }
             fs::write(directory.path().join(path.strip_prefix(origin.path()).unwrap()), bytes).unwrap();
-            assert_recovers(directory.path(), &units, 60, &format!("file {file} corrupted at offset {offset}"));
+            assert_recovers(
+                directory.path(),
+                &units,
+                60,
+                &format!("file {file} corrupted at offset {offset}"),
+            );
         }
     }
 }

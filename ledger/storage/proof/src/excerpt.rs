@@ -17,7 +17,7 @@
 
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::file::{RECORD_BYTES, write_path, split, read_path};
+use crate::file::{RECORD_BYTES, read_path, split, write_path};
 use crate::note::PublicKey;
 use crate::text::{TextLines, base64, from_base64, leaf_count, number};
 use crate::tree::{NEIGHBOURS_MAX, TreeHash, check_neighbours};

@@ -156,7 +156,10 @@ impl Consistency {
 /// Checks that the newer digest can be a later digest of the same ledger.
 fn check_successor(older: &Digest, newer: &Digest) -> Result<(), ProofError> {
     if (&older.origin, older.identity) != (&newer.origin, newer.identity) {
-        return Err(ProofError::TwoLedgers { older: older.describe_origin(), newer: newer.describe_origin() });
+        return Err(ProofError::TwoLedgers {
+            older: older.describe_origin(),
+            newer: newer.describe_origin(),
+        });
     }
     if older.head.size > newer.head.size {
         return Err(ProofError::OlderIsLarger { older: older.head.size, newer: newer.head.size });

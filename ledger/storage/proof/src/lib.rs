@@ -20,24 +20,27 @@
 
 #[cfg(feature = "ring")]
 pub mod digest;
+mod error;
 #[cfg(feature = "ring")]
 pub mod excerpt;
-mod error;
 #[cfg(feature = "ring")]
 mod file;
 mod hash;
 #[cfg(feature = "ring")]
 pub mod note;
 mod released;
-#[cfg_attr(not(feature = "ring"), allow(dead_code, reason = "only the signed file formats use all of this module"))]
+#[cfg_attr(
+    not(feature = "ring"),
+    allow(dead_code, reason = "only the signed file formats use all of this module")
+)]
 mod text;
 pub mod tree;
 
 #[cfg(feature = "ring")]
 pub use digest::{DecimalSum, Digest, DigestTotals};
+pub use error::ProofError;
 #[cfg(feature = "ring")]
 pub use excerpt::Excerpt;
-pub use error::ProofError;
 #[cfg(feature = "ring")]
 pub use file::{Checked, Consistency, Inclusion, RECORD_BYTES, check};
 #[cfg(feature = "ring")]
@@ -49,4 +52,4 @@ pub use tree::TreeHash;
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{ProofError as ProofFault};
+pub use self::ProofError as ProofFault;

@@ -38,7 +38,8 @@ fn hex(id: KeyId) -> String {
 /// Returns whether a key name is valid: non-empty, short, and free of whitespace, plus signs and control
 /// characters.
 fn is_valid_name(name: &str) -> bool {
-    let is_allowed = |character: char| !character.is_whitespace() && !character.is_control() && character != '+';
+    let is_allowed =
+        |character: char| !character.is_whitespace() && !character.is_control() && character != '+';
     !name.is_empty() && name.len() <= 200 && name.chars().all(is_allowed)
 }
 
@@ -78,7 +79,9 @@ impl PublicKey {
         let message = "a public key has the form <name>+<id>+<base64>, on one line";
         let (name, id, key) = parse_key(text).ok_or(ProofError::Key { what: message })?;
         if id != hex(key_id(name, &key)) {
-            return Err(ProofError::Key { what: "its id does not match its name and key bytes, so it was modified" });
+            return Err(ProofError::Key {
+                what: "its id does not match its name and key bytes, so it was modified",
+            });
         }
         Ok(Self { name: name.to_owned(), key })
     }
@@ -130,7 +133,9 @@ impl SigningKey {
     /// Returns [`ProofError::Key`] if the name is invalid.
     pub fn from_seed(name: &str, seed: [u8; 32]) -> Result<Self, ProofError> {
         if !is_valid_name(name) {
-            return Err(ProofError::Key { what: "a name must be 1 to 200 bytes without whitespace or plus signs" });
+            return Err(ProofError::Key {
+                what: "a name must be 1 to 200 bytes without whitespace or plus signs",
+            });
         }
         let pair = Ed25519KeyPair::from_seed_unchecked(&seed)
             .map_err(|_| ProofError::Key { what: "its seed is invalid" })?;
@@ -149,7 +154,9 @@ impl SigningKey {
         let (name, id, seed) = rest.and_then(parse_key).ok_or(ProofError::Key { what: message })?;
         let key = Self::from_seed(name, seed)?;
         if id != hex(key.public.id()) {
-            return Err(ProofError::Key { what: "its id does not match its name and key bytes, so it was modified" });
+            return Err(ProofError::Key {
+                what: "its id does not match its name and key bytes, so it was modified",
+            });
         }
         Ok(key)
     }

@@ -89,13 +89,17 @@ pub fn neighbours<S: Subtrees>(
     leaves: &Range<u64>,
     size: u64,
 ) -> Result<Vec<TreeHash>, S::Fault> {
-    assert!(leaves.start < leaves.end && leaves.end <= size, "the range of leaves must be non-empty and within the tree");
+    assert!(
+        leaves.start < leaves.end && leaves.end <= size,
+        "the range of leaves must be non-empty and within the tree"
+    );
     let (mut first, mut last, mut end, mut path) = (leaves.start, leaves.end - 1, size - 1, Vec::new());
     for level in 0_u32.. {
         if end == 0 {
             break;
         }
-        let mut node = |position: u64| range_hash(trees, position << level, ((position + 1) << level).min(size));
+        let mut node =
+            |position: u64| range_hash(trees, position << level, ((position + 1) << level).min(size));
         if first & 1 == 1 {
             path.push(node(first - 1)?);
         }
@@ -310,7 +314,10 @@ impl PerfectTree {
     /// # Panics
     /// Panics if the number of leaves is not a power of two.
     pub fn new(leaves: Vec<TreeHash>) -> Self {
-        assert!(leaves.len().is_power_of_two(), "the number of leaves in a perfect tree must be a power of two");
+        assert!(
+            leaves.len().is_power_of_two(),
+            "the number of leaves in a perfect tree must be a power of two"
+        );
         let mut levels = vec![leaves];
         while let Some(below) = levels.last().filter(|level| level.len() > 1) {
             let above = below.chunks_exact(2).map(|pair| TreeHash::node(&pair[0], &pair[1])).collect();
@@ -333,4 +340,4 @@ impl PerfectTree {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{PerfectTree as WholeTree};
+pub use self::PerfectTree as WholeTree;

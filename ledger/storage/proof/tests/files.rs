@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_proof::digest::origin;
-use fen_proof::tree::{Subtrees, TreeHead, PerfectTree, consistency, inclusion, neighbours, root};
+use fen_proof::tree::{PerfectTree, Subtrees, TreeHead, consistency, inclusion, neighbours, root};
 use fen_proof::{
     Checked, Consistency, DecimalSum, Digest, DigestTotals, Excerpt, Inclusion, ProofError, PublicKey,
     RECORD_BYTES, SigningKey, TreeHash, check, note,
@@ -130,7 +130,8 @@ fn invalid_keys_are_rejected() {
     assert_eq!(SigningKey::parse(&generated.to_secret_text()).unwrap().public(), generated.public());
     let text = generated.public().to_string();
     assert_eq!(PublicKey::parse(&format!("{text}\n")).unwrap(), *generated.public());
-    for invalid in ["", "a+b", &text.replace("retail", "corporate"), &generated.to_secret_text(), &text[..50]] {
+    for invalid in ["", "a+b", &text.replace("retail", "corporate"), &generated.to_secret_text(), &text[..50]]
+    {
         assert!(matches!(PublicKey::parse(invalid), Err(ProofError::Key { .. })), "{invalid}");
     }
     for name in ["", "two words", "a+b", "a\nb"] {

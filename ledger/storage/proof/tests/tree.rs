@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_proof::tree::{
-    Subtrees, TreeHead, PerfectTree, check_consistency, check_inclusion, check_neighbours, consistency,
+    PerfectTree, Subtrees, TreeHead, check_consistency, check_inclusion, check_neighbours, consistency,
     inclusion, neighbours, root,
 };
 use fen_proof::{ProofError, TreeHash};
@@ -71,7 +71,8 @@ fn roots_match_the_standard_test_vectors() {
     let mut leaves = Leaves(inputs.iter().map(|data| TreeHash::leaf(data)).collect());
     for (size, expected) in (1..).zip(roots) {
         let actual = root(&mut leaves, size).unwrap();
-        let bytes = (0..32).map(|position| u8::from_str_radix(&expected[2 * position..2 * position + 2], 16).unwrap());
+        let bytes = (0..32)
+            .map(|position| u8::from_str_radix(&expected[2 * position..2 * position + 2], 16).unwrap());
         assert!(bytes.eq(actual.bytes().iter().copied()), "{expected}");
     }
 }
@@ -87,7 +88,10 @@ fn inclusion_proofs_verify_for_all_small_trees() {
             let path = inclusion(&mut tree, index, size).unwrap();
             check_inclusion(&leaf, index, size, &path, &root_hash).unwrap();
             for other in (0..size).filter(|other| *other != index) {
-                assert!(check_inclusion(&leaf, other, size, &path, &root_hash).is_err(), "{index} is not {other}");
+                assert!(
+                    check_inclusion(&leaf, other, size, &path, &root_hash).is_err(),
+                    "{index} is not {other}"
+                );
             }
         }
     }
@@ -114,7 +118,10 @@ fn range_proofs_verify_for_all_small_trees() {
                 }
                 let mut incomplete = run(first, end);
                 incomplete.remove(incomplete.len() / 2);
-                assert!(check_neighbours(incomplete, first, size, &path, &root_hash).is_err(), "a range with a missing leaf must be rejected");
+                assert!(
+                    check_neighbours(incomplete, first, size, &path, &root_hash).is_err(),
+                    "a range with a missing leaf must be rejected"
+                );
                 let longer = [&path[..], &[root_hash]].concat();
                 let error = check_neighbours(run(first, end), first, size, &longer, &root_hash);
                 assert_eq!(error, Err(ProofError::PathLength));

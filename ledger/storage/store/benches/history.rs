@@ -182,7 +182,8 @@ fn journal(accounts: u32, ids: Ids, chunks: u32) {
     }
     let records = CHUNK_RECORDS * usize::try_from(chunks).expect("small");
     let files = std::fs::read_dir(directory.path().join("journal")).expect("a directory");
-    let bytes: u64 = files.map(|file| file.expect("a file").metadata().expect("failed to read the file size").len()).sum();
+    let bytes: u64 =
+        files.map(|file| file.expect("a file").metadata().expect("failed to read the file size").len()).sum();
     println!(
         "{accounts} accounts, {ids:?} ids, {records} transfers: {:.1} bytes per transfer, index \
          included; seal {} ns, merge {} ns per transfer",
@@ -218,7 +219,8 @@ fn bench_lookups(workload: &mut Workload, journal: &Journal, known: &[TransferId
     let random: Vec<TransferId> = (0..8_189)
         .map(|_| TransferId::new(u128::from(workload.random()) << 64 | u128::from(workload.random())))
         .collect();
-    let sequential: Vec<TransferId> = (1..8_190).map(|next| TransferId::new(workload.transfers + next)).collect();
+    let sequential: Vec<TransferId> =
+        (1..8_190).map(|next| TransferId::new(workload.transfers + next)).collect();
     for (name, ids) in [("random absent", &random), ("sequential absent", &sequential)] {
         journal.find_transfers(ids).expect("the lookup failed");
         let lookup_time = median(9, || {
@@ -228,7 +230,9 @@ fn bench_lookups(workload: &mut Workload, journal: &Journal, known: &[TransferId
     }
     let lookup_time = median(9, || {
         for id in known {
-            black_box(journal.find_transfer(*id).expect("the lookup failed").expect("the transfer must exist"));
+            black_box(
+                journal.find_transfer(*id).expect("the lookup failed").expect("the transfer must exist"),
+            );
         }
     });
     println!("  one present id: {} ns", nanos_per_item(lookup_time, known.len()));

@@ -33,7 +33,7 @@ mod tests;
 
 pub use draft::Draft;
 pub use error::CheckpointError;
-pub use generation::{Generation, PageVisitor, PageLocation};
+pub use generation::{Generation, PageLocation, PageVisitor};
 
 use crate::disk::{BLOCK_BYTES, Disk, File};
 use manifest::{Manifest, name_of, number_of};

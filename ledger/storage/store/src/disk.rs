@@ -15,7 +15,7 @@ mod memory;
 mod real;
 
 pub use blocks::{BLOCK_BYTES, Blocks};
-pub use memory::{Call, InjectedFault, Effect, MemoryDisk};
+pub use memory::{Call, Effect, InjectedFault, MemoryDisk};
 pub use real::{OpenError, RealDisk};
 
 use std::io;

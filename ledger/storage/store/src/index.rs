@@ -25,7 +25,7 @@ mod run;
 mod tests;
 
 pub(crate) use key::{Key, KeyKind};
-pub(crate) use merge::{next_merge_group, merge, share_filter};
+pub(crate) use merge::{merge, next_merge_group, share_filter};
 pub(crate) use run::{Run, SegmentEntries, parse_run_name, run_name};
 
 use crate::segment::JournalError;

@@ -34,13 +34,13 @@ pub use query::{QueryTransfers, Records};
 pub use sums::PastBalances;
 
 use crate::disk::Disk;
-use crate::index::{KeyKind, Run, SegmentEntries, candidates, next_merge_group, merge, share_filter};
+use crate::index::{KeyKind, Run, SegmentEntries, candidates, merge, next_merge_group, share_filter};
 use crate::segment::{
-    BLOCK_RECORDS, SegmentReader, Segment, SegmentHash, Zone, encode, first_record, narrow, wide,
+    BLOCK_RECORDS, Segment, SegmentHash, SegmentReader, Zone, encode, first_record, narrow, wide,
 };
 use fen_book::{
-    AccountFilter, AccountId, AccountSlot, CHUNK_RECORDS, Chunk, QueryFilter, RecordNumber, Timestamp, Transfer,
-    TransferId,
+    AccountFilter, AccountId, AccountSlot, CHUNK_RECORDS, Chunk, QueryFilter, RecordNumber, Timestamp,
+    Transfer, TransferId,
 };
 use files::{Files, OpenSegments};
 use std::ops::Range;
@@ -116,7 +116,8 @@ impl Journal {
             roots: Mutex::default(),
             repaired: Mutex::default(),
         };
-        let mut sealed = SealedSnapshot { segments: listing.segments(&journal.files), ..SealedSnapshot::default() };
+        let mut sealed =
+            SealedSnapshot { segments: listing.segments(&journal.files), ..SealedSnapshot::default() };
         let mut errors = sealed.segments.iter().filter_map(|segment_meta| segment_meta.as_ref().err());
         if let Some(error) = errors.find(|error| error.is_unsupported_format()) {
             return Err(error.clone());
@@ -165,7 +166,11 @@ impl Journal {
     pub fn segment_hashes(&self) -> Vec<(u32, SegmentHash)> {
         let view = self.view();
         let segment_meta = (0u32..).zip(&view.segments);
-        segment_meta.filter_map(|(number, segment_meta)| segment_meta.as_ref().ok().map(|segment_meta| (number, segment_meta.hash))).collect()
+        segment_meta
+            .filter_map(|(number, segment_meta)| {
+                segment_meta.as_ref().ok().map(|segment_meta| (number, segment_meta.hash))
+            })
+            .collect()
     }
 
     /// Returns a segment's hash, or `None` if it is not sealed or is unusable.
@@ -191,7 +196,11 @@ impl Journal {
         self.segment_in(&view, number)?.verify(&segment_meta.hash)
     }
 
-    fn segment_meta<'a>(&self, view: &'a SealedSnapshot, number: u32) -> Result<&'a Arc<SegmentMeta>, JournalError> {
+    fn segment_meta<'a>(
+        &self,
+        view: &'a SealedSnapshot,
+        number: u32,
+    ) -> Result<&'a Arc<SegmentMeta>, JournalError> {
         match view.segments.get(wide(number)) {
             Some(segment_meta) => segment_meta.as_ref().map_err(JournalError::clone),
             None => Err(JournalError::NotSealed { number: first_record(number), end: self.end() }),
@@ -540,15 +549,22 @@ impl Journal {
         }
     }
 
-    fn search_timestamp(&self, timestamp: Timestamp) -> Result<RecordNumber, (JournalError, Range<RecordNumber>)> {
+    fn search_timestamp(
+        &self,
+        timestamp: Timestamp,
+    ) -> Result<RecordNumber, (JournalError, Range<RecordNumber>)> {
         let view = self.view();
-        let zone = |index: usize| view.segments.get(index)?.as_ref().ok().map(|segment_meta| &segment_meta.zone.timestamps);
+        let zone = |index: usize| {
+            view.segments.get(index)?.as_ref().ok().map(|segment_meta| &segment_meta.zone.timestamps)
+        };
         // Timestamps never decrease, so an unreadable segment is bounded by its neighbours' timestamps.
         let count = view.segments.len();
-        let begin = (0..count).rev().find(|index| zone(*index).is_some_and(|timestamps| timestamps.max < timestamp));
+        let begin =
+            (0..count).rev().find(|index| zone(*index).is_some_and(|timestamps| timestamps.max < timestamp));
         let begin = begin.map_or(0, |below| below + 1);
         let end = (begin..count).find(|index| zone(*index).is_some()).unwrap_or(count);
-        let is_in_readable_segment = begin == end || zone(end).is_some_and(|timestamps| timestamps.min < timestamp);
+        let is_in_readable_segment =
+            begin == end || zone(end).is_some_and(|timestamps| timestamps.min < timestamp);
         let number = narrow(if is_in_readable_segment { end } else { begin });
         if wide(number) == count || zone(wide(number)).is_some_and(|timestamps| timestamps.min >= timestamp) {
             return Ok(first_record(number));

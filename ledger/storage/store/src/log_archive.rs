@@ -157,7 +157,8 @@ impl Header {
     /// Parses and validates a file's header, and checks that it belongs to `owner`.
     fn read(bytes: &[u8], owner: LogOwner, file: &str) -> Result<Self, ArchiveError> {
         let corrupt = |reason| ArchiveError::Corrupt { file: file.to_owned(), reason };
-        let (header, _) = Self::read_from_prefix(bytes).map_err(|_| corrupt("it is truncated within its header"))?;
+        let (header, _) =
+            Self::read_from_prefix(bytes).map_err(|_| corrupt("it is truncated within its header"))?;
         if header.magic != MAGIC {
             return Err(corrupt("it does not start with the log archive magic number"));
         }
@@ -192,7 +193,11 @@ pub fn encode(owner: LogOwner, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
 ///
 /// # Panics
 /// If `entries` is empty or not contiguous.
-pub fn encode_after(owner: LogOwner, previous: Option<NonZeroU64>, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
+pub fn encode_after(
+    owner: LogOwner,
+    previous: Option<NonZeroU64>,
+    entries: &[Entry<'_>],
+) -> (LogRange, Vec<u8>) {
     let first = entries.first().expect("a log range must not be empty").index;
     let mut bytes = vec![0; HEADER_BYTES];
     let (mut checksums, mut time) = (0, 0);
@@ -208,7 +213,8 @@ pub fn encode_after(owner: LogOwner, previous: Option<NonZeroU64>, entries: &[En
             kind: entry.kind,
             reserved: [0; 6],
         };
-        let entry_header = EntryHeader { checksum: entry_header.calculate_checksum(entry.body), ..entry_header };
+        let entry_header =
+            EntryHeader { checksum: entry_header.calculate_checksum(entry.body), ..entry_header };
         checksums = crc32c::crc32c_append(checksums, &entry_header.checksum.to_le_bytes());
         time = time.max(entry.time);
         bytes.extend_from_slice(entry_header.as_bytes());
@@ -388,7 +394,7 @@ const DIRECTORY_BITS: u32 = 16;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::{Call, InjectedFault, Effect, MemoryDisk};
+    use crate::disk::{Call, Effect, InjectedFault, MemoryDisk};
 
     const OWNER: LogOwner = LogOwner { cluster: 0x00c0_ffee, group: 3 };
 
@@ -422,7 +428,9 @@ mod tests {
         }
         assert_eq!(read_summary(&disk, path, OWNER).unwrap(), range);
         let other_group = LogOwner { group: 4, ..OWNER };
-        assert!(read_summary(&disk, path, other_group).unwrap_err().to_string().contains("another group's log"));
+        assert!(
+            read_summary(&disk, path, other_group).unwrap_err().to_string().contains("another group's log")
+        );
         assert!(read_summary(&disk, Path::new("none"), OWNER).unwrap_err().to_string().starts_with("none: "));
     }
 

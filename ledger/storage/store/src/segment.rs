@@ -29,8 +29,8 @@ mod columns;
 mod directory;
 mod encode;
 mod error;
-mod section;
 mod reader;
+mod section;
 mod sums;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -47,8 +47,8 @@ pub(crate) use bits::{Cursor, Malformed, high_half, low_half, narrow, put_varint
 pub(crate) use block::{Block, Extent, field};
 pub(crate) use column::GROUP_ROWS;
 pub(crate) use columns::{Columns, encode_columns};
-pub(crate) use section::{SectionBody, SectionFile, seal};
 pub(crate) use reader::SegmentReader;
+pub(crate) use section::{SectionBody, SectionFile, seal};
 pub(crate) use zone::timestamps_overlap;
 
 use crate::disk::File;
@@ -376,7 +376,11 @@ impl Segment {
         if reference < self.directory.accounts {
             return Ok(());
         }
-        Err(self.source().corrupt(Section::WholeFile, 0, "a record refers to an account that is not in the dictionary"))
+        Err(self.source().corrupt(
+            Section::WholeFile,
+            0,
+            "a record refers to an account that is not in the dictionary",
+        ))
     }
 }
 

@@ -157,7 +157,11 @@ pub(crate) fn is_transient(rejection: CreateTransferStatus) -> bool {
 }
 
 /// Runs a batch whose last event has the timestamp `timestamp`.
-pub(crate) fn run<E: BatchEvent>(model: &mut Model, events: &[E], timestamp: Timestamp) -> Vec<Outcome<E::Status>> {
+pub(crate) fn run<E: BatchEvent>(
+    model: &mut Model,
+    events: &[E],
+    timestamp: Timestamp,
+) -> Vec<Outcome<E::Status>> {
     let mut outcomes = Vec::new();
     let mut first = 0;
     while first < events.len() {
@@ -219,7 +223,11 @@ fn run_chain<E: BatchEvent>(
 }
 
 /// Validates an event's own timestamp against whether the batch's first event is imported.
-fn check_timestamp<E: BatchEvent>(event: &E, batch_is_imported: bool, timestamp: Timestamp) -> Option<E::Status> {
+fn check_timestamp<E: BatchEvent>(
+    event: &E,
+    batch_is_imported: bool,
+    timestamp: Timestamp,
+) -> Option<E::Status> {
     if batch_is_imported && !event.is_imported() {
         return Some(E::Status::IMPORTED_EVENT_EXPECTED);
     }

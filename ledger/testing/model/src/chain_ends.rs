@@ -1,6 +1,6 @@
 //! Resolves an entire chain of pending transfers: its open members are posted or voided as one linked chain.
 
-use crate::journal::{PendingStatus, ModelEntry};
+use crate::journal::{ModelEntry, PendingStatus};
 use crate::{Model, batch};
 use fen_book::CreateTransferStatus as Status;
 use fen_book::{
@@ -15,7 +15,12 @@ impl Model {
     pub(crate) fn end_chains(&mut self, ends: &[ChainEnd], timestamp: Timestamp) -> Vec<ChainOutcome> {
         let mut outcomes = Vec::new();
         for (index, end) in ends.iter().enumerate() {
-            outcomes.push(self.end_chain(end, batch::timestamp_of(ends.len(), index, TIMESTAMPS_PER_REQUEST, timestamp)));
+            outcomes.push(
+                self.end_chain(
+                    end,
+                    batch::timestamp_of(ends.len(), index, TIMESTAMPS_PER_REQUEST, timestamp),
+                ),
+            );
         }
         outcomes
     }
@@ -51,7 +56,8 @@ impl Model {
             self.burned.insert(end.id);
         }
         let is_done = outcome.status == Status::Created;
-        let members = if is_done { u32::try_from(transfers.len()).expect("a chain fits in a batch") } else { 0 };
+        let members =
+            if is_done { u32::try_from(transfers.len()).expect("a chain fits in a batch") } else { 0 };
         ChainOutcome { outcome, members }
     }
 
@@ -60,7 +66,8 @@ impl Model {
         self.journal.iter().any(|entry| match entry {
             ModelEntry::Post { transfer, pending } | ModelEntry::Void { transfer, pending } => {
                 let number = transfer.id.get().checked_sub(end.id.get());
-                pending.id == end.pending_id && number.is_some_and(|number| number < u128::from(TIMESTAMPS_PER_REQUEST))
+                pending.id == end.pending_id
+                    && number.is_some_and(|number| number < u128::from(TIMESTAMPS_PER_REQUEST))
             }
             ModelEntry::Plain { .. } | ModelEntry::Pending { .. } | ModelEntry::Expiry { .. } => false,
         })

@@ -48,6 +48,8 @@ impl ModelLedger {
 
     fn advance(&mut self, nanoseconds: u64) {
         let clock = self.clock.get().checked_add(nanoseconds).map(Timestamp::new);
-        self.clock = clock.filter(|clock| *clock <= TIMESTAMP_MAX).expect("the clock stays within the timestamp range");
+        self.clock = clock
+            .filter(|clock| *clock <= TIMESTAMP_MAX)
+            .expect("the clock stays within the timestamp range");
     }
 }

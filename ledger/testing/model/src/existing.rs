@@ -1,13 +1,22 @@
 //! Results for a request whose id already exists: `exists`, or the first field that differs.
 
-use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Timestamp, Transfer, TransferFlags};
+use fen_book::{
+    Account, CreateAccountStatus, CreateTransferStatus, Outcome, Timestamp, Transfer, TransferFlags,
+};
 
 /// Compares a request with the account's current state, so an account that has since been closed has
 /// different flags.
-pub(crate) fn account(request: &Account, existing: &Account, clock: Timestamp) -> Outcome<CreateAccountStatus> {
+pub(crate) fn account(
+    request: &Account,
+    existing: &Account,
+    clock: Timestamp,
+) -> Outcome<CreateAccountStatus> {
     let differences = [
         (request.flags != existing.flags, CreateAccountStatus::ExistsWithDifferentFlags),
-        (request.user_data_128 != existing.user_data_128, CreateAccountStatus::ExistsWithDifferentUserData128),
+        (
+            request.user_data_128 != existing.user_data_128,
+            CreateAccountStatus::ExistsWithDifferentUserData128,
+        ),
         (request.user_data_64 != existing.user_data_64, CreateAccountStatus::ExistsWithDifferentUserData64),
         (request.user_data_32 != existing.user_data_32, CreateAccountStatus::ExistsWithDifferentUserData32),
         (request.ledger != existing.ledger, CreateAccountStatus::ExistsWithDifferentLedger),
@@ -43,7 +52,10 @@ pub(crate) fn transfer(
     };
     let differences = [
         (effective.debit_account_id != existing.debit_account_id, Status::ExistsWithDifferentDebitAccountId),
-        (effective.credit_account_id != existing.credit_account_id, Status::ExistsWithDifferentCreditAccountId),
+        (
+            effective.credit_account_id != existing.credit_account_id,
+            Status::ExistsWithDifferentCreditAccountId,
+        ),
         (!could_have_moved(&effective, existing), Status::ExistsWithDifferentAmount),
         (effective.user_data_128 != existing.user_data_128, Status::ExistsWithDifferentUserData128),
         (effective.user_data_64 != existing.user_data_64, Status::ExistsWithDifferentUserData64),

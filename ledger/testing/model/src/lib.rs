@@ -13,10 +13,7 @@
 //! **No shared logic, by design.** Agreement between two copies of the same mistake proves nothing. The model
 //! shares only interface types with the book: records, statuses and filters.
 
-#![allow(
-    clippy::missing_panics_doc,
-    reason = "the model panics on internal inconsistency, by design"
-)]
+#![allow(clippy::missing_panics_doc, reason = "the model panics on internal inconsistency, by design")]
 
 mod accounts;
 mod batch;
@@ -31,7 +28,7 @@ mod receipts;
 mod transfers;
 
 pub use clock::ModelLedger;
-pub use journal::{PendingStatus, ModelEntry};
+pub use journal::{ModelEntry, PendingStatus};
 
 use fen_book::loan::product::Product;
 use fen_book::{Account, AccountId, Amount, Behaviour, Command, Reply, Timestamp, TransferId};
@@ -109,7 +106,9 @@ impl Model {
 /// Returns the time just before the first of `count` timestamps that end at `timestamp`.
 fn before(timestamp: Timestamp, count: usize) -> Timestamp {
     let count = u64::try_from(count).expect("a batch is far smaller than 2^64");
-    Timestamp::new(timestamp.get().checked_sub(count).expect("the first timestamp exceeds the size of the first batch"))
+    Timestamp::new(
+        timestamp.get().checked_sub(count).expect("the first timestamp exceeds the size of the first batch"),
+    )
 }
 
 /// Applies one rule: returns `status` as an error if the rule is violated, so that later rules are skipped.

@@ -12,7 +12,11 @@ use fen_book::{
 impl Model {
     /// Atomically opens the account and posts its opening balance, or returns the reason for rejection. The
     /// transfer gets the timestamp after the account's.
-    pub(crate) fn open_account(&mut self, request: &AccountOpening, clock: Timestamp) -> Outcome<OpeningStatus> {
+    pub(crate) fn open_account(
+        &mut self,
+        request: &AccountOpening,
+        clock: Timestamp,
+    ) -> Outcome<OpeningStatus> {
         let account_status = |account| OpeningStatus { account, transfer: None };
         let rejected = |status| Outcome { timestamp: clock, status };
         if request.reserved != [0; 3] {
@@ -70,7 +74,10 @@ impl Model {
     /// Returns the account to write, or the first violated rule.
     fn validate_opening(&self, request: &AccountOpening, clock: Timestamp) -> Result<Account, Status> {
         self.check_account_fields(&request.account)?;
-        reject_if(!request.limit.is_zero() && !is_limited(&request.account), Status::LimitNeedsALimitingFlag)?;
+        reject_if(
+            !request.limit.is_zero() && !is_limited(&request.account),
+            Status::LimitNeedsALimitingFlag,
+        )?;
         reject_if(
             !request.opening_debit.is_zero() && !request.opening_credit.is_zero(),
             Status::OpeningBalanceHasTwoSides,

@@ -107,7 +107,10 @@ fn field_matches<T: Copy + Default + PartialEq>(expected: T, actual: T) -> bool 
 
 /// Tests a timestamp against a range. Zero means unbounded, and an out-of-range bound matches nothing.
 fn in_time_range(timestamp: Timestamp, min: Timestamp, max: Timestamp) -> bool {
-    min <= TIMESTAMP_MAX && max <= TIMESTAMP_MAX && (min.is_zero() || timestamp >= min) && (max.is_zero() || timestamp <= max)
+    min <= TIMESTAMP_MAX
+        && max <= TIMESTAMP_MAX
+        && (min.is_zero() || timestamp >= min)
+        && (max.is_zero() || timestamp <= max)
 }
 
 fn order_and_limit<T>(mut results: Vec<T>, reversed: bool, limit: u32) -> Vec<T> {

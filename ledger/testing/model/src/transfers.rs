@@ -1,7 +1,7 @@
 //! The rules for posting, reserving and resolving transfers, in the order in which they are checked.
 
 use crate::existing::{self, with_inherited};
-use crate::journal::{PendingStatus, ModelEntry, expiry};
+use crate::journal::{ModelEntry, PendingStatus, expiry};
 use crate::products::is_bank_id;
 use crate::{Model, reject_if};
 use fen_book::CreateTransferStatus as Status;

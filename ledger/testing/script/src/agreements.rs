@@ -14,12 +14,12 @@
 //! standing rent Tenants:Anna -> Landlords:Zhou 3000.00 from=2026-02-05 every=month [until=2026-12-31]
 //! ```
 
-use crate::money::Currency;
-use crate::run::Runner;
-use crate::output;
 use crate::args::ScriptArgs;
+use crate::money::Currency;
+use crate::output;
+use crate::run::Runner;
 use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
-use fen_book::purpose::register::{Held, AccountRestrictions};
+use fen_book::purpose::register::{AccountRestrictions, Held};
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{AccountId, Amount, Command, LedgerCode, Reply, TransferId};
 use fen_json::command::{ExecCommand, parse_command};
@@ -76,7 +76,8 @@ impl Runner<'_> {
     }
 
     fn rule(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let action = args.optional_of(&["set", "end", "show"]).ok_or("expected set, end or show after rule")?;
+        let action =
+            args.optional_of(&["set", "end", "show"]).ok_or("expected set, end or show after rule")?;
         let name = args.required("the account")?;
         let account = self.names.account(name);
         if action == "show" {
@@ -145,7 +146,10 @@ impl Runner<'_> {
             let waits: Vec<String> = held.waits_for().map(|party| self.names.account_name(party)).collect();
             let waits =
                 if waits.is_empty() { String::new() } else { format!(", waits for {}", waits.join(", ")) };
-            self.output.push(output::list_line(&reference, &format!("holds {}{waits}", format_held_amount(held, currency))));
+            self.output.push(output::list_line(
+                &reference,
+                &format!("holds {}{waits}", format_held_amount(held, currency)),
+            ));
         }
     }
 

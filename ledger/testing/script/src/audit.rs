@@ -37,7 +37,9 @@ pub(crate) fn lines(subject: &mut dyn Subject) -> Result<Vec<String>, String> {
         }
         if totals.transferred != totals.debits_posted {
             let moved = print(&totals.transferred);
-            return Err(format!("{name}: the transfers total {moved}, but the accounts have debits {posted}"));
+            return Err(format!(
+                "{name}: the transfers total {moved}, but the accounts have debits {posted}"
+            ));
         }
         let has_no_reservations = totals.debits_pending == BigUint::ZERO;
         let reserved = if has_no_reservations { String::new() } else { format!(", reserved {reserved}") };

@@ -13,10 +13,10 @@
 //! deposit show Savings:Anna                        what it earns on, and has earned since
 //! ```
 
-use crate::loans::{example, set};
-use crate::run::Runner;
-use crate::output;
 use crate::args::ScriptArgs;
+use crate::loans::{example, set};
+use crate::output;
+use crate::run::Runner;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
 use fen_book::{AccountFilter, Amount, Command, EVENTS_MAX, Reply};
@@ -98,7 +98,12 @@ impl Runner<'_> {
     }
 
     /// Sends one operation and outputs its result under a label.
-    fn send_agreements(&mut self, label: &str, fields: Map<String, Value>, success_text: &str) -> Result<(), String> {
+    fn send_agreements(
+        &mut self,
+        label: &str,
+        fields: Map<String, Value>,
+        success_text: &str,
+    ) -> Result<(), String> {
         let line = Value::Object(fields).to_string();
         let json = fen_json::parse(&line).map_err(|malformed| malformed.to_string())?;
         let parsed = parse_command(&json).map_err(|error| format!("{}: {}", error.field, error.reason))?;

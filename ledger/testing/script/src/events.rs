@@ -1,14 +1,14 @@
 //! Script commands that create events.
 
+use crate::args::ScriptArgs;
 use crate::batch::OutputFormat;
 use crate::money::Currency;
 use crate::raw::{self, TimeContext};
 use crate::run::{LineKind, Runner};
 use crate::time;
-use crate::args::ScriptArgs;
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountOpening, Amount, ChainEnd, Code, LedgerCode, LimitChange, Timestamp,
-    TimeoutSeconds, Transfer, TransferFlags,
+    Account, AccountFlags, AccountId, AccountOpening, Amount, ChainEnd, Code, LedgerCode, LimitChange,
+    TimeoutSeconds, Timestamp, Transfer, TransferFlags,
 };
 
 /// The default timeout of a pending transfer.
@@ -94,11 +94,7 @@ impl Runner<'_> {
 
     /// `pay A -> B AMOUNT id=NAME [balancing=debit|credit|both] ...`, and `pend` with `[timeout=7d|none]
     /// [closing=debit|credit|both]`.
-    pub(crate) fn movement(
-        &mut self,
-        args: &mut ScriptArgs<'_>,
-        kind: TransferFlags,
-    ) -> Result<(), String> {
+    pub(crate) fn movement(&mut self, args: &mut ScriptArgs<'_>, kind: TransferFlags) -> Result<(), String> {
         let debit = self.names.account(args.required("the payer")?);
         if !args.consume("->") {
             return Err("expected `->` between the payer and the payee".to_owned());
@@ -137,7 +133,11 @@ impl Runner<'_> {
     }
 
     /// `post PENDING [AMOUNT] [id=NAME]`, `void PENDING [AMOUNT] [id=NAME]`.
-    pub(crate) fn resolution(&mut self, args: &mut ScriptArgs<'_>, kind: TransferFlags) -> Result<(), String> {
+    pub(crate) fn resolution(
+        &mut self,
+        args: &mut ScriptArgs<'_>,
+        kind: TransferFlags,
+    ) -> Result<(), String> {
         let pending_name = args.required("the pending transfer")?;
         let pending_id = self.names.transfer(pending_name);
         let posts = kind == TransferFlags::POST_PENDING_TRANSFER;
@@ -186,15 +186,29 @@ impl Runner<'_> {
     ) -> Result<(), String> {
         let fields = args.all_options();
         let timestamps = self.referenced_timestamps(fields.iter().filter(|(field, _)| *field == "timestamp"));
-        let timestamp_of_name = |name: &str| timestamps.iter().find(|(record_name, _)| record_name == name).map(|(_, timestamp)| *timestamp);
+        let timestamp_of_name = |name: &str| {
+            timestamps.iter().find(|(record_name, _)| record_name == name).map(|(_, timestamp)| *timestamp)
+        };
         let timestamp_context = TimeContext { now: self.subject.clock(), lookup: &timestamp_of_name };
         for (field, value) in &fields {
             match kind {
                 LineKind::Account => {
-                    raw::set_opening(&mut self.last_account, field, value, &mut self.names, &timestamp_context)?;
+                    raw::set_opening(
+                        &mut self.last_account,
+                        field,
+                        value,
+                        &mut self.names,
+                        &timestamp_context,
+                    )?;
                 }
                 LineKind::Transfer => {
-                    raw::set_transfer(&mut self.last_transfer, field, value, &mut self.names, &timestamp_context)?;
+                    raw::set_transfer(
+                        &mut self.last_transfer,
+                        field,
+                        value,
+                        &mut self.names,
+                        &timestamp_context,
+                    )?;
                 }
             }
         }

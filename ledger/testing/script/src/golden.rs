@@ -118,7 +118,8 @@ pub fn script<'s>(
     for (index, (section, output)) in sections.iter().zip(&run.output).enumerate() {
         let longest = section.output.len().max(output.len());
         let line = |lines: &[String], line_index: usize| lines.get(line_index).cloned().unwrap_or_default();
-        let first_mismatch = (0..longest).find(|line_index| line(&section.output, *line_index) != line(output, *line_index));
+        let first_mismatch =
+            (0..longest).find(|line_index| line(&section.output, *line_index) != line(output, *line_index));
         if let Some(line_index) = first_mismatch {
             return Err(ScriptError::OutputMismatch {
                 path: path.to_owned(),

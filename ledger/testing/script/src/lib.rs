@@ -42,6 +42,7 @@
 //! test.
 
 mod agreements;
+mod args;
 mod audit;
 mod batch;
 mod book;
@@ -51,17 +52,16 @@ mod file;
 pub mod golden;
 mod instructions;
 mod loans;
-mod queries;
 mod money;
 mod names;
+mod output;
+mod queries;
 mod raw;
 mod run;
 mod send;
 mod standing_orders;
 mod subject;
-mod output;
 mod time;
-mod args;
 
 pub use book::BookSubject;
 pub use run::ScriptRun;

@@ -23,10 +23,10 @@
 //! control microloan                                                  what its control accounts hold
 //! ```
 
-use crate::money::Currency;
-use crate::run::Runner;
-use crate::output;
 use crate::args::ScriptArgs;
+use crate::money::Currency;
+use crate::output;
+use crate::run::Runner;
 use fen_book::loan::command::{LoanCommand, LoanReply, TIMESTAMPS_PER_EVENT};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::{Money, Parts};
@@ -34,8 +34,8 @@ use fen_book::loan::order::DUE;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, QueryFilter, Reply, Timestamp};
-use fen_json::loans::LOAN_OPS;
 use fen_json::command::{ExecCommand, parse_command};
+use fen_json::loans::LOAN_OPS;
 use fen_json::products::rate_per;
 use serde_json::{Map, Value};
 use std::path::Path;
@@ -76,10 +76,14 @@ impl Runner<'_> {
             product.get("ledger").and_then(Value::as_u64).and_then(|ledger| u32::try_from(ledger).ok());
         self.product_ledgers.insert(id, LedgerCode::new(ledger.unwrap_or(0)));
         product.insert("op".to_owned(), Value::from("put_product"));
-        let ExecCommand::PutProducts(products) = read(&product)? else { return Err("expected a product command".to_owned()) };
+        let ExecCommand::PutProducts(products) = read(&product)? else {
+            return Err("expected a product command".to_owned());
+        };
         for product in products {
             let reply = self.loan_command(&LoanCommand::PutProduct(Box::new(product)));
-            let LoanReply::Product(outcome) = reply else { return Err("expected a product reply".to_owned()) };
+            let LoanReply::Product(outcome) = reply else {
+                return Err("expected a product reply".to_owned());
+            };
             self.run.product_statuses.insert(outcome.status);
             self.output.push(output::line(name, &status_text(outcome.status.name())));
         }
@@ -135,7 +139,9 @@ impl Runner<'_> {
             };
             set(&mut fields, key, value)?;
         }
-        let ExecCommand::Loans(_, events) = read(&fields)? else { return Err("expected a loan event".to_owned()) };
+        let ExecCommand::Loans(_, events) = read(&fields)? else {
+            return Err("expected a loan event".to_owned());
+        };
         let commands = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
         let LoanReply::Orders(outcomes) = self.loan_command(&LoanCommand::Orders(commands)) else {
             return Err("expected a reply to loan events".to_owned());
@@ -157,7 +163,9 @@ impl Runner<'_> {
         let mut fields = Map::new();
         fields.insert("op".to_owned(), Value::from("day_end"));
         fields.insert("through".to_owned(), Value::from(day));
-        let ExecCommand::DayEnd(through) = read(&fields)? else { return Err("expected a day-end command".to_owned()) };
+        let ExecCommand::DayEnd(through) = read(&fields)? else {
+            return Err("expected a day-end command".to_owned());
+        };
         let mut loans = 0_u64;
         loop {
             // Stop before a day on which a standing order is due, so that the day starts with that payment.

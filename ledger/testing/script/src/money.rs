@@ -29,8 +29,9 @@ impl Currency {
             return Ok(Self { ledger: LedgerCode::new(*number), decimals: *decimals });
         }
         let known = || CURRENCIES.map(|(code, _, _)| code).join(", ");
-        let number =
-            name.parse().map_err(|_| format!("`{name}` is neither a ledger number nor one of {}", known()))?;
+        let number = name
+            .parse()
+            .map_err(|_| format!("`{name}` is neither a ledger number nor one of {}", known()))?;
         Ok(Self::of(LedgerCode::new(number)))
     }
 

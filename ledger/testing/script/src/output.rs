@@ -5,7 +5,7 @@ use crate::names::ScriptNames;
 use crate::time;
 use fen_book::{
     Account, AccountFlags, Amount, Balances, CreateTransferStatus, LedgerCode, OpenPending, OpeningStatus,
-    Position, Timestamp, TimeoutSeconds, Transfer, TransferFlags,
+    Position, TimeoutSeconds, Timestamp, Transfer, TransferFlags,
 };
 
 /// Formats a request's name and its result: `rent     refused: exceeds_credits`.
@@ -76,7 +76,10 @@ pub(crate) fn rejected(
     } else {
         None
     };
-    available_amount.map_or_else(|| format!("refused: {status}"), |available_amount| format!("refused: {status} (available {available_amount})"))
+    available_amount.map_or_else(
+        || format!("refused: {status}"),
+        |available_amount| format!("refused: {status} (available {available_amount})"),
+    )
 }
 
 /// Formats why an account was not opened and, if the opening balance was the cause, why it was not posted.

@@ -1,8 +1,8 @@
 //! Read-only script lines.
 
+use crate::args::ScriptArgs;
 use crate::money::Currency;
 use crate::run::Runner;
-use crate::args::ScriptArgs;
 use crate::{output, time};
 use fen_book::{Account, AccountFilter, EVENTS_MAX, Position, QueryFilter, Timestamp};
 

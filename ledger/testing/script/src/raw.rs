@@ -4,7 +4,7 @@
 use crate::names::ScriptNames;
 use crate::time;
 use fen_book::{
-    Account, AccountFlags, AccountOpening, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, Transfer,
+    Account, AccountFlags, AccountOpening, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, Transfer,
     TransferFlags,
 };
 

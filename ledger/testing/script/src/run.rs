@@ -1,16 +1,16 @@
 //! Runs a script on a subject and collects its output.
 
 use crate::Subject;
+use crate::args::ScriptArgs;
 use crate::batch::{Batch, ChainTermination};
 use crate::file::ScriptSection;
 use crate::instructions::Instructions;
 use crate::names::ScriptNames;
-use crate::args::ScriptArgs;
 use crate::{audit, time};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::{
-    AccountOpening, CreateAccountStatus, CreateTransferStatus, LedgerCode, SetLimitStatus, Timestamp, Transfer,
-    TransferFlags, TransferId,
+    AccountOpening, CreateAccountStatus, CreateTransferStatus, LedgerCode, SetLimitStatus, Timestamp,
+    Transfer, TransferFlags, TransferId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,7 +99,10 @@ pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) ->
             })?;
         }
         if runner.batch.is_some() {
-            return Err(format!("the section starting at line {} ends inside a batch or chain", section.first_line));
+            return Err(format!(
+                "the section starting at line {} ends inside a batch or chain",
+                section.first_line
+            ));
         }
         runner.output.extend(audit::lines(runner.subject.as_mut())?);
         if runner.uses_loans {
@@ -156,7 +159,9 @@ impl Runner<'_> {
         let now = self.subject.clock();
         let day_start = time::parse_timestamp(day)?;
         let ahead = day_start.get().checked_sub(now.get());
-        self.subject.tick(ahead.ok_or_else(|| format!("{day} is in the past: the clock is at {}", time::print(now)))?);
+        self.subject.tick(
+            ahead.ok_or_else(|| format!("{day} is in the past: the clock is at {}", time::print(now)))?,
+        );
         Ok(())
     }
 

@@ -1,8 +1,8 @@
 //! Groups events into batches and chains, sends them, and reports the results.
 
 use crate::batch::{Batch, ChainTermination, OutputFormat};
-use crate::run::Runner;
 use crate::output;
+use crate::run::Runner;
 use fen_book::{
     AccountFlags, AccountOpening, ChainEnd, ChainOutcome, Command, CreateAccountStatus, CreateTransferStatus,
     LimitChange, OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Transfer, TransferFlags, TransferId,
@@ -17,7 +17,8 @@ impl Runner<'_> {
                 batch.nested = true;
             }
             Some(_) => {
-                return Err("a batch may contain only a chain, and a chain cannot contain a batch or chain".to_owned());
+                return Err("a batch may contain only a chain, and a chain cannot contain a batch or chain"
+                    .to_owned());
             }
         }
         Ok(())
@@ -103,19 +104,16 @@ impl Runner<'_> {
                 OutputFormat::Text(name) | OutputFormat::Receipt(name) => {
                     self.format_opening(name, opening, outcome.status)
                 }
-                OutputFormat::Fields(label) => Some(output::raw_line(label, &output::opening_status(outcome.status))),
+                OutputFormat::Fields(label) => {
+                    Some(output::raw_line(label, &output::opening_status(outcome.status)))
+                }
             };
             self.output.extend(line);
         }
     }
 
     /// Formats the result of an opening. An account opened without a balance produces no output.
-    fn format_opening(
-        &self,
-        name: &str,
-        opening: &AccountOpening,
-        status: OpeningStatus,
-    ) -> Option<String> {
+    fn format_opening(&self, name: &str, opening: &AccountOpening, status: OpeningStatus) -> Option<String> {
         if status.account == CreateAccountStatus::Exists {
             return Some(output::line(name, "exists"));
         }
@@ -131,18 +129,20 @@ impl Runner<'_> {
             return;
         }
         let transfers: Vec<_> = events.iter().map(|(transfer, _)| *transfer).collect();
-        let receipts = if events.iter().any(|(_, output_style)| matches!(output_style, OutputFormat::Receipt(_))) {
-            let command = Command::CreateTransfersWithBalances(&transfers);
-            let Reply::Receipts(receipts) = self.subject.apply(&command) else {
-                panic!("expected a reply with receipts")
+        let receipts =
+            if events.iter().any(|(_, output_style)| matches!(output_style, OutputFormat::Receipt(_))) {
+                let command = Command::CreateTransfersWithBalances(&transfers);
+                let Reply::Receipts(receipts) = self.subject.apply(&command) else {
+                    panic!("expected a reply with receipts")
+                };
+                receipts
+            } else {
+                let Reply::Transfers(outcomes) = self.subject.apply(&Command::CreateTransfers(&transfers))
+                else {
+                    panic!("expected a reply to transfers")
+                };
+                outcomes.into_iter().map(|outcome| Receipt { outcome, debit: None, credit: None }).collect()
             };
-            receipts
-        } else {
-            let Reply::Transfers(outcomes) = self.subject.apply(&Command::CreateTransfers(&transfers)) else {
-                panic!("expected a reply to transfers")
-            };
-            outcomes.into_iter().map(|outcome| Receipt { outcome, debit: None, credit: None }).collect()
-        };
         assert_eq!(receipts.len(), transfers.len(), "every event has an outcome");
         let is_single = events.len() == 1;
         for ((request, output_style), receipt) in events.iter().zip(receipts) {
@@ -195,9 +195,13 @@ impl Runner<'_> {
 
     fn format_created(&mut self, request: &Transfer, receipt: &Receipt) -> String {
         let existing_transfer = self.existing_transfer(request.id);
-        let pending = (!existing_transfer.pending_id.is_zero()).then(|| self.existing_transfer(existing_transfer.pending_id));
+        let pending = (!existing_transfer.pending_id.is_zero())
+            .then(|| self.existing_transfer(existing_transfer.pending_id));
         let mut text = output::created(request, &existing_transfer, pending.as_ref());
-        let sides = [(existing_transfer.debit_account_id, receipt.debit), (existing_transfer.credit_account_id, receipt.credit)];
+        let sides = [
+            (existing_transfer.debit_account_id, receipt.debit),
+            (existing_transfer.credit_account_id, receipt.credit),
+        ];
         for (id, balances) in sides {
             if let (Some(balances), Some(account)) = (balances, self.subject.lookup_accounts(&[id])[0]) {
                 text.push_str("; ");
@@ -216,6 +220,7 @@ impl Runner<'_> {
     /// Returns a transfer that must exist.
     fn existing_transfer(&mut self, id: TransferId) -> Transfer {
         let existing_transfer = self.subject.lookup_transfers(&[id]).remove(0);
-        existing_transfer.unwrap_or_else(|| panic!("{} was created and must be found", self.names.transfer_name(id)))
+        existing_transfer
+            .unwrap_or_else(|| panic!("{} was created and must be found", self.names.transfer_name(id)))
     }
 }

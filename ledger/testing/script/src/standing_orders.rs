@@ -3,10 +3,10 @@
 //! The book stores them in its registry. Each due payment is executed as a `pay` line on that day, named
 //! after the order and the day.
 
-use crate::instructions::Instructions;
-use crate::run::Runner;
-use crate::output;
 use crate::args::ScriptArgs;
+use crate::instructions::Instructions;
+use crate::output;
+use crate::run::Runner;
 use fen_book::batches::{BatchOrder, Instruction};
 use fen_book::{BusinessDate, Command, Reply};
 use fen_terms::{Day, Period, PeriodUnit};

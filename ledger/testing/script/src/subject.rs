@@ -5,8 +5,8 @@ use fen_book::loan::view::LoanView;
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, Command, Position, QueryFilter, Reply, Timestamp, Transfer,
-    TransferId,
+    Account, AccountFilter, AccountId, BalanceLine, Command, Position, QueryFilter, Reply, Timestamp,
+    Transfer, TransferId,
 };
 use fen_model::ModelLedger;
 

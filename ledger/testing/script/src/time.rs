@@ -1,9 +1,9 @@
 //! Parses and formats the dates, times and durations of a script.
 
 use fen_book::Timestamp;
+use jiff::SignedDuration;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
-use jiff::SignedDuration;
 
 const SECOND: u64 = 1_000_000_000;
 const DAY: u64 = 86_400 * SECOND;

@@ -200,7 +200,9 @@ fn execute(ledger: &Ledger, command: &Command<'_>) -> Reply {
         Command::Agreements(body) => Body::Agreements(body.to_vec()),
         Command::Behave(version) => Body::Behave(**version),
         Command::Caller(name) => Body::Caller((*name).to_owned()),
-        Command::Unreadable { kind, .. } => panic!("a script cannot contain a malformed command (kind {kind})"),
+        Command::Unreadable { kind, .. } => {
+            panic!("a script cannot contain a malformed command (kind {kind})")
+        }
         Command::Pulse => Body::Pulse,
     };
     ledger.submit(body).unwrap().wait().unwrap()

@@ -56,7 +56,8 @@ fn every_loan_status_is_reached_by_some_script() {
         reached.extend(run.unwrap_or_else(|error| panic!("{error}")).loan_statuses);
     }
     let all = LoanStatus::ALL.iter().map(|status| status.name());
-    let missing: Vec<&str> = all.filter(|name| !reached.contains(name) && !UNREACHABLE_STATUSES.contains(name)).collect();
+    let missing: Vec<&str> =
+        all.filter(|name| !reached.contains(name) && !UNREACHABLE_STATUSES.contains(name)).collect();
     assert_eq!(missing, Vec::<&str>::new());
 }
 
@@ -74,7 +75,8 @@ fn every_status_is_reached_by_some_script() {
     }
     assert_eq!(missing(CreateAccountStatus::ALL, &accounts), []);
     // The model has no spending rules; the book's own tests cover each of their rejections.
-    let covered_elsewhere = [CreateTransferStatus::OF_SEVERAL_SHARDS, CreateTransferStatus::OF_RULES].concat();
+    let covered_elsewhere =
+        [CreateTransferStatus::OF_SEVERAL_SHARDS, CreateTransferStatus::OF_RULES].concat();
     assert_eq!(missing(CreateTransferStatus::ALL, &transfers), covered_elsewhere);
     assert_eq!(missing(SetLimitStatus::ALL, &limits), []);
 }

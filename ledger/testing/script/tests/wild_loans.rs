@@ -4,9 +4,11 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::{Account, AccountFlags, AccountId, Book, Code, Command, LedgerCode, Prefetch, Reply, Timestamp};
-use fen_json::loans::{LOAN_OPS, LoanEvent};
+use fen_book::{
+    Account, AccountFlags, AccountId, Book, Code, Command, LedgerCode, Prefetch, Reply, Timestamp,
+};
 use fen_json::command::{ExecCommand, parse_command};
+use fen_json::loans::{LOAN_OPS, LoanEvent};
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
@@ -75,8 +77,10 @@ fn object(
     required: &'static [&'static str],
     optional: &'static [&'static str],
 ) -> BoxedStrategy<Map<String, Value>> {
-    let always: Vec<_> =
-        required.iter().map(|field| value(field).prop_map(move |value| Some((*field, value))).boxed()).collect();
+    let always: Vec<_> = required
+        .iter()
+        .map(|field| value(field).prop_map(move |value| Some((*field, value))).boxed())
+        .collect();
     let sometimes: Vec<_> = optional
         .iter()
         .map(|field| prop::option::weighted(0.2, value(field).prop_map(move |value| (*field, value))).boxed())
@@ -175,8 +179,10 @@ fn line() -> BoxedStrategy<Value> {
         (weight, with_op(op, object(required, optional)))
     });
     let day_end = with_op("day_end", object(&["through"], &[]));
-    let further_draw =
-        with_op("disburse", object(&["id", "loan_id", "product_id", "amount"], &["account_id", "effective_on"]));
+    let further_draw = with_op(
+        "disburse",
+        object(&["id", "loan_id", "product_id", "amount"], &["account_id", "effective_on"]),
+    );
     let others = [(4, day_end), (4, further_draw)];
     prop::strategy::Union::new_weighted(lines.chain(others).collect()).boxed()
 }
@@ -285,7 +291,8 @@ proptest! {
 #[test]
 fn control_account_turnover_may_exceed_the_loan_maximum() {
     let mut fixture = Fixture::new();
-    fixture.line(&json!({"op": "put_product", "id": 1, "ledger": 156, "period": {"every": 1, "unit": "day"}}));
+    fixture
+        .line(&json!({"op": "put_product", "id": 1, "ledger": 156, "period": {"every": 1, "unit": "day"}}));
     fixture.line(&json!({
         "op": "disburse", "id": 1, "loan_id": 1, "product_id": 1, "account_id": 1, "periods": 1,
         "amount": "1000000000000000000", "annual_rate": "100", "effective_on": "2018-09-26",

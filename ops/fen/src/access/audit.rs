@@ -1,10 +1,10 @@
 //! `fen audit`: queries the audit streams of all nodes.
 
 use super::{send_request, unexpected_reply};
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{day, id};
 use crate::print::{Column, table};
-use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::request::{AccessReply, Request};
@@ -48,8 +48,10 @@ pub(crate) struct Arguments {
 }
 
 fn operation(text: &str) -> Result<Operation, String> {
-    let valid_names = || Operation::ALL.iter().map(|operation| operation.name()).collect::<Vec<_>>().join(", ");
-    Operation::from_name(text).ok_or_else(|| format!("'{text}' is not an operation; valid operations are {}", valid_names()))
+    let valid_names =
+        || Operation::ALL.iter().map(|operation| operation.name()).collect::<Vec<_>>().join(", ");
+    Operation::from_name(text)
+        .ok_or_else(|| format!("'{text}' is not an operation; valid operations are {}", valid_names()))
 }
 
 /// Runs the command.
@@ -67,7 +69,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         // Request one extra line to detect whether there are more.
         limit: limit + 1,
     };
-    let AuditResults { mut entries, failed_nodes, has_more } = block_on(gather(&arguments.reach, query, limit))?;
+    let AuditResults { mut entries, failed_nodes, has_more } =
+        block_on(gather(&arguments.reach, query, limit))?;
     entries.sort_by(|left, right| left.at.cmp(&right.at));
     let text = if json {
         let lines: Result<Vec<String>, _> = entries.iter().map(serde_json::to_string).collect();

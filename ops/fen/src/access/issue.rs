@@ -1,7 +1,7 @@
 //! `fen access issue`: issues a certificate for a person or a program.
 
-use crate::exit::{Exit, Failure, print_stdout};
 use crate::errors::ca_failure;
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_access::Principal;
 use fen_cluster::certificates::CaDirectory;

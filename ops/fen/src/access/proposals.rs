@@ -1,13 +1,13 @@
 //! `fen proposals` and `fen approve`: requests awaiting maker-checker approval.
 
-use super::{send_request, command, unexpected_reply};
-use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{Column, table};
+use super::{command, send_request, unexpected_reply};
 use crate::connect::{ClusterArgs, block_on};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::{sense, translate};
+use crate::print::{Column, table};
 use clap::Args;
 use fen_access::audit::format_timestamp;
-use fen_access::request::{AccessReply, ProposalEffect, Request, ProposalView};
+use fen_access::request::{AccessReply, ProposalEffect, ProposalView, Request};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// List proposals: requests that wait for a second person's approval.
@@ -136,7 +136,8 @@ pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> 
     }
     let view = all(connection)?.into_iter().find(|view| view.proposal.id == *id);
     let ProposalView { proposal, effects: changes, .. } = view.ok_or_else(|| {
-        Failure::rejected(translate!("proposal {} does not exist", id)).help("`fen proposals` lists the pending proposals")
+        Failure::rejected(translate!("proposal {} does not exist", id))
+            .help("`fen proposals` lists the pending proposals")
     })?;
     // The hash ensures that the approved proposal is the one shown here, even if something changes in
     // between.

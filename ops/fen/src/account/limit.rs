@@ -3,7 +3,7 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
-use crate::order::{account, amount, execute, require_success, money, next_step, print_outcome};
+use crate::order::{account, amount, execute, money, next_step, print_outcome, require_success};
 use crate::print;
 use clap::Args;
 use serde_json::json;

@@ -3,7 +3,7 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
-use crate::order::{amount, money, new_number, next_step, send, print_outcome};
+use crate::order::{amount, money, new_number, next_step, print_outcome, send};
 use crate::print;
 use clap::Args;
 use fen_book::AccountId;
@@ -74,8 +74,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let name = print::id(id);
     if outcome.is_duplicate() && overdraft.is_some() {
         // The limit may have been changed since the account was opened.
-        let current_limit = connection.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
-        limit = translate!(", may be overdrawn by {}: change this with `fen account limit`", money(ledger, current_limit));
+        let current_limit =
+            connection.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
+        limit = translate!(
+            ", may be overdrawn by {}: change this with `fen account limit`",
+            money(ledger, current_limit)
+        );
     }
     let message = translate!(
         "Opened account {} in {}{}.\n{}",

@@ -3,9 +3,9 @@
 //! Without a ledger, the file is validated on its own. With one (`--data`, `--endpoint`), its accounts and
 //! loans are looked up, and its items are compared with previously submitted files.
 
-use super::check_output::{json, check_text};
+use super::check_output::{check_text, json};
 use super::location::Bank;
-use super::{BatchLocation, FileArguments, progress_bar_for, file_failure, rules, show_progress};
+use super::{BatchLocation, FileArguments, file_failure, progress_bar_for, rules, show_progress};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
@@ -49,7 +49,9 @@ pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure>
     let bar = progress_bar_for(path);
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
     let check = match &bank {
-        Some(bank) => bank.files().with_progress(&on_step).check(path, &processing_rules, message_id.as_deref()),
+        Some(bank) => {
+            bank.files().with_progress(&on_step).check(path, &processing_rules, message_id.as_deref())
+        }
         None => check_offline(path, &processing_rules, message_id.as_deref(), &mut |bytes| bar.inc(bytes)),
     };
     bar.finish_and_clear();

@@ -1,15 +1,15 @@
 //! The output of `fen batch check` and `submit` about a file, before any of it is executed.
 
 use super::output::day;
-use crate::print::{count, decimal, plural};
 use crate::i18n::{translate, translate_error};
+use crate::print::{count, decimal, plural};
 use data_encoding::HEXLOWER;
 use fen_book::batches::BatchState;
 use fen_payments::booking_dates::MovedItems;
-use fen_payments::values::{currency_code, money};
 use fen_payments::file_store::{FileInspection, format_sum};
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{Duplicate, Duplicates};
+use fen_payments::values::{currency_code, money};
 use fen_workflows::files::Check;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -115,7 +115,12 @@ pub(super) fn check_text(path: &Path, check: &Check) -> String {
         push_line(&line);
     }
     push_errors(&mut push_line, checked.errors, "would be refused as written", &checked.listed_errors);
-    push_errors(&mut push_line, check.rejections.count, "would be rejected by the ledger", &check.rejections.examples);
+    push_errors(
+        &mut push_line,
+        check.rejections.count,
+        "would be rejected by the ledger",
+        &check.rejections.examples,
+    );
     if !checked.duplicates.is_empty() {
         push_line(&translate!(
             "{} ids occur more than once; only the first item with each would be executed",

@@ -33,11 +33,13 @@ pub(super) struct Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let in_data_dir = arguments.data.as_ref().map(|data| data.join(super::location::FILES));
-    let directory = in_data_dir.or_else(|| arguments.files.clone()).unwrap_or_else(|| super::location::FILES.into());
+    let directory =
+        in_data_dir.or_else(|| arguments.files.clone()).unwrap_or_else(|| super::location::FILES.into());
     let io_failure = |error: std::io::Error| {
-        Failure::unreachable(format!("{}: {error}", directory.display()))
-            .help("check that this is the key they were encrypted with; older keys go on the lines below \
-                 the new one")
+        Failure::unreachable(format!("{}: {error}", directory.display())).help(
+            "check that this is the key they were encrypted with; older keys go on the lines below \
+                 the new one",
+        )
     };
     let source = match (&arguments.key, &arguments.key_command) {
         // Later commands may run in a different working directory.

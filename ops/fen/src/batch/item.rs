@@ -9,8 +9,8 @@
 use super::find;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{account_name, currency, unsigned_money};
 use crate::i18n::translate;
+use crate::print::{account_name, currency, unsigned_money};
 use clap::Args;
 use fen_book::{Transfer, TransferId};
 use fen_json::reply::JsonResponse as _;

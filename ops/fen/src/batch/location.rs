@@ -1,8 +1,8 @@
 //! The destination of a file: the ledger that receives its items, and the directory in which it is stored.
 
 use crate::books::{LedgerArguments, cluster_for_long_work};
-use crate::exit::Failure;
 use crate::errors::{open, open_existing};
+use crate::exit::Failure;
 use crate::print::shell_quote;
 use clap::Args;
 use fen_connection::Connection;
@@ -101,8 +101,10 @@ impl BatchLocation {
             }
         };
         let default_bank = Bank::with_default_directory(books, self.at.directory());
-        let files_argument =
-            self.files.as_ref().map(|files| format!(" --files {}", shell_quote(&files.display().to_string())));
+        let files_argument = self
+            .files
+            .as_ref()
+            .map(|files| format!(" --files {}", shell_quote(&files.display().to_string())));
         Ok(Bank {
             directory: self.files.clone().unwrap_or(default_bank.directory),
             arguments: self.at.arguments() + &files_argument.unwrap_or_default(),

@@ -4,9 +4,9 @@ use crate::print::{Column, count, shell_quote, table as print_table};
 use data_encoding::HEXLOWER;
 use fen_book::Timestamp;
 use fen_book::batches::{BatchEntry, BatchFile, BatchProgress, BatchState, PAUSE_NANOSECONDS};
-use fen_payments::values::currency_code;
 use fen_payments::file_store::format_sum;
 use fen_payments::run::RunResult;
+use fen_payments::values::currency_code;
 use fen_terms::Day;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -154,7 +154,12 @@ pub(super) fn run_json(
 }
 
 /// Formats a file's state after a run as text. `books` holds the arguments that identify the ledger.
-pub(super) fn run_text(current: &BatchEntry, outcome: Option<&RunResult>, seconds: f64, books: &str) -> String {
+pub(super) fn run_text(
+    current: &BatchEntry,
+    outcome: Option<&RunResult>,
+    seconds: f64,
+    books: &str,
+) -> String {
     let (file, progress) = (&current.file, &current.progress);
     let mut out = format!("{}: {}\n", file.message_id, state(current, None));
     if progress.position > 0 || outcome.is_some() {

@@ -4,14 +4,14 @@
 use super::erase::print_erased;
 use super::{BatchLocation, failure, file_failure, rules, show_progress};
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::{self, sense, translate};
 use crate::ids::{day, person};
 use crate::print::{Column, count, table};
-use crate::i18n::{self, sense, translate};
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::batches::Instruction;
-use fen_payments::values::{currency_code, money, format_id};
 use fen_payments::texts::RemittanceStore;
+use fen_payments::values::{currency_code, format_id, money};
 use fen_terms::{Day, Period, PeriodUnit};
 use fen_workflows::files::{FileEvent, FilesError, Recurrence};
 use indicatif::ProgressBar;
@@ -141,8 +141,13 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Action::List { place: location } => {
             let bank = location.open_existing()?;
             let instructions = bank.files().standing().map_err(failure)?;
-            let (found, business_date, mut texts) = (&instructions.found, instructions.begun, bank.files().remittance_store());
-            print_stdout(&if json { json_lines(found, business_date, &mut texts) } else { table_text(found, business_date, &mut texts) })?;
+            let (found, business_date, mut texts) =
+                (&instructions.found, instructions.begun, bank.files().remittance_store());
+            print_stdout(&if json {
+                json_lines(found, business_date, &mut texts)
+            } else {
+                table_text(found, business_date, &mut texts)
+            })?;
             Ok(Exit::Done)
         }
         Action::Cancel { name, by, place: location } => {
@@ -264,7 +269,9 @@ fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             },
             format!(
                 "{} {}",
-                instruction.amount.map_or_else(|| sense("due (of a loan)").to_owned(), |_| amount(instruction)),
+                instruction
+                    .amount
+                    .map_or_else(|| sense("due (of a loan)").to_owned(), |_| amount(instruction)),
                 currency_code(instruction.ledger.get())
             ),
             frequency_text(instruction.every),

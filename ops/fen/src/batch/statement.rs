@@ -9,10 +9,10 @@ use crate::exit::{Exit, Failure};
 use crate::ids::day;
 use clap::{Args, ValueEnum};
 use fen_ledger::{AccountId, Direction, StatementQuery};
-use fen_payments::report::statement::{self, StatementContext, Kind, StatementError, StatementRequest};
+use fen_payments::report::statement::{self, Kind, StatementContext, StatementError, StatementRequest};
 use fen_payments::rules::Rules;
 use fen_terms::Day;
-use fen_workflows::files::{utc_now, now};
+use fen_workflows::files::{now, utc_now};
 use std::path::PathBuf;
 
 /// Number of entries read per request.

@@ -3,20 +3,20 @@
 //! A file that repeats payments of an earlier file is held: nothing is executed until the command is rerun
 //! with `--confirm-repeats`. A file that is already registered resumes without confirmation.
 
-use super::check_output::{skipped_text, moved_json, moved_text, repeats_text};
+use super::check_output::{moved_json, moved_text, repeats_text, skipped_text};
 use super::{
-    BatchLocation, FileArguments, Form, progress_bar_for, execute_file, file_failure, entry_failure, rules, show_progress, write_result,
-    write_atomically,
+    BatchLocation, FileArguments, Form, entry_failure, execute_file, file_failure, progress_bar_for, rules,
+    show_progress, write_atomically, write_result,
 };
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::person;
 use crate::i18n;
+use crate::ids::person;
 use clap::Args;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::Duplicates;
 use fen_payments::report::status_report;
-use fen_workflows::files::{FileEvent, FilesError, DuplicatePolicy, LoadedRules, utc_now};
+use fen_workflows::files::{DuplicatePolicy, FileEvent, FilesError, LoadedRules, utc_now};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -82,7 +82,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                     report_rejection(report, path, (&processing_rules, message_id.as_deref()), rejection)?;
                 }
             }
-            let error = rejection(&error).map_or(error, |rejection| FileStoreError::Rejected(rejection).into());
+            let error =
+                rejection(&error).map_or(error, |rejection| FileStoreError::Rejected(rejection).into());
             return Err(file_failure(path, error));
         }
     };
@@ -93,17 +94,21 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if registered.skipped.new_count > 0 && !json {
         print_stdout(&skipped_text(&registered.skipped))?;
     }
-    let mut exit = execute_file(&bank, &registered.entry, json, registered.is_new.then(|| moved_json(moved)))?;
+    let mut exit =
+        execute_file(&bank, &registered.entry, json, registered.is_new.then(|| moved_json(moved)))?;
     // Items skipped as already paid do not count as rejections, but a changed amount needs attention.
     let only_skipped_repeats = || {
         registered.skipped.changed == 0
-            && files.reload(&registered.entry).is_ok_and(|current| current.progress.refused == registered.skipped.count)
+            && files
+                .reload(&registered.entry)
+                .is_ok_and(|current| current.progress.refused == registered.skipped.count)
     };
     if exit == Exit::Rejected && registered.skipped.count > 0 && only_skipped_repeats() {
         exit = Exit::Done;
     }
     if let Some(report) = &arguments.report {
-        let entry = files.reload(&registered.entry).map_err(|error| entry_failure(&registered.entry, error))?;
+        let entry =
+            files.reload(&registered.entry).map_err(|error| entry_failure(&registered.entry, error))?;
         write_result(&bank, &entry, Form::StatusReport, Some(report))?;
     }
     Ok(exit)
@@ -124,13 +129,13 @@ pub(super) fn held_for_repeats(repeats: &Duplicates) -> FileError {
 fn rejection(error: &FilesError) -> Option<FileError> {
     match error {
         FilesError::Repeats(repeats) => Some(held_for_repeats(repeats)),
-        FilesError::Stopped(error) => Some(FileError::of(
-            Reason::Narrative,
-            "",
-            translate!("cannot compare with earlier files: {}", error),
-        )
-        .help("nothing was executed; run the same command again, or add --confirm-repeats to skip the \
-             comparison")),
+        FilesError::Stopped(error) => Some(
+            FileError::of(Reason::Narrative, "", translate!("cannot compare with earlier files: {}", error))
+                .help(
+                    "nothing was executed; run the same command again, or add --confirm-repeats to skip the \
+             comparison",
+                ),
+        ),
         FilesError::Store(_)
         | FilesError::Rejected(_)
         | FilesError::Unknown
@@ -148,7 +153,8 @@ fn report_rejection(
 ) -> Result<(), Failure> {
     let file =
         File::open(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
-    let (mut head, format) = fen_payments::open::header(std::io::BufReader::new(file), processing_rules.rules());
+    let (mut head, format) =
+        fen_payments::open::header(std::io::BufReader::new(file), processing_rules.rules());
     if head.message_id.is_empty() {
         message_id.unwrap_or_default().clone_into(&mut head.message_id);
     }

@@ -33,7 +33,8 @@ pub(super) struct Archive {
 
 /// Runs the command.
 pub(super) fn show(options: &Archive, json: bool) -> Result<(), Failure> {
-    let span = backup::span(options.keys.backup_dir(&options.folder)?, &options.logs, options.remove).map_err(backup_error)?;
+    let span = backup::span(options.keys.backup_dir(&options.folder)?, &options.logs, options.remove)
+        .map_err(backup_error)?;
     let ranges = span.formatted_ranges();
     let text = if json {
         let ranges = ranges.iter().map(|(from, until)| json!({"from": from, "until": until}));
@@ -64,7 +65,10 @@ pub(super) fn show(options: &Archive, json: bool) -> Result<(), Failure> {
         };
         if span.old_files > 0 {
             let mib = count(span.old_bytes.div_ceil(1 << 20));
-            line(format_args!("  {}, {mib} MiB, older than every backup, {disposition}", files(span.old_files)));
+            line(format_args!(
+                "  {}, {mib} MiB, older than every backup, {disposition}",
+                files(span.old_files)
+            ));
         }
         text
     };

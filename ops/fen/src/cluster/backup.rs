@@ -1,12 +1,12 @@
 //! `fen cluster backup` and `fen cluster restore`.
 
 use super::Config;
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Failure, print_stdout};
 use crate::print::plural;
 use crate::progress;
-use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
-use fen_cluster::backup::{self, BackupError, BackupDirectory, Keys, RestorePoint, Progress, BackupOutcome};
+use fen_cluster::backup::{self, BackupDirectory, BackupError, BackupOutcome, Keys, Progress, RestorePoint};
 use futures_util::future::join_all;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -95,7 +95,8 @@ pub(super) struct Restore {
 
 /// Returns the requested point in time and the location of the log archive.
 fn restore_target(until: &str, archive: Option<&Path>, configs: &[Config]) -> Result<RestorePoint, Failure> {
-    let nanoseconds = RestorePoint::parse_time(until).map_err(|reason| Failure::usage(format!("--until: {reason}")))?;
+    let nanoseconds =
+        RestorePoint::parse_time(until).map_err(|reason| Failure::usage(format!("--until: {reason}")))?;
     let configured = configs.iter().find_map(|config| config.archive.as_ref());
     let archive = archive.or(configured.map(|archive| archive.directory.as_path()));
     let archive = archive.ok_or_else(|| {
@@ -175,14 +176,21 @@ pub(super) fn back_up(options: &Backup, json: bool) -> Result<(), Failure> {
             plural(corrupt.len() as u64, "is", "are"),
             corrupt[0]
         ))
-        .help("restore the files from a second copy of the backup directory, or delete the backups that \
-             need them; also check the disk"));
+        .help(
+            "restore the files from a second copy of the backup directory, or delete the backups that \
+             need them; also check the disk",
+        ));
     }
     if errors.is_empty() {
         return Ok(());
     }
-    Err(Failure::rejected(format!("the backup is complete, but the ledger is inconsistent: {}", errors.join("; ")))
-        .help("fen verify --endpoint names the transfers and says what helps; keep the earlier backups until then"))
+    Err(Failure::rejected(format!(
+        "the backup is complete, but the ledger is inconsistent: {}",
+        errors.join("; ")
+    ))
+    .help(
+        "fen verify --endpoint names the transfers and says what helps; keep the earlier backups until then",
+    ))
 }
 
 /// Runs `fen cluster restore`.
@@ -194,11 +202,14 @@ pub(super) fn restore(options: &Restore, json: bool) -> Result<(), Failure> {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
     };
-    let target = options.until.as_deref().map(|until| restore_target(until, options.archive.as_deref(), &configs));
+    let target =
+        options.until.as_deref().map(|until| restore_target(until, options.archive.as_deref(), &configs));
     let target = target.transpose()?;
     let (backup_dir, name) = (options.keys.backup_dir(&options.folder)?, options.backup.as_deref());
     let restored = match &target {
-        Some(target) => backup::restore_until(backup_dir, (name, target), &configs, options.node, &on_progress),
+        Some(target) => {
+            backup::restore_until(backup_dir, (name, target), &configs, options.node, &on_progress)
+        }
         None => backup::restore(backup_dir, name, &configs, options.node, &on_progress),
     };
     let restored = restored.map_err(backup_error)?;

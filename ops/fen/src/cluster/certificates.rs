@@ -1,9 +1,9 @@
 //! `fen cluster issue` and `revoke`: manage node and client certificates using the cluster's CA directory.
 
 use crate::access::{send_request, unexpected_reply};
-use crate::exit::{Failure, print_stdout};
-use crate::errors::ca_failure;
 use crate::connect::{ClusterArgs, block_on};
+use crate::errors::ca_failure;
+use crate::exit::{Failure, print_stdout};
 use clap::Args;
 use fen_access::request::{AccessReply, Request};
 use fen_cluster::Config;
@@ -107,10 +107,9 @@ pub(super) fn revoke(options: &Revoke, json: bool) -> Result<(), Failure> {
         Some(dir) => {
             let authority = CaDirectory::open(dir).map_err(ca_failure)?;
             let cluster_crls = if notifies_cluster { fetch_cluster_crls(options)? } else { String::new() };
-            let revoked = options
-                .files
-                .iter()
-                .map(|certificate| authority.revoke_and_merge(&cluster_crls, certificate).map_err(ca_failure));
+            let revoked = options.files.iter().map(|certificate| {
+                authority.revoke_and_merge(&cluster_crls, certificate).map_err(ca_failure)
+            });
             revoked.collect::<Result<Vec<_>, _>>()?.pop().into_iter().collect()
         }
         None => options.files.clone(),
@@ -118,10 +117,15 @@ pub(super) fn revoke(options: &Revoke, json: bool) -> Result<(), Failure> {
     let cluster_reply = if notifies_cluster { publish_crls(options, &crls)? } else { String::new() };
     let crl = crls.first().map(|crl| crl.display().to_string()).unwrap_or_default();
     print_stdout(&if json {
-        format!("{}\n", json!({"revoked": options.files.len(), "list": crl, "cluster_told": notifies_cluster}))
+        format!(
+            "{}\n",
+            json!({"revoked": options.files.len(), "list": crl, "cluster_told": notifies_cluster})
+        )
     } else if notifies_cluster {
-        format!("revoked: {cluster_reply}; connections and console sessions that used these certificates are \
-             closed\n")
+        format!(
+            "revoked: {cluster_reply}; connections and console sessions that used these certificates are \
+             closed\n"
+        )
     } else {
         format!(
             "revoked in {crl}. No node has been notified yet: run fen cluster revoke {crl} \

@@ -1,7 +1,7 @@
 //! `fen cluster drain`: transfers all of a node's leaderships to other nodes.
 
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Failure, print_stdout};
-use crate::connect::{ClusterArgs, failure, block_on};
 use fen_api::problems::name;
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! Requests a membership change and monitors its progress.
 
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Failure, print_stdout};
-use crate::connect::{ClusterArgs, failure, block_on};
 use fen_api::{Client, ClientError};
 use serde_json::json;
 use std::io::IsTerminal as _;
@@ -29,7 +29,11 @@ pub(super) fn apply_change(
             });
         }
         wait_for_plan(&client, json).await?;
-        print_stdout(&if json { format!("{}\n", json!({"kept": true, "done": true})) } else { format!("{done_message}\n") })
+        print_stdout(&if json {
+            format!("{}\n", json!({"kept": true, "done": true}))
+        } else {
+            format!("{done_message}\n")
+        })
     })
 }
 

@@ -1,8 +1,8 @@
 //! `fen cluster prepare`: generates the configurations and certificates of a new cluster, one directory per
 //! machine.
 
-use crate::exit::{Failure, print_stdout};
 use crate::errors::ca_failure;
+use crate::exit::{Failure, print_stdout};
 use clap::Args;
 use fen_cluster::Config;
 use fen_cluster::certificates::CaDirectory;
@@ -39,9 +39,10 @@ pub(super) struct Prepare {
 pub(super) fn prepare(options: &Prepare, json: bool) -> Result<(), Failure> {
     let dir = &options.folder;
     if dir.exists() {
-        return Err(Failure::rejected(format!("{} already exists", dir.display()))
-            .help("specify another directory; to renew the certificates of an existing cluster, use `fen \
-                 cluster issue`"));
+        return Err(Failure::rejected(format!("{} already exists", dir.display())).help(
+            "specify another directory; to renew the certificates of an existing cluster, use `fen \
+                 cluster issue`",
+        ));
     }
     let mut hosts = options.hosts.clone();
     hosts.sort_unstable();
@@ -77,14 +78,16 @@ pub(super) fn prepare(options: &Prepare, json: bool) -> Result<(), Failure> {
 
 /// Returns whether the text is an IP address or a host name without a port.
 fn is_host(text: &str) -> bool {
-    let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '.';
+    let is_allowed =
+        |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '.';
     text.parse::<IpAddr>().is_ok() || !text.is_empty() && text.chars().all(is_allowed)
 }
 
 /// Fills in the packaged example with a node's id and address. A machine specified by host name listens on
 /// all its addresses.
 fn render_config(cluster: &str, node: u64, host: &str) -> String {
-    let text = TEMPLATE.replace(CLUSTER_ID_PLACEHOLDER, cluster).replace("node = 1\n", &format!("node = {node}\n"));
+    let text =
+        TEMPLATE.replace(CLUSTER_ID_PLACEHOLDER, cluster).replace("node = 1\n", &format!("node = {node}\n"));
     let text = text.replace("node-1.", &format!("node-{node}."));
     match host.parse::<IpAddr>() {
         Ok(IpAddr::V4(address)) => text.replace(ADDRESS_PLACEHOLDER, &address.to_string()),

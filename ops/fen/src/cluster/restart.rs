@@ -2,8 +2,8 @@
 //! or changing settings that are read at startup.
 
 use super::status;
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Failure, print_stdout};
-use crate::connect::{ClusterArgs, failure, block_on};
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::wire;
 use serde_json::json;
@@ -28,7 +28,8 @@ fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
         return Some(reason.clone());
     }
     let lags = overview.groups.iter().flat_map(|group| group.lags.iter().map(move |lag| (group, lag)));
-    let mut behind = lags.filter(|(_, lag)| lag.is_unheard || lag.is_silent || lag.entries > CAUGHT_UP_LAG_MAX);
+    let mut behind =
+        lags.filter(|(_, lag)| lag.is_unheard || lag.is_silent || lag.entries > CAUGHT_UP_LAG_MAX);
     let (group, lag) = behind.next()?;
     let state = if lag.is_silent { "is not responding to its leader" } else { "is still catching up" };
     Some(format!("{}: node {} {state}", fen_api::problems::name(group.group), lag.node))
@@ -58,7 +59,11 @@ fn start_id(overview: &ClusterStatus, node: u64) -> u64 {
     overview.releases.iter().find(|info| info.node == node).map_or(0, |info| info.start)
 }
 
-async fn restart_one(connection: &ClusterArgs, node: &wire::Node, before: &ClusterStatus) -> Result<ClusterStatus, Failure> {
+async fn restart_one(
+    connection: &ClusterArgs,
+    node: &wire::Node,
+    before: &ClusterStatus,
+) -> Result<ClusterStatus, Failure> {
     let node_client = connection.probe_client(&node.client_address).map_err(failure)?;
     if before.reply.nodes.len() > 1 {
         let node_status = node_client.status().await.map_err(failure)?;
@@ -87,10 +92,7 @@ pub(super) fn restart(connection: &ClusterArgs, only: Option<u64>, json: bool) -
         let selected: Vec<&wire::Node> =
             nodes.iter().filter(|node| only.is_none_or(|only| only == node.id)).collect();
         if selected.is_empty() {
-            return Err(Failure::rejected(format!(
-                "node {} does not exist",
-                only.unwrap_or_default()
-            )));
+            return Err(Failure::rejected(format!("node {} does not exist", only.unwrap_or_default())));
         }
         let mut restarted = Vec::new();
         for node in selected {

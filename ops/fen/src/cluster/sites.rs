@@ -8,9 +8,9 @@ pub(super) mod promote;
 use super::Config;
 use super::backup::{KeyArguments, backup_error};
 use crate::confirm;
+use crate::connect::{ClusterArgs, failure};
 use crate::exit::{Failure, print_stdout};
 use crate::progress;
-use crate::connect::{ClusterArgs, failure};
 use clap::Args;
 use fen_api::{Client, wire};
 use fen_cluster::backup::{self, Progress};
@@ -89,7 +89,8 @@ pub(super) fn follow(options: &Follow, json: bool) -> Result<(), Failure> {
         bar.set_position(progress.bytes_done);
     };
     let dir = options.keys.backup_dir(&site.backup)?;
-    let restored = backup::restore_standby(dir, (None, &site.site, &site.archive), &configs, options.node, &on_progress);
+    let restored =
+        backup::restore_standby(dir, (None, &site.site, &site.archive), &configs, options.node, &on_progress);
     let restored = restored.map_err(backup_error)?;
     bar.finish_and_clear();
     print_stdout(&if json {
@@ -109,7 +110,11 @@ fn confirm_by_typing(given: Option<&str>, expected: &str, prompt: &str) -> Resul
     let given = match given {
         Some(given) => given.to_owned(),
         None if confirm::is_interactive() => confirm::prompt_line(prompt)?,
-        None => return Err(Failure::usage(format!("cannot prompt for confirmation without a terminal: use --confirm {expected}"))),
+        None => {
+            return Err(Failure::usage(format!(
+                "cannot prompt for confirmation without a terminal: use --confirm {expected}"
+            )));
+        }
     };
     if given.trim() == expected {
         return Ok(());

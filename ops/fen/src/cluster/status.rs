@@ -3,9 +3,9 @@
 //! Every node is queried, and each group is reported as its leader sees it. Unresponsive nodes are listed,
 //! and the rest is still reported.
 
+use crate::connect::{ClusterArgs, failure};
 use crate::exit::Failure;
 use crate::print::{count, plural};
-use crate::connect::{ClusterArgs, failure};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::problems::name;
 use fen_api::{ClientError, wire};
@@ -54,8 +54,11 @@ pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Fai
     if reply.nodes.is_empty() {
         // A node that has lost its disk knows no peers. The other endpoints know the cluster and may be
         // rejecting this node.
-        let others =
-            join_all(connection.client_per_node().map(|other| async move { Some((other.status().await.ok()?, other)) }));
+        let others = join_all(
+            connection
+                .client_per_node()
+                .map(|other| async move { Some((other.status().await.ok()?, other)) }),
+        );
         let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
         let Some((response, other)) = informed else {
             let healths = health_of(reply.node, client.health().await).into_iter().collect();
@@ -246,7 +249,11 @@ mod tests {
             let split = Some(wire::SplitStatus { shard: 2, parent: 1, blocks_customers });
             let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };
             let groups = vec![wire::GroupStatus { group: 1, leader: 1, ..Default::default() }];
-            text(&ClusterStatus { reply, groups, ..ClusterStatus::default() }).lines().next().unwrap().to_owned()
+            text(&ClusterStatus { reply, groups, ..ClusterStatus::default() })
+                .lines()
+                .next()
+                .unwrap()
+                .to_owned()
         };
         assert!(verdict(false).ends_with("all is well"));
         assert!(verdict(true).contains("some customers of shard 1 cannot pay"));

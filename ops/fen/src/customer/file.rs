@@ -4,9 +4,9 @@
 use crate::books::{LedgerArguments, LedgerLocation, cluster};
 use crate::confirm;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::sense;
 use crate::ids::id;
 use crate::print::{self, Column};
-use crate::i18n::sense;
 use clap::Args;
 use fen_customers::backup::{BackupDirs, KEY_RETENTION_DAYS, Keys, back_up, restore as put_back};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerImport, CustomerStore, DetailField};
@@ -48,7 +48,10 @@ pub(super) fn report_lagging_nodes(lagging_nodes: &[String]) {
     if !lagging_nodes.is_empty() {
         eprintln!(
             "fen: {}",
-            translate!("these nodes have not received the change yet and will catch up: {}", lagging_nodes.join("; "))
+            translate!(
+                "these nodes have not received the change yet and will catch up: {}",
+                lagging_nodes.join("; ")
+            )
         );
     }
 }
@@ -114,7 +117,8 @@ pub(super) struct Import {
 }
 
 fn encoding(name: &str) -> Result<TextEncoding, String> {
-    TextEncoding::from_label(name).ok_or_else(|| translate!("'{}' is not a known encoding, such as gb18030", name))
+    TextEncoding::from_label(name)
+        .ok_or_else(|| translate!("'{}' is not a known encoding, such as gb18030", name))
 }
 
 /// Runs the [`Import`] command.
@@ -136,7 +140,8 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
     if !unknown.is_empty() {
         eprintln!("fen: {}", translate!("ignoring unknown columns: {}", unknown));
     }
-    let (mut imported, mut rejected, mut batch, mut lagging_nodes) = (0_u64, Vec::new(), Vec::new(), Vec::new());
+    let (mut imported, mut rejected, mut batch, mut lagging_nodes) =
+        (0_u64, Vec::new(), Vec::new(), Vec::new());
     let mut is_finished = false;
     while !is_finished {
         match rows.next_row() {
@@ -152,9 +157,8 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
                     lagging_nodes = lagging;
                 }
                 Err(error) => {
-                    return Err(
-                        Failure::from(error).help(translate!("{} customers were imported before the error", imported))
-                    );
+                    return Err(Failure::from(error)
+                        .help(translate!("{} customers were imported before the error", imported)));
                 }
             }
         }
@@ -198,13 +202,15 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
     match customer::unsettled(connection.as_ref(), &customer::accounts(connection.as_ref(), number)?)? {
         None => {}
         Some(item) => {
-            return Err(
-                unsettled(&item).help("settle it first: a customer with funds or debts must remain identifiable")
-            );
+            return Err(unsettled(&item)
+                .help("settle it first: a customer with funds or debts must remain identifiable"));
         }
     }
     if confirm::is_interactive()
-        && !confirm::prompt_yes_no(&translate!("Permanently erase all personal data of customer {}?", number))?
+        && !confirm::prompt_yes_no(&translate!(
+            "Permanently erase all personal data of customer {}?",
+            number
+        ))?
     {
         return Err(Failure::rejected("nothing was erased"));
     }
@@ -243,7 +249,8 @@ struct Folders {
 impl Folders {
     fn open(&self) -> Result<BackupDirs, Failure> {
         let key = self.key.as_deref().map(Keys::from_file).transpose();
-        let encryption_keys = key.map_err(|reason| Failure::usage(translate!("key: {}", reason)))?.map(Arc::new);
+        let encryption_keys =
+            key.map_err(|reason| Failure::usage(translate!("key: {}", reason)))?.map(Arc::new);
         Ok(BackupDirs { records: self.records.clone(), keys: self.keys.clone(), encryption_keys })
     }
 }
@@ -267,7 +274,8 @@ pub(super) struct Backup {
 /// Runs the [`Backup`] command.
 pub(super) fn backup(options: &Backup, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
-    let summary = back_up(open_customer_file(&options.books)?.as_ref(), &options.folders.open()?, options.key_days)?;
+    let summary =
+        back_up(open_customer_file(&options.books)?.as_ref(), &options.folders.open()?, options.key_days)?;
     print_stdout(&if json {
         json!({"customers": summary.customers, "expired": summary.expired}).to_string() + "\n"
     } else {

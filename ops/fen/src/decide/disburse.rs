@@ -16,12 +16,14 @@ pub(super) fn check(books: &dyn Connection, product: u128, decider: &Decider) ->
     };
     let currency = decider.policy().currency;
     if ledger != u64::from(currency.number()) {
-        let message = format!("the policy is in {currency}, but product {} is in a different currency", print::id(product));
+        let message = format!(
+            "the policy is in {currency}, but product {} is in a different currency",
+            print::id(product)
+        );
         return Err(Failure::rejected(message));
     }
     if books.day_end_status()?.business_date.is_none() {
-        let message =
-            "the ledger has no business date yet: disburse a first loan with `fen loan disburse --on \
+        let message = "the ledger has no business date yet: disburse a first loan with `fen loan disburse --on \
              DATE`";
         return Err(Failure::usage(message));
     }

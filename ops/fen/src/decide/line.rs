@@ -5,8 +5,8 @@ use super::{LineDecider, now};
 use crate::exit::Failure;
 use fen_connection::Connection;
 use fen_credit::{FeatureReader, Scratch};
-use fen_json::{Json, Path, FieldError, id, required, text};
-use fen_workflows::credit::case::{ParseContext, Field, LineErrors, from_fields};
+use fen_json::{FieldError, Json, Path, id, required, text};
+use fen_workflows::credit::case::{Field, LineErrors, ParseContext, from_fields};
 use std::collections::BTreeMap;
 
 const OP: &str = "decide";
@@ -43,7 +43,8 @@ impl<'b> PolicyCache<'b> {
             Err(invalid) => return Ok(Err(invalid)),
         };
         fields.retain(|(name, _)| !NON_CASE_FIELDS.contains(&name.as_ref()));
-        let LoadedPolicy { line_decider, feature_order } = self.loaded.get_mut(&loaded).expect("the policy was just loaded");
+        let LoadedPolicy { line_decider, feature_order } =
+            self.loaded.get_mut(&loaded).expect("the policy was just loaded");
         let decider = line_decider.credit.decider();
         let mut reader = FeatureReader::with_order(decider.schema(), std::mem::take(feature_order));
         let case_context = ParseContext { policy: decider.policy(), decided_at: &|_| now() };
@@ -58,7 +59,9 @@ impl<'b> PolicyCache<'b> {
             Err(errors) => Err(errors),
         };
         Ok(match decide_line {
-            Ok((decide_line, _is_done)) => Ok(format!("{{\"op\":\"{OP}\",\"results\":[{}]}}", decide_line.trim_end())),
+            Ok((decide_line, _is_done)) => {
+                Ok(format!("{{\"op\":\"{OP}\",\"results\":[{}]}}", decide_line.trim_end()))
+            }
             Err(LineErrors { field, reason, .. }) => Err(FieldError { field, reason }),
         })
     }

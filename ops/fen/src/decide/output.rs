@@ -87,10 +87,12 @@ impl<'a> DecisionJson<'a> {
                 })
                 .collect(),
             recorded: result.recorded.map(AgreementStatus::name),
-            paid_out: result.disbursement.map(|Disbursement { status, loan_id, event_id }| DisbursementJson {
-                status: status.name(),
-                loan_id: loan_id.to_string(),
-                event_id: event_id.to_string(),
+            paid_out: result.disbursement.map(|Disbursement { status, loan_id, event_id }| {
+                DisbursementJson {
+                    status: status.name(),
+                    loan_id: loan_id.to_string(),
+                    event_id: event_id.to_string(),
+                }
             }),
         }
     }
@@ -139,8 +141,8 @@ pub(super) fn format_decision(
     let reasons =
         if reasons.is_empty() { String::new() } else { format!("  reasons: {}\n", reasons.join(", ")) };
     let not_recorded = result.recorded.filter(|status| !is_recorded(*status));
-    let not_recorded =
-        not_recorded.map_or(String::new(), |status| format!("  not recorded: {}\n", explain_rejection(status)));
+    let not_recorded = not_recorded
+        .map_or(String::new(), |status| format!("  not recorded: {}\n", explain_rejection(status)));
     let paid_out = result.disbursement.map_or(String::new(), |paid_out| {
         if paid_out.is_disbursed() {
             format!("  disbursed: loan {}\n", print::id(paid_out.loan_id))

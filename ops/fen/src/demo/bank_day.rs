@@ -1,8 +1,8 @@
 //! One day at a small bank: postings, reservations, and rejections with their reasons.
 
 use super::heading;
-use crate::exit::Failure;
 use crate::errors::ledger_stopped;
+use crate::exit::Failure;
 use crate::print::{self, Column};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, TimeoutSeconds,
@@ -74,7 +74,9 @@ impl BankDay<'_> {
         if statuses == expected {
             return Ok(());
         }
-        Err(Failure::rejected(format!("the tour expected {expected:?}, but the ledger returned {statuses:?}")))
+        Err(Failure::rejected(format!(
+            "the tour expected {expected:?}, but the ledger returned {statuses:?}"
+        )))
     }
 
     fn open_accounts(&mut self) -> Result<(), Failure> {

@@ -1,11 +1,11 @@
 //! The cluster demo: three local nodes. The leader is killed under load, loans are disbursed and repaid, days
 //! are closed, and every replica verifies the ledger.
 
-use super::heading;
 use super::bank_day::{account, payment};
+use super::heading;
+use crate::connect::{failure, runtime};
 use crate::exit::Failure;
 use crate::print::{self, count};
-use crate::connect::{failure, runtime};
 use crate::verify::found_in_cluster;
 use fen_api::Client;
 use fen_book::{AccountFlags, AccountId, CreateTransferStatus, TransferId};
@@ -102,7 +102,9 @@ async fn kill_the_leader(
 ) -> Result<(Vec<TransferId>, u128), Failure> {
     let (stop, acked_batches) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let payers: Vec<_> = (1..=PAYERS)
-        .map(|payer| tokio::spawn(send_payments(client.clone(), payer << 64, stop.clone(), acked_batches.clone())))
+        .map(|payer| {
+            tokio::spawn(send_payments(client.clone(), payer << 64, stop.clone(), acked_batches.clone()))
+        })
         .collect();
     let wait_for = async |goal: u64| {
         while acked_batches.load(Ordering::Relaxed) < goal
@@ -125,7 +127,8 @@ async fn kill_the_leader(
     stop.store(true, Ordering::Relaxed);
     let mut acknowledged = Vec::new();
     for payer in payers {
-        let result = payer.await.map_err(|error| Failure::rejected(format!("a payer task failed: {error}")))?;
+        let result =
+            payer.await.map_err(|error| Failure::rejected(format!("a payer task failed: {error}")))?;
         acknowledged.extend(result?);
     }
     Ok((acknowledged, gap_ms))
@@ -156,7 +159,10 @@ async fn send_payments(
 
 /// Returns the number of acknowledged payments that are missing, and the number credited to the payee more
 /// than once.
-async fn count_lost_and_duplicated(client: &Client, acknowledged: &[TransferId]) -> Result<(u64, u64), Failure> {
+async fn count_lost_and_duplicated(
+    client: &Client,
+    acknowledged: &[TransferId],
+) -> Result<(u64, u64), Failure> {
     let mut lost = 0;
     for chunk in acknowledged.chunks(4_000) {
         let found = client.lookup_transfers(chunk).await.map_err(failure)?;
@@ -182,9 +188,9 @@ async fn execute(client: &Client, command: &Value) -> Result<Vec<Value>, Failure
     let rejected =
         results.iter().filter_map(|result| result["status"].as_str()).find(|status| !is_done(status));
     match rejected {
-        Some(status) => {
-            Err(Failure::rejected(format!("the tour expected status created, but the cluster returned {status}")))
-        }
+        Some(status) => Err(Failure::rejected(format!(
+            "the tour expected status created, but the cluster returned {status}"
+        ))),
         None => Ok(results),
     }
 }

@@ -3,8 +3,8 @@
 
 use super::bank_day::{CASH, CNY, account};
 use super::{heading, path_text};
-use crate::exit::Failure;
 use crate::errors::{ledger_stopped, open};
+use crate::exit::Failure;
 use crate::print::count;
 use fen_book::{AccountFlags, AccountId, TransferId};
 use fen_ledger::Ledger;

@@ -1,8 +1,8 @@
 //! Demonstrates earmarked funds, an assigned receivable and a model-based credit decision, using the same
 //! commands as `fen exec` and `fen decide`.
 
-use super::heading;
 use super::bank_day::{CASH, CNY};
+use super::heading;
 use crate::decide;
 use crate::exit::Failure;
 use crate::order::{account, send};
@@ -110,7 +110,10 @@ fn found(connection: &dyn Connection) -> Result<String, Failure> {
     let proceeds = balance(connection, STEEL)?;
     expect_status(&pay(connection, "82004", &cash, BUYER, 100_000_000)?, "created")?;
     send(connection, &json!({"op": "day_end", "through": "2027-03-31"}))?;
-    let found = connection.run_report(question::Receivables(vec![RECEIVABLE.parse().unwrap_or_default()]))?.pop().flatten();
+    let found = connection
+        .run_report(question::Receivables(vec![RECEIVABLE.parse().unwrap_or_default()]))?
+        .pop()
+        .flatten();
     expect_status(&found.map(|found| found.outstanding.to_string()).unwrap_or_default(), "0")?;
     Ok(format!(
         "{}A carmaker owes its seat supplier 1,000,000.00 by the end of March, and confirms it. The \

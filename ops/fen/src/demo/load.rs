@@ -3,10 +3,10 @@
 //! This is an illustration for the tour, not a benchmark: the run is short, and the output states that. Use
 //! `fen bench` for measurements.
 
-use super::heading;
 use super::bank_day::{account, payment};
-use crate::exit::Failure;
+use super::heading;
 use crate::errors::ledger_stopped;
+use crate::exit::Failure;
 use crate::print::count;
 use fen_book::{AccountFlags, AccountId, EVENTS_MAX};
 use fen_ledger::{Body, Ledger};

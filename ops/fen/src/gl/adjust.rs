@@ -3,7 +3,7 @@
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::{day, id};
-use crate::order::{self, send, print_outcome};
+use crate::order::{self, print_outcome, send};
 use crate::print;
 use clap::Args;
 use fen_accounting::days::ensure_closed;

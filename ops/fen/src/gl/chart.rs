@@ -2,11 +2,11 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{self, Column, count, plural};
 use crate::i18n::{self, sense, translate};
+use crate::print::{self, Column, count, plural};
 use clap::Args;
-use fen_accounting::chart::UnmappedSource;
 use fen_accounting::balances::{accounts, source_balances};
+use fen_accounting::chart::UnmappedSource;
 use fen_accounting::{BalanceSource, Chart, ChartAccount};
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_connection::Connection;
@@ -70,13 +70,22 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         compare(&chart, LedgerArguments::from(books.clone()).open()?.as_ref())?
     };
     let is_complete = comparison.missing.is_empty() && comparison.unknown.is_empty();
-    print_stdout(&if json { to_json(&chart, &comparison) } else { to_text(&chart, &comparison, is_standalone) })?;
+    print_stdout(&if json {
+        to_json(&chart, &comparison)
+    } else {
+        to_text(&chart, &comparison, is_standalone)
+    })?;
     if is_complete {
         return Ok(Exit::Done);
     }
     let missing = comparison.missing.iter().map(|missing| {
         let accounts = plural(missing.accounts, "account", "accounts");
-        translate!("{} is not mapped to the chart: {} {}", missing.description(), count(missing.accounts), accounts)
+        translate!(
+            "{} is not mapped to the chart: {} {}",
+            missing.description(),
+            count(missing.accounts),
+            accounts
+        )
     });
     let errors: Vec<String> =
         missing.chain(comparison.unknown).map(|problem| format!("{}: {problem}", path.display())).collect();
@@ -85,9 +94,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if remedies.is_empty() {
         return Err(failure);
     }
-    let advice =
-        translate("add the codes and roles to accounts in the chart, or add these lines with your own number \
-             and name");
+    let advice = translate(
+        "add the codes and roles to accounts in the chart, or add these lines with your own number \
+             and name",
+    );
     Err(failure.help(format!("{advice}:\n\n{}", remedies.join("\n\n"))))
 }
 

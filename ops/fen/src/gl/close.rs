@@ -3,9 +3,9 @@
 use super::period::{self, ReportPeriod};
 use super::{ChartArguments, money};
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::{sense, translate};
 use crate::order::print_outcome;
 use crate::print::{self, Column, count, plural};
-use crate::i18n::{sense, translate};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_accounting::close::{self, Closing, ClosingLine};
@@ -81,7 +81,8 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
     let Arguments { charted: chart_arguments, rates, preview, .. } = arguments;
     let books = chart_arguments.books.open()?;
     // Detecting missed steps needs a chart; without one, the month is still closed.
-    let chart = (chart_arguments.chart.exists() || rates.is_some()).then(|| chart_arguments.read()).transpose()?;
+    let chart =
+        (chart_arguments.chart.exists() || rates.is_some()).then(|| chart_arguments.read()).transpose()?;
     let period = BusinessYear { first, last };
     let mut omissions = Vec::new();
     if let Some(chart) = &chart {
@@ -172,13 +173,21 @@ fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize
         let (debit, credit) =
             if side == PostingSide::Credit { (amount, String::new()) } else { (String::new(), amount) };
         let name = print::account_name(account).replace('_', " ");
-        vec![chart_account.number.clone(), chart_account.name.clone(), name, print::currency(ledger), debit, credit]
+        vec![
+            chart_account.number.clone(),
+            chart_account.name.clone(),
+            name,
+            print::currency(ledger),
+            debit,
+            credit,
+        ]
     });
     let mut out = print::table(&columns, rows) + "\n";
     for (ledger, result) in &closing.results {
         let (side, amount) = result.net();
         let label = if side == PostingSide::Credit { translate("profit") } else { sense("loss (of a year)") };
-        out += &translate!("{} of {}: {} {}\n", label, year, money(*ledger, amount), print::currency(*ledger));
+        out +=
+            &translate!("{} of {}: {} {}\n", label, year, money(*ledger, amount), print::currency(*ledger));
     }
     let retained = chart
         .with_number(&chart.retained_earnings)

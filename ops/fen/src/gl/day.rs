@@ -59,7 +59,17 @@ fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
     let header = ["date", "entry", "branch", "currency", "account", "name", "debit", "credit", "transfers"];
     writer.write_record(header).map_err(|error| fault(&error))?;
     for line in journal.lines(chart) {
-        let JournalLine { entry, branch, ledger, number, name, debit, credit, transfers, effective_date: counts_on } = line;
+        let JournalLine {
+            entry,
+            branch,
+            ledger,
+            number,
+            name,
+            debit,
+            credit,
+            transfers,
+            effective_date: counts_on,
+        } = line;
         let amount = |total| {
             if total == fen_ledger::Total::default() { String::new() } else { plain_money(ledger, total) }
         };

@@ -92,7 +92,10 @@ pub(super) struct Exchange {
 fn percent(text: &str) -> Result<u128, String> {
     let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS);
     parts.ok_or_else(|| {
-        translate!("invalid margin '{}': use a percentage like 0.5, below 100, with at most four decimals", text)
+        translate!(
+            "invalid margin '{}': use a percentage like 0.5, below 100, with at most four decimals",
+            text
+        )
     })
 }
 
@@ -112,7 +115,10 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
     for omitted in exchange::unmapped_foreign_balances(connection.as_ref(), &chart)? {
         eprintln!(
             "fen: {}",
-            translate!("not included: {}; run `fen gl chart FILE` against the ledger to list the lines to add", omitted)
+            translate!(
+                "not included: {}; run `fen gl chart FILE` against the ledger to list the lines to add",
+                omitted
+            )
         );
     }
     if json {
@@ -147,7 +153,11 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
         row.extend(has_results.then(|| balance(ledger, result, PostingSide::Credit)));
         row
     };
-    print_stdout(&translate!("costs in {}\n\n{}", base_currency, print::table(&columns, positions.iter().map(row))))?;
+    print_stdout(&translate!(
+        "costs in {}\n\n{}",
+        base_currency,
+        print::table(&columns, positions.iter().map(row))
+    ))?;
     Ok(Exit::Done)
 }
 
@@ -164,8 +174,11 @@ pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> 
         None => rate_date(connection.as_ref())?,
     };
     let revalued = exchange::revaluation(connection.as_ref(), &chart, &rates, day)?;
-    let posted =
-        if arguments.preview { 0 } else { exchange::revalue(connection.as_ref(), chart.currency, &revalued)? };
+    let posted = if arguments.preview {
+        0
+    } else {
+        exchange::revalue(connection.as_ref(), chart.currency, &revalued)?
+    };
     let base_currency = chart.currency.number();
     let sign = |(side, amount): (PostingSide, u128), normal_side: PostingSide| {
         if side == normal_side || amount == 0 { "" } else { "-" }
@@ -179,8 +192,10 @@ pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> 
                 "transfer_id": line.entry.map(|entry| entry.id.get().to_string())})
         };
         let lines: Vec<_> = revalued.iter().map(line).collect();
-        print_stdout(&(json!({"currency": chart.currency.code(), "positions": lines, "posted": posted}).to_string()
-            + "\n"))?;
+        print_stdout(
+            &(json!({"currency": chart.currency.code(), "positions": lines, "posted": posted}).to_string()
+                + "\n"),
+        )?;
         return Ok(Exit::Done);
     }
     let columns = [

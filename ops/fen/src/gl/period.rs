@@ -2,7 +2,7 @@
 
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
-use crate::order::{CommandOutcome, send, print_outcome};
+use crate::order::{CommandOutcome, print_outcome, send};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_connection::Connection;

@@ -2,10 +2,10 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::translate;
 use crate::ids::id;
 use crate::order;
 use crate::print::{self, Column, count};
-use crate::i18n::translate;
 use clap::Args;
 use fen_accounting::bank_statement::{self, BankEntry, BankStatement, MissingPart, NotBooked, missing_parts};
 use fen_accounting::reconcile::{LedgerEntry, Reconciliation, reconcile};
@@ -66,13 +66,18 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         );
         return Err(Failure::rejected(message).help("specify the nostro account for that currency"));
     }
-    let reconciled = reconcile(connection.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
+    let reconciled =
+        reconcile(connection.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
     let unbooked: Vec<&(NotBooked, BankEntry)> =
         statements.iter().flat_map(|statement| &statement.skipped).collect();
     let missing: Vec<String> =
         missing_parts(&statements).into_iter().map(|part| describe_missing(ledger, part)).collect();
     let findings = StatementFindings { unbooked, missing };
-    print_stdout(&if json { format_json(&reconciled, &findings) } else { format_text(ledger, &reconciled, &findings) })?;
+    print_stdout(&if json {
+        format_json(&reconciled, &findings)
+    } else {
+        format_text(ledger, &reconciled, &findings)
+    })?;
     Ok(if reconciled.is_reconciled() && findings.missing.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
@@ -160,7 +165,11 @@ fn select_account(
     Ok(selected)
 }
 
-fn format_text(ledger: u32, reconciled: &Reconciliation, StatementFindings { unbooked, missing }: &StatementFindings<'_>) -> String {
+fn format_text(
+    ledger: u32,
+    reconciled: &Reconciliation,
+    StatementFindings { unbooked, missing }: &StatementFindings<'_>,
+) -> String {
     let money = |amount| print::money(ledger, amount);
     let columns =
         [Column::Text("date"), Column::Number("amount"), Column::Text("reference"), Column::Text("text")];
@@ -178,7 +187,9 @@ fn format_text(ledger: u32, reconciled: &Reconciliation, StatementFindings { unb
     let (currency, matched) = (print::currency(ledger), count(reconciled.matched as u64));
     let mut out = translate!("from {} to {}, in {}: {} {}\n", first, last, currency, matched, match_label);
     if !reconciled.only_theirs.is_empty() {
-        out += &translate!("\nonly on the other bank's statement; book them here, or query them with that bank\n\n");
+        out += &translate!(
+            "\nonly on the other bank's statement; book them here, or query them with that bank\n\n"
+        );
         out += &print::table(&columns, reconciled.only_theirs.iter().map(theirs));
     }
     if !reconciled.only_ours.is_empty() {
@@ -186,8 +197,9 @@ fn format_text(ledger: u32, reconciled: &Reconciliation, StatementFindings { unb
         out += &print::table(&columns[..3], reconciled.only_ours.iter().map(ours));
     }
     if !unbooked.is_empty() {
-        out +=
-            &translate!("\nskipped: these are listed in the files, but the other bank has not booked them\n\n");
+        out += &translate!(
+            "\nskipped: these are listed in the files, but the other bank has not booked them\n\n"
+        );
         let row = |(reason, entry): &&(NotBooked, BankEntry)| {
             vec![
                 entry.booked_on.to_string(),
@@ -219,7 +231,10 @@ fn format_text(ledger: u32, reconciled: &Reconciliation, StatementFindings { unb
     out
 }
 
-fn format_json(reconciled: &Reconciliation, StatementFindings { unbooked, missing }: &StatementFindings<'_>) -> String {
+fn format_json(
+    reconciled: &Reconciliation,
+    StatementFindings { unbooked, missing }: &StatementFindings<'_>,
+) -> String {
     let theirs = |entry: &BankEntry| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "references": entry.references, "text": entry.text});
     let ours = |entry: &LedgerEntry| {
         json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "transfer_id": entry.transfer.id.get().to_string(),
@@ -243,7 +258,8 @@ mod tests {
 
     #[test]
     fn duplicate_statements_count_once() {
-        let statement_for = |account: &str| BankStatement { account: account.to_owned(), ..BankStatement::default() };
+        let statement_for =
+            |account: &str| BankStatement { account: account.to_owned(), ..BankStatement::default() };
         let mut statements = Vec::new();
         add_unique(&mut statements, vec![statement_for("1"), statement_for("1"), statement_for("2")]);
         add_unique(&mut statements, vec![statement_for("2")]);

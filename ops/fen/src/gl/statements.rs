@@ -3,12 +3,12 @@
 
 use super::{ChartArguments, money, signed};
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::translate;
 use crate::ids;
 use crate::print::{self, Column};
-use crate::i18n::translate;
 use clap::Args;
 use fen_accounting::foreign_currency;
-use fen_accounting::statements::{self, DrillDownAccount, ChartTotals, BalanceSheetReport};
+use fen_accounting::statements::{self, BalanceSheetReport, ChartTotals, DrillDownAccount};
 use fen_accounting::{AccountKind, Chart, DebitsAndCredits, PostingSide};
 use fen_connection::Connection;
 use fen_ledger::Total;
@@ -87,7 +87,9 @@ pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit
     let sheets_of = |day: Day| -> Result<Vec<BalanceSheetReport>, Failure> {
         let balances = match &rates {
             None => statements::balances(connection.as_ref(), &chart, day)?,
-            Some(rates) => foreign_currency::balances_in_functional_currency(connection.as_ref(), &chart, rates, day)?,
+            Some(rates) => {
+                foreign_currency::balances_in_functional_currency(connection.as_ref(), &chart, rates, day)?
+            }
         };
         Ok(statements::sheets(&balances, &chart))
     };
@@ -112,10 +114,12 @@ pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit
         title + &translate!("\nNothing is booked.\n")
     } else {
         let headings = (shared.previous).then(|| [date.to_string(), before.to_string()]);
-        let none = |ledger| BalanceSheetReport { ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
+        let none =
+            |ledger| BalanceSheetReport { ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
         let format_one = |sheet: &BalanceSheetReport| {
-            let previous =
-                headings.as_ref().map(|_| previous_sheet(sheet.ledger).cloned().unwrap_or(none(sheet.ledger)));
+            let previous = headings
+                .as_ref()
+                .map(|_| previous_sheet(sheet.ledger).cloned().unwrap_or(none(sheet.ledger)));
             let all: Vec<&BalanceSheetReport> = [sheet].into_iter().chain(previous.as_ref()).collect();
             format_sheet(&chart, &all, headings.as_ref())
         };
@@ -250,9 +254,8 @@ fn sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
 pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
     let Income { from, to, shared } = arguments;
     if from > to {
-        return Err(
-            Failure::usage(translate!("{} is after {}", from, to)).help("specify the first day, then the last")
-        );
+        return Err(Failure::usage(translate!("{} is after {}", from, to))
+            .help("specify the first day, then the last"));
     }
     let chart = shared.charted.read()?;
     let connection = shared.charted.books.open()?;
@@ -263,7 +266,9 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
     let balances_for = |days: (Day, Day)| -> Result<ChartTotals, Failure> {
         Ok(match &rates {
             None => statements::income(connection.as_ref(), &chart, days.0, days.1)?,
-            Some(rates) => foreign_currency::income_in_functional_currency(connection.as_ref(), &chart, rates, days)?,
+            Some(rates) => {
+                foreign_currency::income_in_functional_currency(connection.as_ref(), &chart, rates, days)?
+            }
         })
     };
     let days = (*from, *to);
@@ -276,7 +281,10 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
     };
     if json {
         let to_json = |balances: &ChartTotals| -> Vec<Value> {
-            ledgers.iter().map(|ledger| income_json(&chart, *ledger, &for_ledger(balances, *ledger))).collect()
+            ledgers
+                .iter()
+                .map(|ledger| income_json(&chart, *ledger, &for_ledger(balances, *ledger)))
+                .collect()
         };
         let mut all = json!({"from": from.to_string(), "to": to.to_string(), "chart": chart.name, "statements": to_json(&balances)});
         if shared.previous {
@@ -318,7 +326,12 @@ fn result(balances: &[(usize, DebitsAndCredits)]) -> (&'static str, Total) {
 }
 
 /// Formats an income statement, optionally alongside the previous year's.
-fn format_income(chart: &Chart, ledger: u32, all: &[ColumnAmounts<'_>], headings: Option<&[String; 2]>) -> String {
+fn format_income(
+    chart: &Chart,
+    ledger: u32,
+    all: &[ColumnAmounts<'_>],
+    headings: Option<&[String; 2]>,
+) -> String {
     let mut table = Vec::new();
     for (kind, name) in [(AccountKind::Income, "INCOME"), (AccountKind::Expense, "EXPENSE")] {
         let mut totals = vec![DebitsAndCredits::default(); all.len()];
@@ -357,7 +370,10 @@ fn detail(
     let location_arguments = shared.charted.books.arguments();
     let command = |source_account: &DrillDownAccount| {
         let by_value = if source_account.has_late_entries { " --by value" } else { "" };
-        format!("fen statement {}{from} --to {last}{by_value}{location_arguments}", print::id(source_account.account.id.get()))
+        format!(
+            "fen statement {}{from} --to {last}{by_value}{location_arguments}",
+            print::id(source_account.account.id.get())
+        )
     };
     let index = chart.with_number(number).next().map(|(index, _)| index).unwrap_or_default();
     let kind = chart.accounts[index].kind;
@@ -368,7 +384,9 @@ fn detail(
                 "code": source_account.account.code.get(), "balance": format!("{sign}{amount}"), "transfers": command(source_account)})
         };
         let lines: Vec<Value> = found.iter().map(line).collect();
-        print_stdout(&(json!({"account": number, "accounts": lines, "has_more": has_more}).to_string() + "\n"))?;
+        print_stdout(
+            &(json!({"account": number, "accounts": lines, "has_more": has_more}).to_string() + "\n"),
+        )?;
         return Ok(Exit::Done);
     }
     let columns = [
@@ -380,7 +398,12 @@ fn detail(
     let row = |source_account: &DrillDownAccount| {
         let ledger = source_account.account.ledger.get();
         let name = print::account_name(source_account.account.id).replace('_', " ");
-        vec![name, print::currency(ledger), format_amount(ledger, kind, &source_account.sum), command(source_account)]
+        vec![
+            name,
+            print::currency(ledger),
+            format_amount(ledger, kind, &source_account.sum),
+            command(source_account),
+        ]
     };
     let mut out = format!(
         "{}, {}\n\n",
@@ -402,9 +425,10 @@ fn detail(
         );
     }
     if has_more {
-        out +=
-            &translate!("There are more accounts: raise --limit to list more, or use `fen search accounts` to \
-                 list all.\n");
+        out += &translate!(
+            "There are more accounts: raise --limit to list more, or use `fen search accounts` to \
+                 list all.\n"
+        );
     }
     print_stdout(&out)?;
     Ok(Exit::Done)

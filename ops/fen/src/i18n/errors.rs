@@ -1,7 +1,7 @@
 //! Translates error messages from lower layers. Those layers format their own English text, so it is matched
 //! against templates here.
 
-use super::{substitute, rejection, active_dictionary};
+use super::{active_dictionary, rejection, substitute};
 use std::fmt::Display;
 
 /// The templates of those messages, with `{}` for each argument.
@@ -74,7 +74,9 @@ pub(crate) fn translate_error(message: &str) -> String {
     if let Some((prefix, code)) = message.rsplit_once(" (").filter(|(_, code)| code.len() == 5) {
         return [&translate_error(prefix), " (", code].concat();
     }
-    let found = ERROR_TEMPLATES.iter().find_map(|template| Some((dictionary.get(template)?, parts(template, message)?)));
+    let found = ERROR_TEMPLATES
+        .iter()
+        .find_map(|template| Some((dictionary.get(template)?, parts(template, message)?)));
     let Some((text, parts)) = found else { return message.to_owned() };
     let parts: Vec<String> = parts.into_iter().map(translate_argument).collect();
     substitute(text, &parts.iter().map(|part| part as &dyn Display).collect::<Vec<_>>())

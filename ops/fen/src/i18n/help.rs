@@ -121,7 +121,10 @@ pub(super) fn value_help_texts(argument: &Arg) -> Vec<String> {
 }
 
 /// Formats a translated usage error with its suggestions.
-#[expect(clippy::wildcard_enum_match_arm, reason = "clap may add error kinds; all others fall back to English")]
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "clap may add error kinds; all others fall back to English"
+)]
 fn format_usage_error(error: &clap::Error) -> String {
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let (argument, value) = (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue));
@@ -168,7 +171,9 @@ fn format_usage_error(error: &clap::Error) -> String {
         out += &translate!("\n\n  tip: there is '{}'", similar);
     }
     let usage = match error.get(ContextKind::Usage) {
-        Some(ContextValue::StyledStr(usage)) => format!("\n\n{}", translate_clap_texts(&usage.ansi().to_string())),
+        Some(ContextValue::StyledStr(usage)) => {
+            format!("\n\n{}", translate_clap_texts(&usage.ansi().to_string()))
+        }
         _ => String::new(),
     };
     out + &usage + &translate!("\n\nFor more information, try '--help'.\n")

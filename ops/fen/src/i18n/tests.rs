@@ -1,7 +1,7 @@
 //! Checks that each language translates every text that bank staff read, and has no unused entries.
 
 use super::errors::{ERROR_TEMPLATES, parts};
-use super::help::{STAFF_COMMANDS, CLAP_TEXTS, value_help_texts, translate_command};
+use super::help::{CLAP_TEXTS, STAFF_COMMANDS, translate_command, value_help_texts};
 use super::*;
 use crate::Fen;
 use clap::{Command, CommandFactory as _};
@@ -149,7 +149,8 @@ fn to_translate(module: &str, literal: Literal) -> Option<String> {
     // Commands for copy and paste are built with `format!` and not translated. Other languages omit English
     // plurals.
     let is_exempt = follows_call(&["expect(", "format!(", "starts_with("]) || before.contains("plural(");
-    let needs_translation = is_translated || is_staff_module && (is_column_header || is_sentence(text) && !is_exempt);
+    let needs_translation =
+        is_translated || is_staff_module && (is_column_header || is_sentence(text) && !is_exempt);
     (needs_translation && text.chars().any(char::is_alphabetic)).then(|| text.to_owned())
 }
 
@@ -247,10 +248,15 @@ fn translations_have_the_english_placeholders() {
         if !english.contains("{}") {
             continue;
         }
-        let placeholders: Vec<&str> =
-            text.split('{').skip(1).map(|placeholder| placeholder.split('}').next().unwrap_or_default()).collect();
+        let placeholders: Vec<&str> = text
+            .split('{')
+            .skip(1)
+            .map(|placeholder| placeholder.split('}').next().unwrap_or_default())
+            .collect();
         let count = placeholder_count(english);
-        let are_numbered = placeholders.iter().all(|placeholder| placeholder.parse().is_ok_and(|placeholder: usize| placeholder < count));
+        let are_numbered = placeholders
+            .iter()
+            .all(|placeholder| placeholder.parse().is_ok_and(|placeholder: usize| placeholder < count));
         assert!(are_numbered || placeholders == vec![""; count], "{english:?}: {text:?}");
     }
 }
@@ -311,6 +317,10 @@ fn lower_layer_errors_match_their_templates() {
 fn arguments_follow_the_translation_order() {
     assert_eq!(fill("\nPaid {} from {}.\n", &[&"5.00", &7]), "\nPaid 5.00 from 7.\n");
     assert_eq!(substitute("从 {1} 付 {0}", &[&"5.00", &7]), "从 7 付 5.00");
-    assert_eq!(substitute("{} and {}", &[&"{1}", &"b"]), "{1} and b", "arguments are not expanded as templates");
+    assert_eq!(
+        substitute("{} and {}", &[&"{1}", &"b"]),
+        "{1} and b",
+        "arguments are not expanded as templates"
+    );
     assert_eq!((placeholder_count("{} of {}"), placeholder_count("")), (2, 0));
 }

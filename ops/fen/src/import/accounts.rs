@@ -84,7 +84,8 @@ impl ImportedAccounts {
         let mut named: Vec<&mut NamedAccount> =
             self.list.iter_mut().filter(|account| !account.former_ids.is_empty()).collect();
         for accounts in named.chunks_mut(EVENTS_MAX / FORMER_MAX) {
-            let ids = accounts.iter().flat_map(|account| std::iter::once(&account.id).chain(&account.former_ids));
+            let ids =
+                accounts.iter().flat_map(|account| std::iter::once(&account.id).chain(&account.former_ids));
             let ids: Vec<u128> = ids.copied().collect();
             let found = existing_accounts(books, &ids)?;
             for account in accounts {
@@ -156,8 +157,11 @@ impl ImportedAccounts {
     ) -> Result<u32, String> {
         let check_ledger = |index: u32| {
             let existing_ledger = self.get(index).ledger;
-            let other =
-                || format!("account '{name}' is in ledger {existing_ledger} in an earlier row, but in {ledger} here");
+            let other = || {
+                format!(
+                    "account '{name}' is in ledger {existing_ledger} in an earlier row, but in {ledger} here"
+                )
+            };
             if existing_ledger == ledger { Ok(index) } else { Err(other()) }
         };
         if let Some(index) = self.by_name.get(name) {

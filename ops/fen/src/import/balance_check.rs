@@ -143,7 +143,8 @@ impl BalanceChecker {
         let has_previous_balance = running.printed.is_some();
         running.printed = Some(row.balance.unwrap_or(expected));
         running.sum += row.amount;
-        let checked = CheckedRow { sum: running.sum, row, expected, agreement: comparison, has_previous_balance };
+        let checked =
+            CheckedRow { sum: running.sum, row, expected, agreement: comparison, has_previous_balance };
         self.counts.count(&checked);
         checked
     }

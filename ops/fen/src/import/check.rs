@@ -4,16 +4,16 @@
 use super::accounts::ImportedAccounts;
 use super::mapping::Mapping;
 use super::report::SkippedLine;
-use super::row::{Convention, MinusInference, ImportRow, KEY_SEPARATOR, Side};
+use super::row::{Convention, ImportRow, KEY_SEPARATOR, MinusInference, Side};
+use super::row_order::OrderDetector;
 use super::source::{BadRow, ParsedRow, Source, specified_decimal};
 use super::spool::Spool;
 use super::summary_rows::SummaryDetector;
-use super::row_order::OrderDetector;
 use crate::exit::Failure;
 use crate::print::{self, count};
 use crate::progress;
 use data_encoding::HEXLOWER;
-use fen_tabular::{Separators, SeparatorDetector};
+use fen_tabular::{SeparatorDetector, Separators};
 use sha2::{Digest as _, Sha256};
 use std::cell::RefCell;
 use std::fs;
@@ -210,7 +210,11 @@ impl FirstPass {
                     sums.observe(&entry);
                     self.add_row(entry)?;
                 }
-                Err(row) if row.non_transaction_text.is_some() && non_data_lines.len() < NON_DATA_LINES_MAX => non_data_lines.push(row),
+                Err(row)
+                    if row.non_transaction_text.is_some() && non_data_lines.len() < NON_DATA_LINES_MAX =>
+                {
+                    non_data_lines.push(row)
+                }
                 Err(row) => {
                     non_data_lines.drain(..).for_each(|row| self.record_bad_row(&row));
                     self.record_bad_row(&row);
@@ -256,8 +260,12 @@ impl FirstPass {
 
     fn ignore_lines(&mut self, non_data_lines: &mut Vec<BadRow>) {
         let lines = non_data_lines.drain(..);
-        self.ignored_lines
-            .extend(lines.map(|row| SkippedLine { line: row.line, text: row.non_transaction_text.unwrap_or_default() }));
+        self.ignored_lines.extend(
+            lines.map(|row| SkippedLine {
+                line: row.line,
+                text: row.non_transaction_text.unwrap_or_default(),
+            }),
+        );
     }
 
     fn record_bad_row(&mut self, row: &BadRow) {
@@ -276,8 +284,8 @@ impl FirstPass {
             })
         };
         let fee_contra = mapping.fee.as_ref().and_then(|fee| fee.contra.as_ref());
-        let fee_contra =
-            fee_contra.and_then(|record_bad_row| mapping.contra.iter().position(|rule| rule.name == *record_bad_row));
+        let fee_contra = fee_contra
+            .and_then(|record_bad_row| mapping.contra.iter().position(|rule| rule.name == *record_bad_row));
         let convention = Convention {
             minus: minus(&self.debits, "")?,
             fee_minus: minus(&self.fees, "fees: ")?,

@@ -5,8 +5,8 @@
 //! checkpoint that is missing, torn, or belongs to another file or ledger is ignored, and the rows are resent
 //! and return `exists`.
 
-use super::target::ImportTarget;
 use super::mapping::ImportedKind;
+use super::target::ImportTarget;
 use fen_book::{AccountId, TransferId};
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -42,7 +42,9 @@ impl CheckpointFile {
     /// Returns the number of rows that need not be resent.
     pub(crate) fn rows_present(&self, records: ImportedKind, ledger: &ImportTarget) -> u64 {
         self.read()
-            .filter(|checkpoint| checkpoint.order == POSTING_ORDER_VERSION && is_in_ledger(checkpoint, records, ledger))
+            .filter(|checkpoint| {
+                checkpoint.order == POSTING_ORDER_VERSION && is_in_ledger(checkpoint, records, ledger)
+            })
             .map_or(0, |checkpoint| checkpoint.rows)
     }
 

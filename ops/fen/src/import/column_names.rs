@@ -499,11 +499,13 @@ pub(super) fn all_column_names() -> Vec<String> {
 
 /// Returns the columns that may have this role, most likely first.
 pub(super) fn columns(role: Role, header: &[String]) -> Vec<usize> {
-    let names = COLUMN_NAMES.iter().filter(|(entry_role, _)| *entry_role == role).flat_map(|(_, names)| names.iter());
+    let names =
+        COLUMN_NAMES.iter().filter(|(entry_role, _)| *entry_role == role).flat_map(|(_, names)| names.iter());
     let mut found = Vec::new();
     for name in names {
         let name = folded(name);
-        let is_match = |known: &str| folded(known) == name || strip_units(known) == name.trim_end_matches('.');
+        let is_match =
+            |known: &str| folded(known) == name || strip_units(known) == name.trim_end_matches('.');
         let fits = |column: &usize| is_match(&header[*column]) && !found.contains(column);
         let matching: Vec<usize> = (0..header.len()).filter(fits).collect();
         found.extend(matching);

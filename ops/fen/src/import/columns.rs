@@ -1,6 +1,6 @@
 //! Resolves a mapping's columns against a file's header, and evaluates the rules that depend on their values.
 
-use super::mapping::{Column, Mapping, Condition};
+use super::mapping::{Column, Condition, Mapping};
 use fen_tabular::{Table, TableRow, folded};
 use std::borrow::Cow;
 use std::io::Read;
@@ -52,19 +52,26 @@ impl Rules {
         columns.dedup();
         let index_of = |column: usize| columns.binary_search(&column).unwrap_or_default();
         let conditions = rules.into_iter();
-        let conditions =
-            conditions.map(|conditions| conditions.into_iter().map(|(column, values)| (index_of(column), values)).collect());
+        let conditions = conditions.map(|conditions| {
+            conditions.into_iter().map(|(column, values)| (index_of(column), values)).collect()
+        });
         Self { conditions: conditions.collect(), columns }
     }
 
     /// Returns the first rule whose conditions all match the row.
     pub(super) fn first_match(&self, row: TableRow<'_>) -> Option<usize> {
         let value = |(index, column): (usize, &usize)| {
-            let lists = self.conditions.iter().flatten().filter(move |(condition_index, _)| *condition_index == index);
+            let lists = self
+                .conditions
+                .iter()
+                .flatten()
+                .filter(move |(condition_index, _)| *condition_index == index);
             Value::of(row.cell(*column), lists.map(|(_, values)| values))
         };
         let cells: Vec<Value<'_>> = self.columns.iter().enumerate().map(value).collect();
-        self.conditions.iter().position(|conditions| conditions.iter().all(|(index, values)| values.contains(&cells[*index])))
+        self.conditions
+            .iter()
+            .position(|conditions| conditions.iter().all(|(index, values)| values.contains(&cells[*index])))
     }
 }
 
@@ -107,10 +114,12 @@ impl<'r> Value<'r> {
 impl ColumnIndexes {
     /// Resolves all columns, or returns an error that names the mapping key whose column is missing.
     pub(super) fn find<R: Read>(mapping: &Mapping, table: &Table<R>) -> Result<Self, String> {
-        let resolve =
-            |key: &str, column: &Column| column_index(table, column).map_err(|message| format!("{key}: {message}"));
-        let resolve_optional =
-            |key: &str, column: &Option<Column>| column.as_ref().map(|column| resolve(key, column)).transpose();
+        let resolve = |key: &str, column: &Column| {
+            column_index(table, column).map_err(|message| format!("{key}: {message}"))
+        };
+        let resolve_optional = |key: &str, column: &Option<Column>| {
+            column.as_ref().map(|column| resolve(key, column)).transpose()
+        };
         let rules = |key: &str, rule_conditions: Vec<&Condition>| -> Result<Rules, String> {
             let mut found = Vec::new();
             for when in rule_conditions {
@@ -131,7 +140,8 @@ impl ColumnIndexes {
                     resolve("amount.sign.column", &sign.column)?,
                 ),
                 (None, _) => AmountColumns::TwoColumns {
-                    credit: resolve_optional("amount.credit_column", &amount.credit_column)?.unwrap_or_default(),
+                    credit: resolve_optional("amount.credit_column", &amount.credit_column)?
+                        .unwrap_or_default(),
                     debit: resolve_optional("amount.debit_column", &amount.debit_column)?.unwrap_or_default(),
                 },
             }),

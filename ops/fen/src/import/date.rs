@@ -11,8 +11,10 @@ use jiff::civil::Date;
 pub(super) fn read_date(text: &str, format: &str) -> Result<u32, String> {
     let invalid = || match parse_serial_date(text) {
         Some(day) => {
-            format!("'{text}' is a spreadsheet's serial number for {day}: format the column as a date in the \
-                 spreadsheet")
+            format!(
+                "'{text}' is a spreadsheet's serial number for {day}: format the column as a date in the \
+                 spreadsheet"
+            )
         }
         None => format!("invalid date '{text}': the mapping's date.format is {format}"),
     };

@@ -82,7 +82,9 @@ impl ImportSummary {
             (self.transfers, "record", "records"),
             (self.loans, "loan event", "loan events"),
         ];
-        let parts = totals.map(|(number, singular, plural_form)| format!("{} {}", count(number), plural(number, singular, plural_form)));
+        let parts = totals.map(|(number, singular, plural_form)| {
+            format!("{} {}", count(number), plural(number, singular, plural_form))
+        });
         let counts = parts.join(", ");
         let (present, rejected) = (count(self.present), count(self.rejected));
         let headline = format!("{counts} imported, {present} already present, {rejected} rejected");
@@ -108,8 +110,9 @@ impl Clock for ReplayClock {
 
 /// Imports exports into a directory or, without one, into a temporary ledger as a dry run.
 pub(super) fn run(files: &[(ExportKind, PathBuf)], data: Option<&Path>, json: bool) -> Result<Exit, Failure> {
-    let scratch = tempfile::tempdir()
-        .map_err(|error| Failure::unreachable(format!("cannot create a temporary directory for the dry run: {error}")))?;
+    let scratch = tempfile::tempdir().map_err(|error| {
+        Failure::unreachable(format!("cannot create a temporary directory for the dry run: {error}"))
+    })?;
     let directory = data.unwrap_or(scratch.path());
     let open_failure = |error: &dyn std::fmt::Display| {
         Failure::unreachable(format!("{}: {error}", directory.display()))
@@ -123,7 +126,11 @@ pub(super) fn run(files: &[(ExportKind, PathBuf)], data: Option<&Path>, json: bo
 }
 
 /// Imports exports into a cluster.
-pub(super) fn run_into(files: &[(ExportKind, PathBuf)], books: &ImportTarget, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run_into(
+    files: &[(ExportKind, PathBuf)],
+    books: &ImportTarget,
+    json: bool,
+) -> Result<Exit, Failure> {
     if files.iter().any(|(kind, _)| *kind == ExportKind::Loans) {
         return Err(Failure::usage("loans can only be imported into a directory").help(
             "import into --data DIR and then move the ledger into the cluster, or omit the loans file",

@@ -34,8 +34,10 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
     // The interpretation of the rows does not depend on the currency.
     let readable = if unknown { text.replacen("\nnumber = 0 ", "\nnumber = 1 ", 1) } else { text.clone() };
     let (rows, preview_warnings) = preview(file, &readable);
-    let currency = unknown.then(|| "the file does not specify a currency: set its number under [ledger]".to_owned());
-    let warnings: Vec<String> = draft.warnings().iter().cloned().chain(currency).chain(preview_warnings).collect();
+    let currency =
+        unknown.then(|| "the file does not specify a currency: set its number under [ledger]".to_owned());
+    let warnings: Vec<String> =
+        draft.warnings().iter().cloned().chain(currency).chain(preview_warnings).collect();
     if json {
         let object = serde_json::json!({ "map": text, "rows": rows, "doubts": warnings });
         print_stdout(&format!("{object}\n"))?;
@@ -104,8 +106,12 @@ fn format_preview(file: &Path, rows: &[[String; 5]], warnings: &[String]) -> Str
         writeln!(out, "check: {warning}").expect("writing to a string cannot fail");
     }
     let next = "save the mapping to a file and do a dry run without --data";
-    writeln!(out, "next: {next}: fen import {} --map MAP.toml", print::shell_quote(&file.display().to_string()))
-        .expect("writing to a string cannot fail");
+    writeln!(
+        out,
+        "next: {next}: fen import {} --map MAP.toml",
+        print::shell_quote(&file.display().to_string())
+    )
+    .expect("writing to a string cannot fail");
     out
 }
 
@@ -126,8 +132,7 @@ fn offer_to_save(file: &Path, text: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let result = std::fs::File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
-    result
-        .map_err(|error| Failure::unreachable(format!("{}: cannot write: {error}", path.display())))?;
+    result.map_err(|error| Failure::unreachable(format!("{}: cannot write: {error}", path.display())))?;
     eprintln!("wrote {}; review it and correct any mistakes", path.display());
     Ok(())
 }

@@ -14,10 +14,10 @@ mod spelling;
 
 use super::date::canonical_date;
 use super::row::KEY_SEPARATOR;
-use fen_tabular::{AmountFormat, TableRow, padded, plain_number, tidy, strip_leading_zeros};
+use fen_tabular::{AmountFormat, TableRow, padded, plain_number, strip_leading_zeros, tidy};
 use jiff::ToSpan as _;
 use jiff::civil::Date;
-use spelling::{other_decimals, normalize_cell, normalize_time};
+use spelling::{normalize_cell, normalize_time, other_decimals};
 use std::borrow::Cow;
 
 /// The separator between the keys in [`Key::alternatives`]. No bank uses this character.
@@ -70,7 +70,8 @@ impl Key {
     /// Returns the key and its alternatives, each also without leading zeros.
     fn variants(&self) -> Vec<String> {
         let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
-        let mut variants: Vec<String> = std::iter::once(&*self.text).chain(alternatives).map(str::to_owned).collect();
+        let mut variants: Vec<String> =
+            std::iter::once(&*self.text).chain(alternatives).map(str::to_owned).collect();
         let stripped: Vec<String> = variants.iter().filter_map(|text| bare(text)).collect();
         variants.extend(stripped);
         variants.dedup();
@@ -121,7 +122,8 @@ fn bare(text: &str) -> Option<String> {
 fn timed_cell(text: &str) -> Option<(usize, bool)> {
     text.split(KEY_SEPARATOR).enumerate().find_map(|(index, cell)| {
         let time = cell.rsplit(' ').next().unwrap_or_default();
-        let is_time = matches!(time.len(), 5 | 8) && normalize_time(time).is_some_and(|normalized| normalized == time);
+        let is_time =
+            matches!(time.len(), 5 | 8) && normalize_time(time).is_some_and(|normalized| normalized == time);
         is_time.then_some((index, time.len() == 8))
     })
 }
@@ -145,7 +147,8 @@ fn seconds_variants(text: &str) -> Vec<String> {
 impl Key {
     /// Returns whether the key has numbers without leading zeros, which may have been dropped.
     pub(crate) fn has_unpadded_numbers(&self) -> bool {
-        let is_unpadded = |cell: &str| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none();
+        let is_unpadded =
+            |cell: &str| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none();
         self.text.split(KEY_SEPARATOR).any(is_unpadded)
     }
 
@@ -153,7 +156,8 @@ impl Key {
     /// digits.
     pub(crate) fn padded(&self, padding: &Padding) -> Vec<String> {
         let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
-        let variants = std::iter::once(&*self.text).chain(alternatives).filter_map(|text| padded_key(text, padding));
+        let variants =
+            std::iter::once(&*self.text).chain(alternatives).filter_map(|text| padded_key(text, padding));
         let with_seconds = |text: String| {
             let alternatives = seconds_variants(&text);
             std::iter::once(text).chain(alternatives)
@@ -177,7 +181,8 @@ impl Key {
         for (index, first) in lengths.iter().enumerate().filter(|_| pairs) {
             for second in &lengths[index + 1..] {
                 paddings.extend(
-                    widths(*first).flat_map(|one| widths(*second).map(move |other| Padding(vec![one, other]))),
+                    widths(*first)
+                        .flat_map(|one| widths(*second).map(move |other| Padding(vec![one, other]))),
                 );
             }
         }
@@ -210,7 +215,8 @@ pub(crate) fn legacy(raw: &str) -> Vec<String> {
             decoded.trim().to_owned()
         });
         texts.push(cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string()));
-        let by_number: String = raw.chars().map(|character| latin_1(character).unwrap_or(character)).collect();
+        let by_number: String =
+            raw.chars().map(|character| latin_1(character).unwrap_or(character)).collect();
         if by_number != raw {
             texts.push(by_number);
         }
@@ -261,8 +267,8 @@ impl KeyFormat {
     fn cell<'r>(&self, column: usize, raw: &'r str, row_date: Date) -> KeyCell<'r> {
         if self.amounts.contains(&column) {
             let amount = self.input_format.read(raw);
-            let normalized =
-                amount.map_or_else(|_| tidy(raw), |minor| Cow::Owned(self.output_format.write_grouped(minor)));
+            let normalized = amount
+                .map_or_else(|_| tidy(raw), |minor| Cow::Owned(self.output_format.write_grouped(minor)));
             return KeyCell { raw, normalized, legacy: None, zeros: None };
         }
         if column == self.date.0 {
@@ -340,7 +346,11 @@ mod tests {
             columns: vec![0, 1, 2, 3],
             date: (0, "%d.%m.%Y".to_owned()),
             amounts: vec![2],
-            input_format: if is_comma { comma } else { AmountFormat { decimal: Some('.'), ..AmountFormat::of(2) } },
+            input_format: if is_comma {
+                comma
+            } else {
+                AmountFormat { decimal: Some('.'), ..AmountFormat::of(2) }
+            },
             output_format: comma,
         };
         let mut table = Table::open(file.as_bytes(), &TableConfig::default()).unwrap();
@@ -383,7 +393,10 @@ mod tests {
     #[test]
     fn legacy_keys_are_generated() {
         let key = Key::from("Bäcker\u{1f}5 €");
-        assert_eq!(key.legacy_keys(), ["B\u{c3}\u{a4}cker\u{1f}5 \u{e2}\u{82}\u{ac}", "Bäcker\u{1f}5 \u{80}"]);
+        assert_eq!(
+            key.legacy_keys(),
+            ["B\u{c3}\u{a4}cker\u{1f}5 \u{e2}\u{82}\u{ac}", "Bäcker\u{1f}5 \u{80}"]
+        );
         assert!(Key::from("rent\u{1f}5.00").legacy_keys().is_empty());
         let saved = Key { text: "5,00".into(), raw: Some("5".into()), alternatives: "".into() };
         assert_eq!(saved.legacy_keys(), ["5"]);

@@ -13,9 +13,9 @@
 
 mod mapping;
 
-use super::target::ImportTarget;
 use super::date::read_date;
 use super::report::date_text;
+use super::target::ImportTarget;
 use crate::exit::{Exit, Failure};
 use crate::print::{count, plural};
 use fen_tabular::{AmountFormat, IntegerFormat, Table, TableConfig, TableRow, plain_number};
@@ -84,7 +84,9 @@ impl RejectedLoan {
             }
             "amount_below_product_minimum" => "the amount is below the product's minimum".to_owned(),
             "amount_above_product_maximum" => "the amount is above the product's maximum".to_owned(),
-            "product_not_found" => "its product does not exist in the ledger: add it with `fen product`".to_owned(),
+            "product_not_found" => {
+                "its product does not exist in the ledger: add it with `fen product`".to_owned()
+            }
             other => other.replace('_', " "),
         };
         format!("{}{reason}", self.loan)
@@ -159,9 +161,9 @@ fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<Loan>, Failure> {
     let mut loans = Vec::new();
     while let Some(row) = table.next_row().map_err(|error| rejected_file(error.to_string()))? {
         let loan = loan(row, mapping, &columns);
-        loans.push(
-            loan.map_err(|message| rejected_file(format!("line {}: {message}; nothing was imported", row.line())))?,
-        );
+        loans.push(loan.map_err(|message| {
+            rejected_file(format!("line {}: {message}; nothing was imported", row.line()))
+        })?);
     }
     Ok(loans)
 }
@@ -193,7 +195,9 @@ fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Re
         let cell = row.cell(column);
         let rate = cell.trim_end_matches('%').trim().replace(',', ".");
         if rate.parse::<f64>().is_err() {
-            return Err(format!("'{cell}' is not a percentage rate such as 7.2: check that the row is complete"));
+            return Err(format!(
+                "'{cell}' is not a percentage rate such as 7.2: check that the row is complete"
+            ));
         }
         terms.push(("annual_rate", rate));
     }
@@ -237,10 +241,10 @@ impl LoanMigration<'_> {
     fn ensure_business_date(&self) -> Result<(), Failure> {
         let as_of = &self.mapping.as_of;
         match self.books.business_date()? {
-            Some(today) if today <= *as_of => {
-                Err(Failure::rejected(format!("the ledger's business date is {today}, but the loans are as of {as_of}"))
-                    .help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}")))
-            }
+            Some(today) if today <= *as_of => Err(Failure::rejected(format!(
+                "the ledger's business date is {today}, but the loans are as of {as_of}"
+            ))
+            .help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}"))),
             Some(_) => Ok(()),
             None => self.books.execute(&json!({"op": "day_end", "through": as_of})).map(|_| ()),
         }

@@ -331,7 +331,9 @@ impl AmountRule {
             (Some(_), None, None) => {}
             (None, Some(_), Some(_)) if self.sign.is_none() => {}
             _ => {
-                return Err("amount: specify either column (and sign), or credit_column and debit_column".into());
+                return Err(
+                    "amount: specify either column (and sign), or credit_column and debit_column".into()
+                );
             }
         }
         if self.decimals > 18 {
@@ -344,7 +346,9 @@ impl AmountRule {
             .thousands
             .is_some_and(|thousands| thousands.is_alphanumeric() || Some(thousands) == self.decimal)
         {
-            return Err("amount: decimal and thousands must be different characters and must not be digits".into());
+            return Err(
+                "amount: decimal and thousands must be different characters and must not be digits".into()
+            );
         }
         Ok(())
     }
@@ -402,7 +406,9 @@ impl Mapping {
             }
             (ImportedKind::Transfers, None) => Err("amount: is missing".into()),
             (ImportedKind::Accounts, None) if self.balance.is_none() => self.check_contra(),
-            (ImportedKind::Accounts, _) => Err("amount, balance: not allowed when the rows are accounts".into()),
+            (ImportedKind::Accounts, _) => {
+                Err("amount, balance: not allowed when the rows are accounts".into())
+            }
         }
     }
 
@@ -466,7 +472,8 @@ impl Mapping {
 
     /// Returns the columns referenced by rule conditions, as written.
     fn condition_columns(&self) -> impl Iterator<Item = &String> {
-        let conditions = self.contra.iter().map(|rule| &rule.when).chain(self.code.iter().map(|rule| &rule.when));
+        let conditions =
+            self.contra.iter().map(|rule| &rule.when).chain(self.code.iter().map(|rule| &rule.when));
         conditions.chain(self.skip.iter().map(|rule| &rule.when)).flat_map(BTreeMap::keys)
     }
 
@@ -485,7 +492,8 @@ impl Mapping {
             Column::Name(name) => Some(name.clone()),
             Column::Number(_) => None,
         });
-        let condition_columns = self.condition_columns().filter(|name| name.parse::<usize>().is_err()).cloned();
+        let condition_columns =
+            self.condition_columns().filter(|name| name.parse::<usize>().is_err()).cloned();
         let mut names: Vec<String> = named.chain(condition_columns).collect();
         names.sort_unstable();
         names.dedup();

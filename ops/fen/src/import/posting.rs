@@ -13,11 +13,11 @@
 mod leading_zeros;
 
 use super::accounts::ImportedAccounts;
-use super::target::ImportTarget;
 use super::key::Padding;
 use super::mapping::{ImportedKind, Mapping};
-use super::row_ids::{AlternativeIds, RowId};
 use super::row::Row;
+use super::row_ids::{AlternativeIds, RowId};
+use super::target::ImportTarget;
 use super::timestamps::{DayField, TimestampGenerator, after};
 use crate::exit::Failure;
 use fen_book::{
@@ -158,7 +158,9 @@ impl<'a> BatchPoster<'a> {
     ) -> Result<bool, Failure> {
         self.timestamps.set_day(row.day);
         match self.mapping.records {
-            ImportedKind::Transfers if id.is_duplicate => self.counts.count(RowOutcome::Duplicate, PendingRow::of(row), "exists"),
+            ImportedKind::Transfers if id.is_duplicate => {
+                self.counts.count(RowOutcome::Duplicate, PendingRow::of(row), "exists")
+            }
             ImportedKind::Transfers => self.push_transfer(row, id, accounts),
             ImportedKind::Accounts => self.push_account(row, accounts)?,
         }
@@ -205,7 +207,13 @@ impl<'a> BatchPoster<'a> {
         let rule = &self.mapping.contra[row.contra as usize];
         let contra = contra_id(imported.ledger, rule.number);
         self.open(contra, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
-        self.open(imported.id, imported.ledger, self.mapping.account.code, self.customer_flags, &imported.name);
+        self.open(
+            imported.id,
+            imported.ledger,
+            self.mapping.account.code,
+            self.customer_flags,
+            &imported.name,
+        );
         let (debit, credit) = if row.amount < 0 { (imported.id, contra) } else { (contra, imported.id) };
         let timestamp = self.timestamps.next_transfer();
         self.seen += 1;
@@ -226,7 +234,8 @@ impl<'a> BatchPoster<'a> {
             timestamp,
             ..Transfer::default()
         };
-        self.transfers.push((transfer, PendingRow { alternatives: row_id.alternatives, ..PendingRow::of(row) }));
+        self.transfers
+            .push((transfer, PendingRow { alternatives: row_id.alternatives, ..PendingRow::of(row) }));
     }
 
     /// Posts the collected rows, opening accounts before the transfers that need them.
@@ -320,7 +329,8 @@ impl<'a> BatchPoster<'a> {
         let overtaken = accounts.iter().filter(|account| account.timestamp <= last);
         let ids: Vec<AccountId> = overtaken.map(|account| account.id).collect();
         let lookup_transfers = if ids.is_empty() { Vec::new() } else { self.ledger.accounts(ids.clone())? };
-        let lookup_transfers: HashSet<AccountId> = lookup_transfers.into_iter().flatten().map(|account| account.id).collect();
+        let lookup_transfers: HashSet<AccountId> =
+            lookup_transfers.into_iter().flatten().map(|account| account.id).collect();
         let timestamp = |account: &mut Account| {
             let is_late = account.timestamp <= last && !lookup_transfers.contains(&account.id);
             if !lookup_transfers.contains(&account.id) {
@@ -357,17 +367,21 @@ impl<'a> BatchPoster<'a> {
         for ((transfer, pending), alternatives) in requested.into_iter().zip(alternatives) {
             let other = || {
                 let ids = alternatives.iter().filter(|id| !self.claimed.contains(id));
-                ids.filter_map(|id| Some((*id, Transfer { id: transfer.id, ..*found_by_alternative.get(id)? })))
-                    .find(|(_, lookup_transfers)| self.is_same(lookup_transfers, &transfer))
+                ids.filter_map(|id| {
+                    Some((*id, Transfer { id: transfer.id, ..*found_by_alternative.get(id)? }))
+                })
+                .find(|(_, lookup_transfers)| self.is_same(lookup_transfers, &transfer))
             };
-            let own_match = found.get(&transfer.id).map(|lookup_transfers| (lookup_transfers.id, *lookup_transfers));
+            let own_match =
+                found.get(&transfer.id).map(|lookup_transfers| (lookup_transfers.id, *lookup_transfers));
             let lookup_transfers = own_match.or_else(other).map(|(id, lookup_transfers)| {
                 self.claimed.insert(id);
                 lookup_transfers
             });
             match lookup_transfers {
                 Some(lookup_transfers) if self.is_same(&lookup_transfers, &transfer) => {
-                    let row_outcome = RowOutcome::exists(self.day_field.belongs_to_day(&lookup_transfers, pending.day));
+                    let row_outcome =
+                        RowOutcome::exists(self.day_field.belongs_to_day(&lookup_transfers, pending.day));
                     self.counts.count(row_outcome, pending, "exists");
                 }
                 // If a transfer exists but differs, the ledger rejects the row and names the difference.
@@ -476,10 +490,12 @@ impl<'a> BatchPoster<'a> {
 
     fn account_rejected(&self, account: &Account, status: CreateAccountStatus) -> Failure {
         let name = self.account_names.get(&account.id.get()).map_or("", String::as_str);
-        let failure = Failure::rejected(format!("account '{name}' (id {}) was rejected: {status}", account.id));
-        failure
-            .help("the account already exists with different fields; change the mapping's account rule to \
-                 match it")
+        let failure =
+            Failure::rejected(format!("account '{name}' (id {}) was rejected: {status}", account.id));
+        failure.help(
+            "the account already exists with different fields; change the mapping's account rule to \
+                 match it",
+        )
     }
 }
 
@@ -520,8 +536,15 @@ impl PostingCounts {
             RowOutcome::Duplicate => self.duplicates += 1,
             RowOutcome::Rejected => self.rejected += 1,
         }
-        if matches!(row_outcome, RowOutcome::Duplicate | RowOutcome::Rejected) && self.not_posted.len() < LISTED_MAX {
-            self.not_posted.push(UnpostedRow { row: pending.row, line: pending.line, key: pending.key, status });
+        if matches!(row_outcome, RowOutcome::Duplicate | RowOutcome::Rejected)
+            && self.not_posted.len() < LISTED_MAX
+        {
+            self.not_posted.push(UnpostedRow {
+                row: pending.row,
+                line: pending.line,
+                key: pending.key,
+                status,
+            });
         }
     }
 }

@@ -4,7 +4,7 @@
 use super::accounts::ImportedAccounts;
 use super::balance_check::{CheckCounts, CheckedRow};
 use super::mapping::ImportedKind;
-use super::posting::{UnpostedRow, PostingCounts};
+use super::posting::{PostingCounts, UnpostedRow};
 use super::running_balance::Agreement;
 use crate::exit::Failure;
 use crate::print::{self, Column};
@@ -69,7 +69,11 @@ impl Report {
     }
 
     /// Records a row if its balance differs.
-    pub(crate) fn record_row(&mut self, checked: &CheckedRow, accounts: &ImportedAccounts) -> Result<(), Failure> {
+    pub(crate) fn record_row(
+        &mut self,
+        checked: &CheckedRow,
+        accounts: &ImportedAccounts,
+    ) -> Result<(), Failure> {
         let kind = match checked.agreement {
             Some(Agreement::Rounded) => "rounding",
             Some(Agreement::Breaks) => "break",
@@ -303,7 +307,11 @@ impl Summary<'_> {
             rows.push(line("skipped", self.skipped, "by the mapping's `[[skip]]` rules"));
         }
         if self.overlapping > 0 {
-            rows.push(line("overlapping", self.overlapping, "appear in several exports and were imported once"));
+            rows.push(line(
+                "overlapping",
+                self.overlapping,
+                "appear in several exports and were imported once",
+            ));
         }
         if posted.duplicates > 0 {
             rows.push(line("same key", posted.duplicates, "not posted: another row has this key"));

@@ -225,8 +225,14 @@ mod tests {
         assert_eq!(signed_amounts(None, &[credit(-900), debit(400)]), Ok(vec![-900, -400]));
         let ambiguous = signed_amounts(None, &[debit(400), debit(-35)]).unwrap_err();
         assert!(ambiguous.contains("whether a minus takes a debit back"), "{ambiguous}");
-        assert_eq!(signed_amounts(Some(MinusMeaning::Reverses), &[debit(400), debit(-35)]), Ok(vec![-400, 35]));
-        assert_eq!(signed_amounts(Some(MinusMeaning::Repeats), &[debit(400), debit(-35)]), Ok(vec![-400, -35]));
+        assert_eq!(
+            signed_amounts(Some(MinusMeaning::Reverses), &[debit(400), debit(-35)]),
+            Ok(vec![-400, 35])
+        );
+        assert_eq!(
+            signed_amounts(Some(MinusMeaning::Repeats), &[debit(400), debit(-35)]),
+            Ok(vec![-400, -35])
+        );
         assert_eq!(signed_amounts(None, &[entry(1, Side::Signed, -5)]), Ok(vec![-5]));
     }
 

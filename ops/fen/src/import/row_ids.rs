@@ -54,7 +54,9 @@ impl AlternativeIds {
         let mut ids: Vec<u128> = former.iter().map(|key| self.id(key, self.occurrence_as_written)).collect();
         // Rows may have been identical while the distinguishing part was missing, or may be identical now.
         let ids_for = |key: &String, limit| {
-            occurrences(self.occurrence, limit).map(|occurrence| self.id(key, occurrence)).collect::<Vec<u128>>()
+            occurrences(self.occurrence, limit)
+                .map(|occurrence| self.id(key, occurrence))
+                .collect::<Vec<u128>>()
         };
         let limit = if self.distinguishes_equal_rows { EQUAL_MAX } else { 1 };
         ids.extend(self.key.resaved_variants().iter().flat_map(|key| ids_for(key, limit)));
@@ -68,7 +70,9 @@ impl AlternativeIds {
         let keys = self.key.padded(padding);
         let limit = self.occurrence.min(EQUAL_MAX);
         let ids = |key: &String| {
-            occurrences(self.occurrence, limit).map(|occurrence| self.id(key, occurrence)).collect::<Vec<u128>>()
+            occurrences(self.occurrence, limit)
+                .map(|occurrence| self.id(key, occurrence))
+                .collect::<Vec<u128>>()
         };
         keys.iter().flat_map(ids).collect()
     }
@@ -107,8 +111,10 @@ impl IdAssigner {
             let count = seen.entry((&row.key.text, row.is_fee)).or_default();
             *count += 1;
             let occurrence = if self.distinguishes_equal_rows { *count } else { 1 };
-            let (id, is_duplicate) =
-                (id(self.namespace, &row.key.text, row.is_fee, occurrence), !self.distinguishes_equal_rows && *count > 1);
+            let (id, is_duplicate) = (
+                id(self.namespace, &row.key.text, row.is_fee, occurrence),
+                !self.distinguishes_equal_rows && *count > 1,
+            );
             let alternatives = self.has_history.then(|| {
                 let count = seen_written.entry((row.key.raw_text(), row.is_fee)).or_default();
                 *count += 1;

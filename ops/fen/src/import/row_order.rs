@@ -37,7 +37,8 @@ impl OrderDetector {
         self.falling += u64::from(current.day < last.day);
         if let (Some(before), Some(after)) = (last.balance, current.balance) {
             // The direction of an amount may not be known yet, so compare magnitudes.
-            let explains = |from: i128, to: i128, amount: i128| amount != 0 && (to - from).abs() == amount.abs();
+            let explains =
+                |from: i128, to: i128, amount: i128| amount != 0 && (to - from).abs() == amount.abs();
             self.forward += u64::from(explains(before, after, current.amount));
             self.backward += u64::from(explains(after, before, last.amount));
         }

@@ -60,7 +60,11 @@ pub(crate) fn running_order(balance_before: i128, rows: &[PrintedRow], rounding:
     if matches_in_file_order(balance_before, rows) {
         return (0..rows.len()).collect();
     }
-    if rows.len() <= EXACT_MAX { optimal_order(balance_before, rows, rounding) } else { greedy_order(balance_before, rows) }
+    if rows.len() <= EXACT_MAX {
+        optimal_order(balance_before, rows, rounding)
+    } else {
+        greedy_order(balance_before, rows)
+    }
 }
 
 /// Returns whether the balances already match exactly in the file's order.
@@ -98,8 +102,9 @@ fn optimal_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> V
     let mut order = Vec::with_capacity(count);
     let (mut set, mut last) = (sets - 1, count);
     while set != 0 {
-        let fits =
-            |next: &usize| set >> next & 1 == 1 && cost_via(&best, set, last, *next) == best[set * width + last];
+        let fits = |next: &usize| {
+            set >> next & 1 == 1 && cost_via(&best, set, last, *next) == best[set * width + last]
+        };
         let next = (0..count).find(fits).expect("the minimum cost is attained by one of the rows");
         order.push(next);
         set &= !(1 << next);
@@ -117,8 +122,10 @@ fn greedy_order(balance_before: i128, rows: &[PrintedRow]) -> Vec<usize> {
     let mut running = balance_before;
     while !remaining.is_empty() {
         let above = remaining.range((running, 0)..).next().copied();
-        let below =
-            remaining.range(..(running, 0)).next_back().and_then(|(start, _)| remaining.range((*start, 0)..).next());
+        let below = remaining
+            .range(..(running, 0))
+            .next_back()
+            .and_then(|(start, _)| remaining.range((*start, 0)..).next());
         let chosen = match (below.copied(), above) {
             (Some(below), Some(above)) => {
                 let (down, up) = (running - below.0, above.0 - running);

@@ -4,19 +4,19 @@
 //! with its line, column and cell content.
 
 use super::accounts::ImportedAccounts;
+use super::column_names::{currency_column, is_pending};
+use super::columns::{AmountColumns, ColumnIndexes, Value, Values};
 use super::date::read_date;
 use super::key::{KeyFormat, legacy};
 use super::mapping::{AccountNaming, ImportedKind, Mapping};
-use super::columns::{AmountColumns, ColumnIndexes, Value, Values};
 use super::report::date_text;
 use super::row::{ImportRow, KEY_SEPARATOR, Side};
 use super::summary_rows::{SummaryKind, summary_kind};
-use super::column_names::{currency_column, is_pending};
 use crate::exit::Failure;
 use fen_payments::values::lenient_iban;
 use fen_tabular::{
-    AmountFormat, HeaderRow, Separators, SeparatorDetector, IntegerFormat, Table, TableError, TableConfig, TableRow, folded,
-    is_total_label, is_scientific_notation, plain_number, tidy, strip_leading_zeros,
+    AmountFormat, HeaderRow, IntegerFormat, SeparatorDetector, Separators, Table, TableConfig, TableError,
+    TableRow, folded, is_scientific_notation, is_total_label, plain_number, strip_leading_zeros, tidy,
 };
 use fen_terms::Currency;
 use std::borrow::Cow;
@@ -133,7 +133,11 @@ impl<'m> Source<'m> {
                 Ok(Some(row)) => row,
                 Err(error) => {
                     self.rows += 1;
-                    return Some(Err(BadRow { line: error.line(), message: error_message(&error), non_transaction_text: None }));
+                    return Some(Err(BadRow {
+                        line: error.line(),
+                        message: error_message(&error),
+                        non_transaction_text: None,
+                    }));
                 }
             };
             if self.parser.column_indices.skip.first_match(row).is_some() {
@@ -146,14 +150,18 @@ impl<'m> Source<'m> {
             let kind = row.cells().find_map(summary_kind);
             if parsed.is_ok() && kind.is_none() {
                 let describe = |cell: &str| format!("line {}: '{cell}'", row.line());
-                self.foreign_currency_row = self.foreign_currency_row.take().or_else(|| self.parser.foreign_currency(row).map(describe));
+                self.foreign_currency_row = self
+                    .foreign_currency_row
+                    .take()
+                    .or_else(|| self.parser.foreign_currency(row).map(describe));
                 self.pending =
                     self.pending.take().or_else(|| row.cells().find(|cell| is_pending(cell)).map(describe));
             }
             return Some(match parsed {
                 Ok(entry) => Ok(ParsedRow { entry, summary: kind.map(|kind| (kind, cells())) }),
                 Err(message) => {
-                    let non_transaction_text = (kind.is_some() || self.parser.is_non_transaction(row)).then(cells);
+                    let non_transaction_text =
+                        (kind.is_some() || self.parser.is_non_transaction(row)).then(cells);
                     Err(BadRow { line: row.line(), message, non_transaction_text })
                 }
             });
@@ -164,12 +172,16 @@ impl<'m> Source<'m> {
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         let specified = self.parser.currency.map_or("", |(_, currency)| currency.code());
         let foreign_currency_row = self.foreign_currency_row.as_ref().map(|row| {
-            format!("{row} is not in {specified}, the currency that the mapping assumes for all amounts: set \
-                 ledger.column and .values, or exclude such rows with [[skip]]")
+            format!(
+                "{row} is not in {specified}, the currency that the mapping assumes for all amounts: set \
+                 ledger.column and .values, or exclude such rows with [[skip]]"
+            )
         });
         let pending = self.pending.as_ref().map(|row| {
-            format!("{row}: the bank has not booked this row yet, and may export it again with a different \
-                 date or text: exclude such rows with [[skip]]")
+            format!(
+                "{row}: the bank has not booked this row yet, and may export it again with a different \
+                 date or text: exclude such rows with [[skip]]"
+            )
         });
         foreign_currency_row.into_iter().chain(pending)
     }
@@ -238,7 +250,11 @@ impl RowParser<'_> {
             balance: self.parse_optional_amount(row, self.column_indices.balance, &form)?,
             contra: u32::try_from(contra).map_err(|_| "too many contra rules")?,
             code: self.code(row)?,
-            user_data: (self.parse_user_data(row, 0)?, self.parse_user_data(row, 1)?, self.parse_user_data(row, 2)?),
+            user_data: (
+                self.parse_user_data(row, 0)?,
+                self.parse_user_data(row, 1)?,
+                self.parse_user_data(row, 2)?,
+            ),
             key: self.key.key(row, day),
         };
         // Do this last, so that a title above the rows does not create an account.
@@ -248,9 +264,18 @@ impl RowParser<'_> {
 
     /// Rejects a row if a spreadsheet has truncated a value in one of its key columns.
     fn check_key(&self, row: TableRow<'_>) -> Result<(), String> {
-        let is_text_column = |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
-        match self.key.columns.iter().filter(is_text_column).find(|column| is_scientific_notation(row.cell(**column))) {
-            Some(column) => Err(self.column_error(*column, &format!("'{}' {TRUNCATED_MESSAGE}", row.cell(*column)))),
+        let is_text_column =
+            |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
+        match self
+            .key
+            .columns
+            .iter()
+            .filter(is_text_column)
+            .find(|column| is_scientific_notation(row.cell(**column)))
+        {
+            Some(column) => {
+                Err(self.column_error(*column, &format!("'{}' {TRUNCATED_MESSAGE}", row.cell(*column))))
+            }
             None => Ok(()),
         }
     }
@@ -273,7 +298,9 @@ impl RowParser<'_> {
     }
 
     fn account_error(&self, message: &str) -> String {
-        self.column_indices.account.map_or_else(|| format!("account.name: {message}"), |index| self.column_error(index, message))
+        self.column_indices
+            .account
+            .map_or_else(|| format!("account.name: {message}"), |index| self.column_error(index, message))
     }
 
     fn account_name<'r>(&'r self, row: TableRow<'r>) -> &'r str {
@@ -289,7 +316,9 @@ impl RowParser<'_> {
     fn is_non_transaction(&self, row: TableRow<'_>) -> bool {
         let date = row.cell(self.column_indices.date);
         let has_amount = match &self.column_indices.amount {
-            Some(amount_columns) => amount_columns.columns().into_iter().any(|column| !row.cell(column).is_empty()),
+            Some(amount_columns) => {
+                amount_columns.columns().into_iter().any(|column| !row.cell(column).is_empty())
+            }
             None => true,
         };
         let is_complete = has_amount && !self.account_name(row).is_empty();
@@ -326,10 +355,12 @@ impl RowParser<'_> {
                     ),
                 }
             }
-            (None, Some((digits, IntegerFormat::WithDecimals | IntegerFormat::Grouped(',')))) => invalid(&format!(
-                "is {digits} reformatted by a spreadsheet or another program; format the column as \
+            (None, Some((digits, IntegerFormat::WithDecimals | IntegerFormat::Grouped(',')))) => {
+                invalid(&format!(
+                    "is {digits} reformatted by a spreadsheet or another program; format the column as \
                  text there, or set account.id = \"derived\" if this is the account's name"
-            )),
+                ))
+            }
             (None | Some(AccountNaming::Derived), _) => {
                 let derived = |name: &str| derived_account(self.namespace, name);
                 // An IBAN maps to the same account in payment files and everywhere else.
@@ -382,10 +413,10 @@ impl RowParser<'_> {
                 match (self.credit.contains(&value), self.debit.contains(&value)) {
                     (true, _) => Ok((amount, Side::Credit)),
                     (false, true) => Ok((amount, Side::Debit)),
-                    (false, false) => {
-                        Err(self
-                            .column_error(*sign, &format!("'{cell}' is in neither amount.sign.credit nor amount.sign.debit")))
-                    }
+                    (false, false) => Err(self.column_error(
+                        *sign,
+                        &format!("'{cell}' is in neither amount.sign.credit nor amount.sign.debit"),
+                    )),
                 }
             }
             Some(AmountColumns::TwoColumns { credit, debit }) => {
@@ -397,22 +428,29 @@ impl RowParser<'_> {
                 match amounts {
                     [Some(amount), None | Some(0)] => Ok((amount, Side::Credit)),
                     [None | Some(0), Some(amount)] => Ok((amount, Side::Debit)),
-                    [Some(_), Some(_)] | [None, None] => {
-                        Err(self.column_error(*credit, "exactly one of this column and the debit column must have an amount"))
-                    }
+                    [Some(_), Some(_)] | [None, None] => Err(self.column_error(
+                        *credit,
+                        "exactly one of this column and the debit column must have an amount",
+                    )),
                 }
             }
         }
     }
 
     /// Parses the integer for one of the three user data fields. An empty cell is 0.
-    fn parse_user_data<T: std::str::FromStr + Default>(&self, row: TableRow<'_>, field: usize) -> Result<T, String> {
+    fn parse_user_data<T: std::str::FromStr + Default>(
+        &self,
+        row: TableRow<'_>,
+        field: usize,
+    ) -> Result<T, String> {
         let Some(index) = self.column_indices.user_data[field] else { return Ok(T::default()) };
         let text = row.cell(index);
         if text.is_empty() {
             return Ok(T::default());
         }
-        text.parse().map_err(|_| self.column_error(index, &format!("'{text}' is not an integer within the field's range")))
+        text.parse().map_err(|_| {
+            self.column_error(index, &format!("'{text}' is not an integer within the field's range"))
+        })
     }
 }
 

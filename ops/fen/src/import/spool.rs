@@ -57,8 +57,11 @@ impl Spool {
     }
 
     fn failure(&self, error: &io::Error) -> Failure {
-        Failure::unreachable(format!("{}: cannot write temporary files to sort the rows: {error}", self.parent_dir.display()))
-            .help("free disk space there; nothing was posted")
+        Failure::unreachable(format!(
+            "{}: cannot write temporary files to sort the rows: {error}",
+            self.parent_dir.display()
+        ))
+        .help("free disk space there; nothing was posted")
     }
 
     fn write_run(&mut self) -> io::Result<()> {
@@ -224,7 +227,15 @@ fn read(file: &mut impl Read) -> io::Result<Option<ImportRow>> {
         _ => Side::Signed,
     };
     let balance = (has_balance == 1).then_some(balance);
-    Ok(Some(ImportRow { side, balance, amount, fee, user_data, key: Key { text, raw: written, alternatives: others }, ..entry }))
+    Ok(Some(ImportRow {
+        side,
+        balance,
+        amount,
+        fee,
+        user_data,
+        key: Key { text, raw: written, alternatives: others },
+        ..entry
+    }))
 }
 
 fn read_text(file: &mut impl Read, length: u32) -> io::Result<Box<str>> {

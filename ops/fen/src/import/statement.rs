@@ -24,7 +24,8 @@ pub(crate) fn statements(file: &Path, map: &Path) -> Result<Vec<BankStatement>, 
         ..BankStatement::default()
     };
     let mut statements: Vec<BankStatement> = checked.accounts.iter().map(empty_statement).collect();
-    let (mut days, mut balance_checker) = (Days::new(&checked.spool, checked.convention)?, rule.checker(&mapping));
+    let (mut days, mut balance_checker) =
+        (Days::new(&checked.spool, checked.convention)?, rule.checker(&mapping));
     loop {
         let day = days.next_day()?;
         if day.is_empty() {

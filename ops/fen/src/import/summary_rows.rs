@@ -144,7 +144,12 @@ impl SummaryDetector {
     }
 
     /// Holds back a candidate row, or returns it if there are too many.
-    pub(crate) fn hold_back(&mut self, kind: SummaryKind, entry: ImportRow, text: String) -> Option<ImportRow> {
+    pub(crate) fn hold_back(
+        &mut self,
+        kind: SummaryKind,
+        entry: ImportRow,
+        text: String,
+    ) -> Option<ImportRow> {
         if self.rows.len() >= CANDIDATES_MAX {
             return Some(entry);
         }
@@ -212,14 +217,21 @@ mod tests {
 
     #[test]
     fn balance_and_total_rows_are_skipped() {
-        assert_eq!(skipped_lines(&[("pay", 150), ("gas", -50), ("Anfangssaldo", 100), ("ENDSALDO:", 200)]), [3, 4]);
+        assert_eq!(
+            skipped_lines(&[("pay", 150), ("gas", -50), ("Anfangssaldo", 100), ("ENDSALDO:", 200)]),
+            [3, 4]
+        );
         assert_eq!(skipped_lines(&[("期初余额", 100), ("工资", 50), ("期末余额", 150)]), [1, 3]);
         assert_eq!(skipped_lines(&[("a", 150), ("b", 50), ("Summe", 200)]), [3]);
     }
 
     #[test]
     fn rows_with_only_a_summary_label_are_posted() {
-        assert_eq!(skipped_lines(&[("opening balance", 100), ("pay", 50)]), [0; 0], "an opening balance alone is posted");
+        assert_eq!(
+            skipped_lines(&[("opening balance", 100), ("pay", 50)]),
+            [0; 0],
+            "an opening balance alone is posted"
+        );
         assert_eq!(
             skipped_lines(&[("closing balance", 100), ("closing balance", 50)]),
             [0; 0],

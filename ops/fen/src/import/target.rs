@@ -35,7 +35,9 @@ impl ImportTarget {
         let (found, _) = self.find_transfers(transfers, Period::All, None)?;
         let date = self.day_end_status()?.business_date;
         let day_start = date.map(|date| self.begin_of_day(date)).transpose()?;
-        let before = day_start.flatten().map_or(Timestamp::ZERO, |day_start| Timestamp::new(day_start.get().saturating_sub(1)));
+        let before = day_start
+            .flatten()
+            .map_or(Timestamp::ZERO, |day_start| Timestamp::new(day_start.get().saturating_sub(1)));
         let last = found.transfers.first().map_or(Timestamp::ZERO, |transfer| transfer.timestamp);
         Ok(BookedUntil {
             accounts: accounts.first().map_or(Timestamp::ZERO, |account| account.timestamp),
@@ -69,9 +71,14 @@ impl ImportTarget {
     }
 
     /// Executes a deposit or account agreement command and returns the statuses.
-    pub(crate) fn execute_agreements(&self, command: &AgreementCommand) -> Result<Vec<&'static str>, Failure> {
+    pub(crate) fn execute_agreements(
+        &self,
+        command: &AgreementCommand,
+    ) -> Result<Vec<&'static str>, Failure> {
         let Reply::Agreements(outcomes) = self.0.execute(Body::Agreements(command.encode()))? else {
-            return Err(Failure::unreachable("the ledger returned an unexpected reply to an agreements command"));
+            return Err(Failure::unreachable(
+                "the ledger returned an unexpected reply to an agreements command",
+            ));
         };
         Ok(outcomes.iter().map(|outcome| outcome.status.name()).collect())
     }

@@ -115,7 +115,11 @@ impl DayField {
             Self::Wide => transfer.user_data_128,
             Self::None => 0,
         };
-        if stored_day == 0 { day_of(transfer.timestamp) == u64::from(day) } else { stored_day == u128::from(day) }
+        if stored_day == 0 {
+            day_of(transfer.timestamp) == u64::from(day)
+        } else {
+            stored_day == u128::from(day)
+        }
     }
 }
 
@@ -125,7 +129,8 @@ mod tests {
 
     #[test]
     fn original_day_is_preserved_when_posted_late() {
-        let booked = Transfer { timestamp: Timestamp::new(20 * NANOSECONDS_PER_DAY + 5), ..Transfer::default() };
+        let booked =
+            Transfer { timestamp: Timestamp::new(20 * NANOSECONDS_PER_DAY + 5), ..Transfer::default() };
         for field in [DayField::Short, DayField::Long, DayField::Wide] {
             assert!(field.belongs_to_day(&booked, 20));
             let late = field.with_day(booked, 7);

@@ -1,11 +1,11 @@
 //! `fen loan prepay`, `charge`, `waive`, `reschedule` and `sell`: operations that change a loan's schedule or
 //! the amount owed.
 
-use super::operations::{LoanAmount, LoanEventOptions, send_event, fetch_loan};
+use super::operations::{LoanAmount, LoanEventOptions, fetch_loan, send_event};
 use crate::exit::{Exit, Failure};
+use crate::i18n::translate;
 use crate::ids::{day, id};
 use crate::print;
-use crate::i18n::translate;
 use clap::{Args, ValueEnum};
 use fen_terms::Day;
 use serde_json::json;
@@ -161,7 +161,8 @@ pub(crate) fn charge(arguments: &Charge, json: bool) -> Result<Exit, Failure> {
 pub(crate) fn waive(arguments: &Waive, json: bool) -> Result<Exit, Failure> {
     let kind = arguments.kind.name();
     let fields = json!({"op": "waive", "kind": kind});
-    let message = |sum: &str, loan: &str| translate!("Waived a {} of {} on loan {}", translate(kind), sum, loan);
+    let message =
+        |sum: &str, loan: &str| translate!("Waived a {} of {} on loan {}", translate(kind), sum, loan);
     arguments.sum.send(&arguments.event, fields, message, json)
 }
 

@@ -3,10 +3,12 @@
 use super::LoanResponse;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::{day, id};
-use crate::order::{account, amount, require_success, money, new_id, new_number, next_step, send, print_outcome};
-use crate::print;
 use crate::i18n::translate;
+use crate::ids::{day, id};
+use crate::order::{
+    account, amount, money, new_id, new_number, next_step, print_outcome, require_success, send,
+};
+use crate::print;
 use clap::Args;
 use fen_connection::Connection;
 use fen_terms::Day;
@@ -198,7 +200,9 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
     let connection = connection.as_ref();
     if connection.day_end_status()?.business_date.is_none() {
         let Some(on) = arguments.event.on else {
-            return Err(Failure::usage("the ledger has no business date yet").help("specify the date with --on DATE"));
+            return Err(
+                Failure::usage("the ledger has no business date yet").help("specify the date with --on DATE")
+            );
         };
         check_first_business_date(on)?;
     }
@@ -261,8 +265,9 @@ pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
         ("overpayment", after.overpaid.0 - before.overpaid.0),
     ];
     let breakdown = parts.iter().filter(|(_, part)| *part != 0);
-    let breakdown: Vec<String> =
-        breakdown.map(|(name, part)| format!("{} {}", translate(name), print::money(ledger, *part))).collect();
+    let breakdown: Vec<String> = breakdown
+        .map(|(name, part)| format!("{} {}", translate(name), print::money(ledger, *part)))
+        .collect();
     let total: i128 = parts.iter().map(|(_, part)| part).sum();
     let books = &arguments.event.books;
     let name = print::id(arguments.loan);
@@ -354,5 +359,10 @@ pub(super) fn send_event(
     let outcome = send(connection, &fields)?;
     let name = print::id(event);
     let reverse_hint = next_step("to reverse it", &format!("reverse {name}"), &options.books);
-    print_outcome(&outcome, &[("id", event)], &translate!("{}.\n  event {}\n{}", message, name, reverse_hint), json)
+    print_outcome(
+        &outcome,
+        &[("id", event)],
+        &translate!("{}.\n  event {}\n{}", message, name, reverse_hint),
+        json,
+    )
 }

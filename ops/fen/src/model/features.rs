@@ -2,9 +2,11 @@
 
 use crate::exit::Failure;
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
-use fen_credit::{FeatureKind, FeatureReader, Features, FeatureInput, Points, Schema};
+use fen_credit::{FeatureInput, FeatureKind, FeatureReader, Features, Points, Schema};
 use fen_json::{Json, parse};
-use fen_tabular::{Separators, SeparatorDetector, Table, TableError, TableConfig, TextReader, folded, same_name};
+use fen_tabular::{
+    SeparatorDetector, Separators, Table, TableConfig, TableError, TextReader, folded, same_name,
+};
 use fen_workflows::credit::case::{LineErrors, feature_input};
 use serde::Serialize;
 use std::fs::File;
@@ -45,8 +47,13 @@ pub(super) enum Source<'s> {
 
 impl<'s> Source<'s> {
     /// Opens a file as JSON lines if it starts with `{`, and as CSV otherwise.
-    pub(super) fn open(path: &Path, schema: &'s Schema, extra_columns: ExtraColumns<'s>) -> Result<Self, Failure> {
-        let read_failure = |error| Failure::unreachable(format!("{} cannot be read: {error}", path.display()));
+    pub(super) fn open(
+        path: &Path,
+        schema: &'s Schema,
+        extra_columns: ExtraColumns<'s>,
+    ) -> Result<Self, Failure> {
+        let read_failure =
+            |error| Failure::unreachable(format!("{} cannot be read: {error}", path.display()));
         let mut input = BufReader::new(TextReader::new(File::open(path).map_err(read_failure)?, None));
         let start = input.fill_buf().map_err(read_failure)?;
         let first = start.iter().find(|byte| !byte.is_ascii_whitespace());
@@ -84,11 +91,15 @@ impl<'s> Source<'s> {
 }
 
 /// Maps columns to features. Spaces in a name match the underscores that `LightGBM` replaces them with.
-fn columns(header: &[String], schema: &Schema, extra_columns: &ExtraColumns) -> Result<Vec<(usize, usize)>, String> {
+fn columns(
+    header: &[String],
+    schema: &Schema,
+    extra_columns: &ExtraColumns,
+) -> Result<Vec<(usize, usize)>, String> {
     let find_folded = |name: &str| {
         let folded_name = folded(name);
-        let mut candidates =
-            (0..schema.features().len()).filter(|feature_index| folded(&schema.features()[*feature_index].name) == folded_name);
+        let mut candidates = (0..schema.features().len())
+            .filter(|feature_index| folded(&schema.features()[*feature_index].name) == folded_name);
         candidates.next().filter(|_| candidates.next().is_none())
     };
     let find_exact = |name: &str| schema.index_of(name).or_else(|| schema.index_of(&name.replace(' ', "_")));
@@ -98,16 +109,15 @@ fn columns(header: &[String], schema: &Schema, extra_columns: &ExtraColumns) -> 
     for (column_index, name) in header.iter().enumerate().filter(|(_, name)| !extra_columns.contains(name)) {
         match feature_index(name) {
             Some(feature_index) if columns.iter().any(|(_, mapped)| *mapped == feature_index) => {
-                return Err(format!(
-                    "'{name}' appears twice in the header; --ignore skips columns by name"
-                ));
+                return Err(format!("'{name}' appears twice in the header; --ignore skips columns by name"));
             }
             Some(feature_index) => columns.push((column_index, feature_index)),
             None => unknown.push(name.as_str()),
         }
     }
     let missing = schema.features().iter().enumerate();
-    let missing = missing.filter(|(feature_index, _)| !columns.iter().any(|(_, mapped)| mapped == feature_index));
+    let missing =
+        missing.filter(|(feature_index, _)| !columns.iter().any(|(_, mapped)| mapped == feature_index));
     let missing: Vec<&str> = missing.map(|(_, feature)| feature.name.as_str()).collect();
     let listed = |names: &[&str]| names.iter().take(10).copied().collect::<Vec<_>>().join(", ");
     if !missing.is_empty() {
@@ -204,7 +214,8 @@ fn separators(
     // A pipe cannot be read twice.
     let reopened = File::open(path).ok().filter(|file| file.metadata().is_ok_and(|file| file.is_file()));
     let Some(mut table) = reopened.and_then(|file| Table::open(file, form).ok()) else { return Ok(point) };
-    let is_number = |feature_index: &usize| !matches!(schema.features()[*feature_index].kind, FeatureKind::OneOf(_));
+    let is_number =
+        |feature_index: &usize| !matches!(schema.features()[*feature_index].kind, FeatureKind::OneOf(_));
     let mut seen = SeparatorDetector::default();
     for _ahead in 0..SAMPLE_ROWS {
         let Ok(Some(row)) = table.next_row() else { break };
@@ -238,14 +249,16 @@ impl TableSource<'_> {
                 text => FeatureInput::Text(text),
             };
             let plain = match (&feature.kind, value) {
-                (FeatureKind::Number | FeatureKind::Code, FeatureInput::Text(text)) => self.separators.normalize(text),
+                (FeatureKind::Number | FeatureKind::Code, FeatureInput::Text(text)) => {
+                    self.separators.normalize(text)
+                }
                 _ => None,
             };
             self.reader.put(&feature.name, plain.as_deref().map_or(value, FeatureInput::Text));
         }
         let expected = self.expected.map(|column| row.cell(column));
-        let expected =
-            expected.and_then(|text| Points::parse(&self.separators.normalize(text).unwrap_or(text.to_owned())));
+        let expected = expected
+            .and_then(|text| Points::parse(&self.separators.normalize(text).unwrap_or(text.to_owned())));
         let line = row.line();
         let features = self.reader.finish().map_err(|errors| LineErrors::of(line, &errors));
         Some(Row { line, features, expected })
@@ -253,5 +266,9 @@ impl TableSource<'_> {
 }
 
 fn error_row(error: &TableError) -> Row {
-    Row { line: error.line(), features: Err(LineErrors::new(error.line(), "", error.message())), expected: None }
+    Row {
+        line: error.line(),
+        features: Err(LineErrors::new(error.line(), "", error.message())),
+        expected: None,
+    }
 }

@@ -1,6 +1,6 @@
 //! `fen model score`: scores each row of a file with a model.
 
-use super::features::{ExtraColumns, ErrorJson, Row, Source};
+use super::features::{ErrorJson, ExtraColumns, Row, Source};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_credit::{Contribution, Features, FileError, Schema, Scorer, Scratch};
@@ -92,11 +92,12 @@ struct Tally {
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let model = super::open(&arguments.file)?;
-    let schema_failure =
-        |message: String| super::file_failure(&arguments.file, &FileError { line: None, field: String::new(), message });
+    let schema_failure = |message: String| {
+        super::file_failure(&arguments.file, &FileError { line: None, field: String::new(), message })
+    };
     let schema = Schema::of([model.features()]).map_err(|error| schema_failure(error.to_string()))?;
-    let scorer =
-        Scorer::new(model, &schema).ok_or_else(|| schema_failure("the model's features do not match the schema".to_owned()))?;
+    let scorer = Scorer::new(model, &schema)
+        .ok_or_else(|| schema_failure("the model's features do not match the schema".to_owned()))?;
     let extra_columns = ExtraColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
     let mut source = Source::open(&arguments.features, &schema, extra_columns)?;
     let (mut tally, mut scratch) = (Tally::default(), Scratch::default());
@@ -154,7 +155,8 @@ fn score_row<'a>(
 /// Serializes a value as one line of JSON.
 pub(crate) fn to_line(value: &impl Serialize) -> Result<String, Failure> {
     let line = serde_json::to_string(value);
-    line.map(|line| line + "\n").map_err(|error| Failure::rejected(format!("cannot serialize the result as JSON: {error}")))
+    line.map(|line| line + "\n")
+        .map_err(|error| Failure::rejected(format!("cannot serialize the result as JSON: {error}")))
 }
 
 fn score_text(score: &ScoreJson) -> String {

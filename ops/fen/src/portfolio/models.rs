@@ -1,9 +1,9 @@
 //! Model performance: approval rates by month, loans and bad loans by score, first-time borrowers, and drift.
 
 use crate::exit::Failure;
-use crate::print::{self, Column, count};
 use crate::i18n::translate;
-use fen_connection::{ConnectionError, Connection, question};
+use crate::print::{self, Column, count};
+use fen_connection::{Connection, ConnectionError, question};
 use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
 use fen_workflows::formatting;
 

@@ -2,12 +2,12 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n::translate;
 use crate::ids::id;
 use crate::order::execute;
-use crate::i18n::translate;
 use clap::Args;
 use fen_book::loan::product::Product;
-use fen_json::product_reply::{TermSource, Term, parse_product, terms};
+use fen_json::product_reply::{Term, TermSource, parse_product, terms};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
@@ -30,7 +30,8 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let id = arguments.product;
-    let found = execute(connection.as_ref(), &json!({"op": "lookup_products", "ids": [id.to_string()]}))?.result;
+    let found =
+        execute(connection.as_ref(), &json!({"op": "lookup_products", "ids": [id.to_string()]}))?.result;
     if found.is_null() {
         return Err(Failure::rejected(translate!("product {} does not exist", id))
             .help("`fen portfolio` lists the products in force"));

@@ -135,7 +135,10 @@ impl ExcerptReport {
 
     /// Formats an operation and its fields, under their names in `fen exec`.
     fn describe_operation(&self, order: &Value, history: &str) -> String {
-        let requested_by = self.requested_by.as_deref().map(|name| format!("requested by {}\n", format_requester(Some(name))));
+        let requested_by = self
+            .requested_by
+            .as_deref()
+            .map(|name| format!("requested by {}\n", format_requester(Some(name))));
         let mut describe = format!(
             "{}\n{}\nThis is record {} of the signed history: the first {history}.\n\n",
             order["op"].as_str().unwrap_or("an order").replace('_', " "),

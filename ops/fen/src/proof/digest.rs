@@ -1,10 +1,10 @@
 //! `fen proof digest`: signs a digest of the current history.
 
-use super::stored;
 use super::shards::Shards;
+use super::stored;
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::exit::{Exit, Failure, print_stdout};
 use crate::errors::{ledger_stopped, open_existing};
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_ledger::proof::{Content, HistoryHead};
 use fen_ledger::{Ledger, LedgerTotals};

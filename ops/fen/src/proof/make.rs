@@ -1,13 +1,13 @@
 //! `fen proof make`: creates an inclusion proof for a transfer or a non-monetary operation, or a consistency
 //! proof between two digests.
 
-use super::digest::{sign_and_store, signing_key};
-use super::stored::{self, StoredDigest};
-use super::shards::{ProofRequest, Shards};
 use super::caller::{self, LoanEvent};
+use super::digest::{sign_and_store, signing_key};
+use super::shards::{ProofRequest, Shards};
+use super::stored::{self, StoredDigest};
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::exit::{Exit, Failure, print_stdout};
 use crate::errors::{ledger_stopped, open_existing};
+use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_book::RecordNumber;
 use fen_ledger::proof::{Content, RecordTree};
@@ -138,7 +138,8 @@ fn prove_on_cluster(arguments: &Arguments, shards: &Shards) -> Result<String, Fa
         let (older, newer) = read_digest_pair(from, to)?;
         return shards.consistency(older, newer);
     }
-    let request = arguments.proof_request(|loan| shards.loan_postings(loan, Direction::NewestFirst, POSTINGS_MAX))?;
+    let request =
+        arguments.proof_request(|loan| shards.loan_postings(loan, Direction::NewestFirst, POSTINGS_MAX))?;
     if let Some(path) = &arguments.digest {
         return shards.inclusion(read_digest(path)?, request);
     }
@@ -167,8 +168,10 @@ fn digest_for(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<Sto
         return Ok(StoredDigest { digest, note });
     }
     stored::newest(&stored::digest_dir(data))?.ok_or_else(|| {
-        Failure::rejected("no digest of this ledger has been signed yet, so there is nothing to prove against")
-            .help("sign one with `fen proof digest`, or pass --key to sign one now")
+        Failure::rejected(
+            "no digest of this ledger has been signed yet, so there is nothing to prove against",
+        )
+        .help("sign one with `fen proof digest`, or pass --key to sign one now")
     })
 }
 
@@ -197,16 +200,18 @@ pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records:
 
 /// Returns the error for a record that is newer than the digest.
 pub(super) fn not_covered(name: &str, index: u64, size: u64) -> Failure {
-    Failure::rejected(format!("{name} is record {index}, but the digest covers only the first {size} records"))
-        .help("sign a newer digest with `fen proof digest`, or pass --key to sign one now")
+    Failure::rejected(format!(
+        "{name} is record {index}, but the digest covers only the first {size} records"
+    ))
+    .help("sign a newer digest with `fen proof digest`, or pass --key to sign one now")
 }
 
 /// Creates the proof for a non-monetary operation, with all of its records.
 fn order(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
     let found = tree.find_order(request.id).map_err(|error| ledger_stopped(&error))?;
-    let numbers =
-        found.ok_or_else(|| Failure::rejected(format!("{} does not exist in this ledger", request.name())))?;
+    let numbers = found
+        .ok_or_else(|| Failure::rejected(format!("{} does not exist in this ledger", request.name())))?;
     check_root(&mut tree, &stored.digest)?;
     let (size, last) = (stored.digest.head.size, numbers.end - 1);
     if last >= size {
@@ -217,7 +222,9 @@ fn order(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result
     } else {
         tree.excerpt_of(numbers, size)
     };
-    let found_excerpt = found_excerpt.map_err(|error| ledger_stopped(&error))?.ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
+    let found_excerpt = found_excerpt
+        .map_err(|error| ledger_stopped(&error))?
+        .ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
     caller::excerpt(found_excerpt.first.get(), &found_excerpt.records, found_excerpt.path, stored)
 }
 
@@ -234,7 +241,12 @@ fn inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Re
     if request.with_caller {
         let found_excerpt = tree.excerpt(number, size).map_err(|error| ledger_stopped(&error))?;
         let found_excerpt = found_excerpt.ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
-        return caller::excerpt(found_excerpt.first.get(), &found_excerpt.records, found_excerpt.path, stored);
+        return caller::excerpt(
+            found_excerpt.first.get(),
+            &found_excerpt.records,
+            found_excerpt.path,
+            stored,
+        );
     }
     let record = record.as_bytes().try_into().map_err(|_| Failure::rejected("a record must be 128 bytes"))?;
     Ok(Inclusion { record, index: number.get(), path, note: stored.note }.to_text())
@@ -259,7 +271,9 @@ fn consistency(ledger: &Ledger, from: &Path, to: &Path) -> Result<String, Failur
     for stored in [&older, &newer] {
         check_root(&mut tree, &stored.digest)?;
     }
-    let path: Option<Vec<TreeHash>> = tree.consistency(from_size, to_size).map_err(|error| ledger_stopped(&error))?;
-    let path = path.ok_or_else(|| Failure::rejected("the ledger has fewer records than the digests cover"))?;
+    let path: Option<Vec<TreeHash>> =
+        tree.consistency(from_size, to_size).map_err(|error| ledger_stopped(&error))?;
+    let path =
+        path.ok_or_else(|| Failure::rejected("the ledger has fewer records than the digests cover"))?;
     Ok(Consistency { path, older: older.note, newer: newer.note }.to_text())
 }

@@ -4,12 +4,12 @@
 //! **Invariants.** The key never leaves this process. A proof is made only against a root that the shard's
 //! ledger actually has.
 
-use super::digest::sign_head;
-use super::stored::{self, StoredDigest};
-use super::make::history_mismatch;
 use super::caller;
-use crate::exit::Failure;
+use super::digest::sign_head;
+use super::make::history_mismatch;
+use super::stored::{self, StoredDigest};
 use crate::connect::{self, ClusterArgs};
+use crate::exit::Failure;
 use fen_api::{Client, ClientError, proofs, wire};
 use fen_ledger::{Direction, Transfer, TransferId};
 use fen_proof::{Consistency, Digest, Inclusion, RECORD_BYTES, SigningKey, TreeHash};
@@ -92,7 +92,12 @@ impl Shards {
         self.block_on(self.client.loan_postings(loan, direction, limit))
     }
 
-    fn request_inclusion(&self, shard: u32, request: ProofRequest, size: u64) -> Result<wire::InclusionReply, Failure> {
+    fn request_inclusion(
+        &self,
+        shard: u32,
+        request: ProofRequest,
+        size: u64,
+    ) -> Result<wire::InclusionReply, Failure> {
         let ProofRequest { id, is_order, with_caller } = request;
         let transfer = TransferId::new(id);
         match (is_order, with_caller) {
@@ -108,20 +113,30 @@ impl Shards {
         let reply = self.request_inclusion(shard, request, stored.digest.head.size)?;
         if reply.record.is_empty() {
             return Err(Failure::rejected(format!("{} does not exist in shard {shard}", request.name()))
-                .help("a customer's transfer is stored on the payer's shard; pass --digests to search all \
-                     shards"));
+                .help(
+                    "a customer's transfer is stored on the payer's shard; pass --digests to search all \
+                     shards",
+                ));
         }
         build_proof(stored, &reply, request)
     }
 
     /// Creates an inclusion proof against the newest digest of the shard that has the transfer.
-    pub(super) fn inclusion_anywhere(&self, digests: &Path, request: ProofRequest) -> Result<String, Failure> {
+    pub(super) fn inclusion_anywhere(
+        &self,
+        digests: &Path,
+        request: ProofRequest,
+    ) -> Result<String, Failure> {
         let name = request.name();
         let heads = self.block_on(self.client.heads(0, false))?;
         let mut unsigned = Vec::new();
         for (shard, head) in heads {
             let Some(stored) = stored::newest(&stored::shard_digest_dir(digests, shard))? else {
-                let reply = self.request_inclusion(shard, ProofRequest { with_caller: false, ..request }, head.head.size)?;
+                let reply = self.request_inclusion(
+                    shard,
+                    ProofRequest { with_caller: false, ..request },
+                    head.head.size,
+                )?;
                 if !reply.record.is_empty() {
                     unsigned.push(shard);
                 }
@@ -200,7 +215,11 @@ fn check_root(digest: &Digest, root: &[u8], records: u64) -> Result<(), Failure>
     if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, records)) }
 }
 
-fn build_proof(stored: StoredDigest, reply: &wire::InclusionReply, request: ProofRequest) -> Result<String, Failure> {
+fn build_proof(
+    stored: StoredDigest,
+    reply: &wire::InclusionReply,
+    request: ProofRequest,
+) -> Result<String, Failure> {
     check_root(&stored.digest, &reply.root, reply.records)?;
     if !reply.is_covered {
         return Err(super::make::not_covered(&request.name(), reply.index, stored.digest.head.size));

@@ -1,8 +1,8 @@
 //! The signed digests stored alongside the ledger. Proofs are made against the newest, and `fen verify`
 //! checks the ledger against all of them.
 
-use crate::exit::Failure;
 use crate::errors::ledger_stopped;
+use crate::exit::Failure;
 use fen_ledger::Ledger;
 use fen_proof::{Digest, TreeHash};
 use std::fs;

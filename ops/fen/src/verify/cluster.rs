@@ -1,10 +1,10 @@
 //! `fen verify --endpoint`: merges the audit results of all replicas of a cluster into one report.
 
-use super::{VerifyReport, SkippedCommandReport};
+use super::{SkippedCommandReport, VerifyReport};
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print;
 use crate::proof::check_shard_digests;
-use crate::connect::{ClusterArgs, failure, block_on};
 use data_encoding::HEXLOWER;
 use fen_api::{Client, wire};
 use fen_ledger::{Audit, LedgerTotals, Total};
@@ -44,7 +44,8 @@ pub(super) fn run(
     let history = digests.map_or(Ok(Vec::new()), |digests| check_shard_digests(reach, digests))?;
     let bar = crate::progress::items("loans", 0);
     let on_progress = |loans| bar.inc(loans);
-    let reply = block_on(async { reach.client_with_timeout(TIMEOUT)?.verify(&on_progress).await.map_err(failure) });
+    let reply =
+        block_on(async { reach.client_with_timeout(TIMEOUT)?.verify(&on_progress).await.map_err(failure) });
     bar.finish_and_clear();
     let reply = reply?;
     let (mut audit, digest) = merge_audits(&reply)?;
@@ -86,7 +87,8 @@ fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
     let mut digests = Vec::new();
     let mut counted_shards = BTreeSet::new();
     for replica in &reply.members {
-        let with_location = |error: &String| format!("shard {}, node {}: {error}", replica.group, replica.node);
+        let with_location =
+            |error: &String| format!("shard {}, node {}: {error}", replica.group, replica.node);
         audit.faults.extend(replica.faults.iter().map(with_location));
         if !counted_shards.insert(replica.group) {
             continue;
@@ -104,9 +106,8 @@ fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
     }
     if counted_shards.is_empty() {
         let reasons = reply.faults.join("; ");
-        return Err(Failure::unreachable(format!("no replica of any shard responded: {reasons}")).help(
-            "a node that has just started needs a few seconds; fen cluster status shows its state",
-        ));
+        return Err(Failure::unreachable(format!("no replica of any shard responded: {reasons}"))
+            .help("a node that has just started needs a few seconds; fen cluster status shows its state"));
     }
     Ok((audit, digests.join(" ")))
 }

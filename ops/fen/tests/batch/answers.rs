@@ -122,7 +122,10 @@ fn statement_shows_payer_texts_until_erased() {
         ["DE77999900000000000002", "DE07999900000000000001", "DE07999900000000000001"],
         "the account's own IBAN, then each payer's"
     );
-    assert!(texts(&payee_statement, "InstrId").is_empty(), "the payer's instruction id is not disclosed to the payee");
+    assert!(
+        texts(&payee_statement, "InstrId").is_empty(),
+        "the payer's instruction id is not disclosed to the payee"
+    );
     let paid = bank.statement(&[&payer, "--from", "2026-03-02", "--form", "camt.054"]);
     assert_eq!(texts(&paid, "InstrId"), ["I-INVOICE-4711", "I-INVOICE-4712"]);
     assert_eq!((texts(&paid, "PmtInfId"), texts(&paid, "Nm")), (vec!["B-1"; 2], vec!["Jörg Weiß"; 2]));
@@ -154,7 +157,11 @@ fn open_day_has_no_closing_balance() {
     pay("A");
     let interim = bank.statement(&["1", "--from", "2026-03-02", "--to", "2027-10-31"]);
     assert_eq!(texts(&interim, "Cd")[..2], ["OPBD", "ITBD"]);
-    assert_eq!(texts(&interim, "ToDtTm"), ["2026-03-02T23:59:59"], "the statement must not extend into the future");
+    assert_eq!(
+        texts(&interim, "ToDtTm"),
+        ["2026-03-02T23:59:59"],
+        "the statement must not extend into the future"
+    );
     bank.day_end("2026-03-02");
     let id = |arguments: &[&str]| {
         let statement = bank.statement(&[&["1"], arguments].concat());

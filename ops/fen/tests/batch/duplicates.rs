@@ -78,7 +78,10 @@ fn same_id_is_new_on_another_date_and_a_correction_with_another_amount() {
     let bonus = bank.file("bonus.csv", &wages("2026-03-02", "6.00"));
     for arguments in [&["submit", text(&bonus)][..], &["submit", text(&bonus), "--only-new"]] {
         let output = bank.rejection(arguments);
-        assert!(output.contains("'SAL-1': 5.00 CNY was paid by") && output.contains("this is 6.00"), "{output}");
+        assert!(
+            output.contains("'SAL-1': 5.00 CNY was paid by") && output.contains("this is 6.00"),
+            "{output}"
+        );
     }
     assert_eq!(bank.batch(&["submit", text(&bonus), "--confirm-repeats"]).0, 0);
     // For a corrected file, a payment that another file has scheduled counts as already paid.
@@ -223,7 +226,8 @@ fn only_new_pays_just_the_new_items() {
     assert_eq!([1, 2, 3].map(|account| bank.received(account)), [3_250, 2_800, 100]);
     let output = bank.rejection(&["submit", text(&corrected)]);
     assert!(output.contains("only those payments were taken that were new"), "{output}");
-    let output = bank.rejection(&["submit", text(&bank.file("none.csv", &format!("{LIST}\n"))), "--only-new"]);
+    let output =
+        bank.rejection(&["submit", text(&bank.file("none.csv", &format!("{LIST}\n"))), "--only-new"]);
     assert!(output.contains("nothing of it is new"), "{output}");
 }
 
@@ -240,7 +244,11 @@ fn regenerated_list_is_held_next_day_but_not_next_week() {
     let output = bank.rejection(&["submit", text(&bank.file("b.csv", &again))]);
     assert!(output.contains("2 items are paid") && output.contains("1 item is new"), "{output}");
     let payouts = wages("2026-03-03").replace("W-", "X-");
-    assert_eq!(bank.batch(&["submit", text(&bank.file("c.csv", &payouts))]).0, 0, "different ids are not duplicates");
+    assert_eq!(
+        bank.batch(&["submit", text(&bank.file("c.csv", &payouts))]).0,
+        0,
+        "different ids are not duplicates"
+    );
     assert_eq!(bank.batch(&["submit", text(&bank.file("d.csv", &wages("2026-03-09")))]).0, 0);
 }
 

@@ -126,7 +126,8 @@ fn every_item_executes_once_despite_killed_processes() {
     assert_eq!(posted(&endpoints, 1_000, "debits_posted"), ITEM_COUNT.to_string());
     let other = "id,act,debit_account,credit_account,amount,currency\nX,transfer,1000,1,0.01,CNY\n";
     std::fs::write(nodes.directory().join("other.csv"), other).unwrap();
-    let output = nodes.run(&["batch", "submit", "other.csv", "--message-id", "MANY", "--endpoint", &endpoints]);
+    let output =
+        nodes.run(&["batch", "submit", "other.csv", "--message-id", "MANY", "--endpoint", &endpoints]);
     assert!(fen::err(&output).contains("DU01"), "{}", fen::err(&output));
     nodes.run_ok(&["verify", "--endpoint", &endpoints]);
 }
@@ -155,7 +156,8 @@ fn assert_payer_texts_are_replicated(nodes: &Nodes, endpoints: &str, today: &str
 #[test]
 fn atomic_files_loans_and_collections_work_across_shards() {
     let (nodes, endpoints) = bootstrap();
-    let write_file = |name: &str, content: &str| std::fs::write(nodes.directory().join(name), content).unwrap();
+    let write_file =
+        |name: &str, content: &str| std::fs::write(nodes.directory().join(name), content).unwrap();
     // All-or-nothing across both shards: a payment from a customer without funds is rejected, and so is the
     // whole file.
     let submit_atomic = |name: &str, debit: u128| {
@@ -205,14 +207,17 @@ fn atomic_files_loans_and_collections_work_across_shards() {
     let today = output[0]["next_on"].as_str().unwrap().parse::<String>().unwrap();
     let previous_day = fen_terms::Day::parse(&today).unwrap().plus_days(-1).unwrap();
     let previous_day = previous_day.to_string();
-    let closed = nodes.run_ok(&["day-end", "run", "--through", &previous_day, "--endpoint", &endpoints, "--json"]);
-    let output: Vec<Value> = closed.lines().map(|exec_line| serde_json::from_str(exec_line).unwrap()).collect();
+    let closed =
+        nodes.run_ok(&["day-end", "run", "--through", &previous_day, "--endpoint", &endpoints, "--json"]);
+    let output: Vec<Value> =
+        closed.lines().map(|exec_line| serde_json::from_str(exec_line).unwrap()).collect();
     assert_eq!([&output[0]["state"], &output[0]["taken_sum"]], [&json!("done"), &json!("1290.00")]);
     assert_eq!([&output[1]["status"], &output[1]["business_date"]], [&json!("created"), &json!(today)]);
     // The customer's statement for that day, through the gateway: the remainder of the previous day's
     // deposit, and the collection of the rest, split into entries by the loan's accounts.
     let account = customer(9).to_string();
-    let statement = nodes.run_ok(&["batch", "statement", &account, "--from", &today, "--endpoint", &endpoints]);
+    let statement =
+        nodes.run_ok(&["batch", "statement", &account, "--from", &today, "--endpoint", &endpoints]);
     for part in ["<Cd>ITBD</Cd>", "<Sum>100.00</Sum>", "<Amt Ccy=\"CNY\">900.00</Amt>"] {
         assert!(statement.contains(part), "{part} is missing in {statement}");
     }

@@ -51,8 +51,10 @@ fn day_end_executes_standing_instructions() {
         ["STANDING-2026-04-02", "1", "107.75"],
         ["STANDING-2026-04-05", "1", "3.00"],
     ];
-    let actual: Vec<[String; 3]> =
-        executed_files(&lines).iter().map(|line| line.map(|value| value.to_string().replace('"', ""))).collect();
+    let actual: Vec<[String; 3]> = executed_files(&lines)
+        .iter()
+        .map(|line| line.map(|value| value.to_string().replace('"', "")))
+        .collect();
     assert_eq!(actual, expected, "{lines:?}");
     assert!(bank.result("STANDING-2026-04-02", "csv").contains("LOAN,repay,0,0,55,due,CNY,107.75,ACSC"));
     assert!(bank.result("STANDING-2026-04-02", "pain.002").contains(">107.75</InstdAmt>"));

@@ -48,7 +48,9 @@ impl Directive {
         if let Some(until) = comment.strip_prefix("beside, until: ") {
             return Self::Background { until: until.to_owned() };
         }
-        comment.strip_prefix("exits ").map_or(DEFAULT_DIRECTIVE, |code| Self::Runs { exit: code.parse().unwrap() })
+        comment
+            .strip_prefix("exits ")
+            .map_or(DEFAULT_DIRECTIVE, |code| Self::Runs { exit: code.parse().unwrap() })
     }
 }
 
@@ -78,7 +80,12 @@ impl Page {
                 );
                 let is_shell = language == "sh";
                 if is_shell {
-                    blocks.push(Block { line: index + 1, directive: directive.clone(), script: body, output: None });
+                    blocks.push(Block {
+                        line: index + 1,
+                        directive: directive.clone(),
+                        script: body,
+                        output: None,
+                    });
                 } else if language == "text" && follows_shell_block {
                     blocks.last_mut().expect("a shell block precedes this one").output = Some(body);
                 }
@@ -114,7 +121,8 @@ fn comment(line: &str) -> Option<&str> {
 }
 
 fn anchor(title: &str) -> String {
-    let characters = title.chars().filter(|character| character.is_alphanumeric() || " -_".contains(*character));
+    let characters =
+        title.chars().filter(|character| character.is_alphanumeric() || " -_".contains(*character));
     characters.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
@@ -178,7 +186,12 @@ fn line_matches(expected: &str, actual: &str) -> bool {
 fn ellipsis_matches_variable_output() {
     assert!(output_matches("a  ...  c\n...\nz", "a b b c\n\nx\n  y\nz\n"));
     assert!(output_matches("...", "") && output_matches("a...", "a") && output_matches("...a", "ba"));
-    assert!(!output_matches("a ... c", "a b d") && !output_matches("a", "a\nb") && !output_matches("a\nb", "a") && !output_matches("a...a", "a"));
+    assert!(
+        !output_matches("a ... c", "a b d")
+            && !output_matches("a", "a\nb")
+            && !output_matches("a\nb", "a")
+            && !output_matches("a...a", "a")
+    );
 }
 
 #[test]
@@ -187,7 +200,10 @@ fn blocks_are_parsed_from_a_page() {
                 Words.\n```text\nno output\n```\n<!-- not run: it is late -->\n```sh\nls | fen exec\n```\n";
     let page = Page { file: PathBuf::from("page.md"), text: text.to_owned() };
     let [first, second] = &page.blocks()[..] else { panic!("expected two blocks") };
-    assert_eq!((first.line, &first.directive, first.output.as_deref()), (4, &Directive::Runs { exit: 1 }, Some("no")));
+    assert_eq!(
+        (first.line, &first.directive, first.output.as_deref()),
+        (4, &Directive::Runs { exit: 1 }, Some("no"))
+    );
     assert_eq!(calls_in(&first.script), ["fen pay 1    2 3"]);
     assert_eq!((&second.directive, second.output.as_deref()), (&Directive::NotRun, None));
     assert_eq!(calls_in(&second.script), ["fen exec"]);

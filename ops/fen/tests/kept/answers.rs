@@ -13,7 +13,10 @@ fn compare(old: &Value, new: &Value, path: &str, mismatches: &mut Vec<String>) {
             // A rejection carries the time of the request.
             let is_request_time =
                 |key: &str| key == "timestamp" && !matches!(status, None | Some("created" | "exists"));
-            for (key, old) in old.iter().filter(|(key, _)| !VOLATILE_FIELDS.contains(&key.as_str()) && !is_request_time(key)) {
+            for (key, old) in old
+                .iter()
+                .filter(|(key, _)| !VOLATILE_FIELDS.contains(&key.as_str()) && !is_request_time(key))
+            {
                 match new.get(key) {
                     Some(new) => compare(old, new, &format!("{path}.{key}"), mismatches),
                     None => mismatches.push(format!("{path}.{key} is missing")),

@@ -22,7 +22,8 @@ fn values(line: &str) -> Vec<&str> {
 fn list(command: &[String], lines: &mut BTreeSet<String>) -> Vec<String> {
     let name = ["fen"].into_iter().chain(command.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
     lines.insert(name.clone());
-    let (mut section, mut subcommands, mut flag, mut position) = (String::new(), Vec::new(), String::new(), 0);
+    let (mut section, mut subcommands, mut flag, mut position) =
+        (String::new(), Vec::new(), String::new(), 0);
     for line in help(command).lines() {
         let indent = line.len() - line.trim_start().len();
         let first = line.split_whitespace().next().unwrap_or_default();

@@ -66,7 +66,9 @@ async fn file_call(client: &Client, operation: Operation, subject: Subject) -> O
         Op::ReleaseFile => {
             let reply = client.batch(&BatchOrder::Release { key: subject.file(), by }).await;
             let exists = |reply: &BatchReply| reply.outcome.status != BatchStatus::NotFound;
-            return formatted(reply.map(|reply| Some(reply).filter(exists).ok_or("there is no payment file")));
+            return formatted(
+                reply.map(|reply| Some(reply).filter(exists).ok_or("there is no payment file")),
+            );
         }
         Op::CancelFile => client.batch(&BatchOrder::Cancel { key: subject.file(), by }).await,
         Op::ReportFile => {
@@ -138,7 +140,9 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         }
         Op::CloseAccess => return formatted(client.access(&access(&Request::Close)).await),
         Op::RevokeCertificates => {
-            return formatted(client.access(&access(&Request::RevokeCertificates { lists: String::new() })).await);
+            return formatted(
+                client.access(&access(&Request::RevokeCertificates { lists: String::new() })).await,
+            );
         }
         Op::ReadProposals => return formatted(client.access(&access(&Request::Proposals)).await),
         Op::DecideProposal => {
@@ -153,7 +157,11 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
 
 /// Sends an operation's dedicated call, if it has one.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
-pub(super) async fn dedicated_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
+pub(super) async fn dedicated_call(
+    client: &Client,
+    operation: Operation,
+    subject: Subject,
+) -> Option<CallReply> {
     use Operation as Op;
     let (account, transfer) =
         (AccountId::new(subject.account(1).into()), TransferId::new(subject.transfer().into()));

@@ -7,7 +7,7 @@
 //! interface and scope was not covered.
 
 use super::requests::Subject;
-use super::{Observed, HeldRole, Expected, Interface, documented_outcome, adjust_for_interface, cells};
+use super::{Expected, HeldRole, Interface, Observed, adjust_for_interface, cells, documented_outcome};
 use crate::bank::{Bank, CNY, USD};
 
 use fen_access::access::{AccessCommand, Scope};
@@ -104,9 +104,15 @@ struct Coverage {
 }
 
 impl Coverage {
-    fn record(&mut self, (operation, interface): (Operation, Interface), roles: &[HeldRole], subject: Subject) {
+    fn record(
+        &mut self,
+        (operation, interface): (Operation, Interface),
+        roles: &[HeldRole],
+        subject: Subject,
+    ) {
         self.interfaces.insert((operation, interface));
-        let covered = roles.iter().map(|held| (operation, interface, held.role, ScopeKind::of(*held, subject)));
+        let covered =
+            roles.iter().map(|held| (operation, interface, held.role, ScopeKind::of(*held, subject)));
         self.covered.extend(covered);
     }
 
@@ -160,11 +166,20 @@ async fn random_requests_under_random_grants_match_the_docs() {
         let subject = Subject { ledger: rng.choose(&[CNY, USD]), id: bank.last_id, amount };
         let user_index = rng.index_below(users.len());
         let (name, roles) = users[user_index].clone();
-        let Some((observed, response)) = bank.send_as(&name, (operation, subject), interface).await else { continue };
+        let Some((observed, response)) = bank.send_as(&name, (operation, subject), interface).await else {
+            continue;
+        };
         coverage.record(case, &roles, subject);
         requests += 1;
-        let expected = adjust_for_interface(documented_outcome(&roles, operation, subject), operation, subject, interface);
-        let is_leaked = expected == Expected::Hidden && observed == Observed::Allowed && mentions_currency(&response, subject.ledger);
+        let expected = adjust_for_interface(
+            documented_outcome(&roles, operation, subject),
+            operation,
+            subject,
+            interface,
+        );
+        let is_leaked = expected == Expected::Hidden
+            && observed == Observed::Allowed
+            && mentions_currency(&response, subject.ledger);
         if !expected.accepts(observed) || is_leaked {
             mismatches += 1;
             let operation = operation.name();

@@ -111,8 +111,9 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
     let Subject { ledger, id, amount } = subject;
     let (first, second, third) = (subject.account(1), subject.account(2), subject.account(3));
     let major = subject.major();
-    let on_account =
-        |op: &str, extra_fields: &str| line(format!("{{\"op\":\"{op}\",\"account_id\":\"{first}\"{extra_fields}}}"));
+    let on_account = |op: &str, extra_fields: &str| {
+        line(format!("{{\"op\":\"{op}\",\"account_id\":\"{first}\"{extra_fields}}}"))
+    };
     let form = |action: &str| format!("/console/accounts/{first}/{action}");
     Some(match operation {
         Op::CreateAccounts => {
@@ -309,9 +310,8 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
         Op::ReadFeed => {
             command(&format!("feed --ledger {ledger} --limit 5")).page(format!("/v1/feed?ledger={ledger}"))
         }
-        Op::Prove => {
-            OperationRequest::default().page(format!("/v1/proof/inclusion?shard=1&transfer={transfer}&records=1"))
-        }
+        Op::Prove => OperationRequest::default()
+            .page(format!("/v1/proof/inclusion?shard=1&transfer={transfer}&records=1")),
         Op::ReadSums => command("trial-balance")
             .page("/v1/trial-balance".to_owned())
             .console_page("/console/trial-balance".to_owned()),
@@ -329,9 +329,11 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
         Op::CloseDay => line("{\"op\":\"day_end\",\"through\":\"2026-03-01\"}")
             .command("day-end run --through 2026-03-01"),
         Op::ReadFiles => command("batch status").console_page("/console/files".to_owned()),
-        Op::ReleaseFile => {
-            OperationRequest::default().form(subject, format!("/console/files/{:x}/release", subject.file()), "")
-        }
+        Op::ReleaseFile => OperationRequest::default().form(
+            subject,
+            format!("/console/files/{:x}/release", subject.file()),
+            "",
+        ),
         Op::ReadStatus => command("cluster status").console_page("/console/nodes".to_owned()),
         Op::Upgrade => command("cluster upgrade").form(subject, "/console/nodes/upgrade".to_owned(), ""),
         Op::TransferLeader => {
@@ -351,7 +353,9 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
         ),
         // Filter by a nonexistent user, because other users' rejections would appear in the response text.
         Op::ReadAudit => command("audit --who nobody").console_page("/console/audit?who=nobody".to_owned()),
-        Op::ReadNames => command("customer find nobody").console_page(format!("/console/customers/{account}")),
+        Op::ReadNames => {
+            command("customer find nobody").console_page(format!("/console/customers/{account}"))
+        }
         Op::ChangeNames => command(&format!("customer {account} --name Anna")).form(
             subject,
             format!("/console/customers/{account}/details"),

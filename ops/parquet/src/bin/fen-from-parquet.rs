@@ -72,8 +72,8 @@ fn convert(from: &Path, to: &Path) -> Result<u64, ExitError> {
     for row in reader.get_row_iter(None).map_err(|error| io_error(from, &error))? {
         let row = row.map_err(|error| io_error(from, &error))?;
         rows += 1;
-        let cells =
-            cells(&row).map_err(|reason| ExitError(1, format!("{}: row {rows}: {reason}", from.display())))?;
+        let cells = cells(&row)
+            .map_err(|reason| ExitError(1, format!("{}: row {rows}: {reason}", from.display())))?;
         write_line(&mut out, cells.into_iter()).map_err(write_error)?;
     }
     out.flush().and_then(|()| sync_handle.sync_all()).map_err(write_error)?;
@@ -114,7 +114,9 @@ fn cell(field: &Field) -> Result<String, &'static str> {
         | Field::Group(_)
         | Field::ListInternal(_)
         | Field::MapInternal(_) => {
-            return Err("has a type that payment files do not support; omit the column, or write it as DATE or text");
+            return Err(
+                "has a type that payment files do not support; omit the column, or write it as DATE or text",
+            );
         }
     })
 }

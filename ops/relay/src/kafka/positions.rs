@@ -63,9 +63,13 @@ impl PositionTopic {
     /// Returns the number of partitions of a topic, or an error if it does not exist.
     pub(super) fn partition_count(&self, topic: &str) -> Result<i32, String> {
         let metadata = self.consumer.fetch_metadata(Some(topic), METADATA_TIMEOUT);
-        let metadata = metadata.map_err(|error| format!("Kafka is not responding: {}", error_message(&error)))?;
-        let partitions =
-            metadata.topics().iter().find(|entry| entry.name() == topic).map_or(0, |entry| entry.partitions().len());
+        let metadata =
+            metadata.map_err(|error| format!("Kafka is not responding: {}", error_message(&error)))?;
+        let partitions = metadata
+            .topics()
+            .iter()
+            .find(|entry| entry.name() == topic)
+            .map_or(0, |entry| entry.partitions().len());
         if partitions == 0 {
             return Err(format!(
                 "topic '{topic}' does not exist or is not visible to this user: docs/events.md \
@@ -76,7 +80,9 @@ impl PositionTopic {
     }
 
     fn watermarks(&self, topic: &str, partition: i32) -> Result<(i64, i64), String> {
-        self.consumer.fetch_watermarks(topic, partition, REQUEST_TIMEOUT).map_err(|error| error_message(&error))
+        self.consumer
+            .fetch_watermarks(topic, partition, REQUEST_TIMEOUT)
+            .map_err(|error| error_message(&error))
     }
 
     /// Returns the high watermark, which advances with each record.
@@ -116,7 +122,9 @@ impl PositionTopic {
 
     fn last_from(&self, offset: i64) -> Result<Option<PositionRecord>, String> {
         let mut assignment = TopicPartitionList::new();
-        assignment.add_partition_offset(&self.topic, 0, Offset::Offset(offset)).map_err(|error| error_message(&error))?;
+        assignment
+            .add_partition_offset(&self.topic, 0, Offset::Offset(offset))
+            .map_err(|error| error_message(&error))?;
         self.consumer.assign(&assignment).map_err(|error| error_message(&error))?;
         let (mut last, mut received_at) = (None, Instant::now());
         while received_at.elapsed() < REQUEST_TIMEOUT {
@@ -127,8 +135,9 @@ impl PositionTopic {
                 Some(Ok(message)) => {
                     received_at = Instant::now();
                     let parsed = serde_json::from_slice(message.payload().unwrap_or_default());
-                    last =
-                        Some(parsed.map_err(|_| format!("topic '{}' contains records that are not positions", self.topic))?);
+                    last = Some(parsed.map_err(|_| {
+                        format!("topic '{}' contains records that are not positions", self.topic)
+                    })?);
                 }
             }
         }

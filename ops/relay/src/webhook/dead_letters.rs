@@ -46,7 +46,10 @@ impl DeadLetters {
     /// Reads one event.
     pub(crate) fn get(&self, id: &str) -> io::Result<RelayEvent> {
         let record: Value = serde_json::from_str(&std::fs::read_to_string(self.file(id))?)?;
-        let body = record["body"].as_str().ok_or_else(|| io::Error::other("dead-letter file has no body"))?.to_owned();
+        let body = record["body"]
+            .as_str()
+            .ok_or_else(|| io::Error::other("dead-letter file has no body"))?
+            .to_owned();
         Ok(RelayEvent { id: id.to_owned(), shard: 0, customer: 0, time: 0, body })
     }
 

@@ -1,8 +1,8 @@
 //! An HTTP webhook endpoint: signs an event, sends it and reports the result.
 
 use crate::config::WebhookConfig;
-use crate::event::RelayEvent;
 use crate::error::RelayError;
+use crate::event::RelayEvent;
 use crate::signature::SigningKeys;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -113,7 +113,8 @@ impl Endpoint {
     }
 
     async fn post(&self, request: Request<Full<Bytes>>) -> Result<(), DeliveryError> {
-        let response = self.client.request(request).await.map_err(|error| delivery_error(error_chain(&error)))?;
+        let response =
+            self.client.request(request).await.map_err(|error| delivery_error(error_chain(&error)))?;
         let (status, retry_delay) = (response.status(), retry_after(response.headers()));
         // Read the body to the end so that the connection can be reused for the next event.
         let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;

@@ -48,7 +48,11 @@ impl DeliveryWindow {
     pub(crate) fn push_page(&mut self, page: EventPage) {
         let number = self.first + self.pages.len();
         let caught_up_at = page.is_end.then_some(page.received_at);
-        self.pages.push_back(InFlightPage { remaining: page.events.len(), position: page.position, caught_up_at });
+        self.pages.push_back(InFlightPage {
+            remaining: page.events.len(),
+            position: page.position,
+            caught_up_at,
+        });
         self.waiting.extend(page.events.into_iter().map(|event| (number, Arc::new(event))));
     }
 

@@ -1,12 +1,12 @@
 //! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
-use crate::layout::{self, TableColumn, Severity, items, table};
-use crate::session::Session;
 use crate::i18n::{Staff, fill};
-use fen_payments::values::{currency_code, money};
+use crate::layout::{self, Severity, TableColumn, items, table};
+use crate::session::Session;
 use fen_payments::file_store::format_sum;
 use fen_payments::reason::ItemError;
-use fen_payments::repeats::{NewPayment, Duplicate};
+use fen_payments::repeats::{Duplicate, NewPayment};
+use fen_payments::values::{currency_code, money};
 use fen_terms::Day;
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::Check;
@@ -29,8 +29,11 @@ pub(super) fn page(session: &Session, check: &Check, parameters: &SubmitParamete
         (strings.items, html! { (count(checked.items)) }),
         (strings.sum, html! { (sum) " " small { (currency_code(file.ledger.get())) } }),
     ];
-    let kinds =
-        [(strings.payments, transfers), (strings.disbursements, disbursements), (strings.repayments, repayments)];
+    let kinds = [
+        (strings.payments, transfers),
+        (strings.disbursements, disbursements),
+        (strings.repayments, repayments),
+    ];
     let kinds = kinds.into_iter().filter(|(_, items)| *items > 0);
     let metrics: Vec<(&str, Markup)> =
         metrics.into_iter().chain(kinds.map(|(name, items)| (name, html! { (count(items)) }))).collect();
@@ -64,10 +67,14 @@ fn notes(strings: &Staff, check: &Check) -> Markup {
     notes.extend(first_on.map(|day| fill(strings.earliest_date, &[&day])));
     notes.extend(inspection.starts_on.map(|day| fill(strings.ledger_starts_on, &[&day])));
     notes.extend(check.rescheduled.iter().map(|moved| match moved.booked_on {
-        Some(day) => {
-            fill(strings.booked_instead, &[&count(moved.items), &moved.requested_on, &day, &moved.reason.description()])
-        }
-        None => fill(strings.rejected_for_day, &[&count(moved.items), &moved.requested_on, &moved.reason.description()]),
+        Some(day) => fill(
+            strings.booked_instead,
+            &[&count(moved.items), &moved.requested_on, &day, &moved.reason.description()],
+        ),
+        None => fill(
+            strings.rejected_for_day,
+            &[&count(moved.items), &moved.requested_on, &moved.reason.description()],
+        ),
     }));
     if !inspection.checked.duplicates.is_empty() {
         notes.push(fill(strings.duplicate_ids, &[&inspection.checked.duplicates.len()]));
@@ -81,8 +88,11 @@ fn errors(strings: &Staff, total: u64, title: &str, listed: &[(u64, String, Item
     if total == 0 {
         return html! {};
     }
-    let columns =
-        [TableColumn::Number(strings.item), TableColumn::Text(strings.id), TableColumn::Text(strings.audit_reason)];
+    let columns = [
+        TableColumn::Number(strings.item),
+        TableColumn::Text(strings.id),
+        TableColumn::Text(strings.audit_reason),
+    ];
     let row = |(position, id, error): &(u64, String, ItemError)| {
         vec![html! { (position) }, html! { (id) }, html! { (error.message) " (" (error.reason.code()) ")" }]
     };

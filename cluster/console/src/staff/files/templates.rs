@@ -3,8 +3,8 @@
 use super::super::forms::PageResult;
 use super::super::show;
 use crate::error::Error;
-use crate::session::Session;
 use crate::i18n::People;
+use crate::session::Session;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::IntoResponse;

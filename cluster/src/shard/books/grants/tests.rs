@@ -48,7 +48,8 @@ impl GrantsFixture {
     }
 
     fn with_behaviour(behaviour: u16) -> Self {
-        let mut bank = Self { access: Access::default(), ledger: new_ledger(behaviour), now: SECOND, transfers: 0 };
+        let mut bank =
+            Self { access: Access::default(), ledger: new_ledger(behaviour), now: SECOND, transfers: 0 };
         let account = |id| Account {
             id: AccountId::new(id),
             ledger: LedgerCode::new(156),
@@ -63,11 +64,18 @@ impl GrantsFixture {
     }
 
     fn grant(&mut self, name: &str, role: Role, scope: Scope) {
-        self.change_access(AccessCommand::Grant { principal: parse_principal(name), role, scope, person: None });
+        self.change_access(AccessCommand::Grant {
+            principal: parse_principal(name),
+            role,
+            scope,
+            person: None,
+        });
     }
 
     fn change_access(&mut self, change_access: AccessCommand) {
-        self.access.change(AccessChange::Order { order: change_access, by: None, at: 1, proposal: None }).unwrap();
+        self.access
+            .change(AccessChange::Order { order: change_access, by: None, at: 1, proposal: None })
+            .unwrap();
     }
 
     /// Sends all grant updates to the shard.
@@ -112,8 +120,13 @@ impl GrantsFixture {
     }
 
     fn rejection(&mut self, callers: &str, amount: u128) -> String {
-        let (before, response) = (self.ledger.shard().book().tail().next_number(), self.pay(callers, amount, 0));
-        assert_eq!(self.ledger.shard().book().tail().next_number(), before, "a rejected command must leave no record");
+        let (before, response) =
+            (self.ledger.shard().book().tail().next_number(), self.pay(callers, amount, 0));
+        assert_eq!(
+            self.ledger.shard().book().tail().next_number(),
+            before,
+            "a rejected command must leave no record"
+        );
         parse_rejection(&response).unwrap_or_default()
     }
 }
@@ -133,7 +146,11 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     bank.sync_grants();
     assert_eq!(parse_rejection(&bank.pay("person/stranger", 5, 0)), None, "grants are in audit-only mode");
     bank.access.change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
-    assert_eq!(parse_rejection(&bank.pay("person/stranger", 5, 0)), None, "the shard has not received the update yet");
+    assert_eq!(
+        parse_rejection(&bank.pay("person/stranger", 5, 0)),
+        None,
+        "the shard has not received the update yet"
+    );
     bank.sync_grants();
 
     assert_eq!(
@@ -163,7 +180,11 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     bank.access.change(AccessChange::Release { id: 1, hash, by: parse_principal("wu"), at: 4 }).unwrap();
     let change = AccessChange::Order { order, by: Some(parse_principal("sun")), at: 5, proposal: Some(1) };
     bank.access.change(change).unwrap();
-    assert_eq!(parse_rejection(&bank.pay("person/chief", 5, 0)), None, "allowed until the shard receives the update");
+    assert_eq!(
+        parse_rejection(&bank.pay("person/chief", 5, 0)),
+        None,
+        "allowed until the shard receives the update"
+    );
     bank.sync_grants();
     assert!(bank.rejection("person/chief", 5).contains("lacks the role"));
 
@@ -259,7 +280,11 @@ fn posting_a_reservation_counts_against_the_poster() {
         assert_eq!(end_chain(&chains[0], post).is_some(), counts, "behaviour {behaviour}");
         assert_eq!(end_chain(&chains[1], void), None);
         // 800 has been posted; another 300 would make 1,100.
-        assert_eq!(parse_rejection(&bank.pay("person/clerk", 300, 0)).is_some(), counts, "behaviour {behaviour}");
+        assert_eq!(
+            parse_rejection(&bank.pay("person/clerk", 300, 0)).is_some(),
+            counts,
+            "behaviour {behaviour}"
+        );
         assert_eq!(parse_rejection(&bank.pay("person/clerk", 200, 0)), None);
     }
 }
@@ -289,7 +314,11 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
     let mut bank = limited(FULL_COUNTING_SINCE);
     let foreign_pending = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(500) };
     assert_eq!(
-        parse_rejection(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, foreign_pending.as_bytes()))),
+        parse_rejection(&bank.submit(
+            "person/chief",
+            0,
+            (book::CREATE_TRANSFERS, foreign_pending.as_bytes())
+        )),
         None
     );
     let ends = |bank: &mut GrantsFixture, pending_id| Transfer {
@@ -307,7 +336,10 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
     assert!(unpack_results(&response).unwrap().iter().all(|result| result.status == 0));
     // 500 has been paid, and another 500 uses up the daily limit.
     let end = ends(&mut bank, foreign_pending.id);
-    assert_eq!(parse_rejection(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes()))), None);
+    assert_eq!(
+        parse_rejection(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes()))),
+        None
+    );
     assert!(bank.rejection("person/clerk", 1).contains("a day"));
 }
 
@@ -315,7 +347,10 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
 fn a_void_can_end_a_chain() {
     let mut bank = limited(FULL_COUNTING_SINCE);
     let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(5) };
-    assert_eq!(parse_rejection(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, reservation.as_bytes()))), None);
+    assert_eq!(
+        parse_rejection(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, reservation.as_bytes()))),
+        None
+    );
     let chain = [
         Transfer { flags: TransferFlags::LINKED, ..bank.transfer(300) },
         Transfer {
@@ -349,7 +384,11 @@ fn chain_counts_as_one_and_unlimited_account_needs_limit_permission() {
         assert_eq!(parse_rejection(&response).is_some(), is_rejected, "behaviour {behaviour}");
         let self_approved =
             bank.submit("person/li, released by person/li", 0, (book::CREATE_ACCOUNTS, account.as_bytes()));
-        assert_eq!(parse_rejection(&self_approved).is_some(), is_rejected, "a user cannot approve their own command");
+        assert_eq!(
+            parse_rejection(&self_approved).is_some(),
+            is_rejected,
+            "a user cannot approve their own command"
+        );
     }
 }
 
@@ -381,7 +420,11 @@ fn teller_lifts_only_teller_set_limits() {
     assert_eq!(set(&mut bank, "person/clerk", 1, blocked, Some(5)), None);
     assert_eq!(set(&mut bank, "person/desk", 1, active, None), None);
     assert_eq!(set(&mut bank, "person/li", 2, active, Some(1_000)), None);
-    assert_eq!(set(&mut bank, "person/clerk", 2, blocked, Some(1_000)), None, "any teller may tighten restrictions");
+    assert_eq!(
+        set(&mut bank, "person/clerk", 2, blocked, Some(1_000)),
+        None,
+        "any teller may tighten restrictions"
+    );
     for (state, day_max) in [(active, Some(1_000)), (blocked, Some(1_001)), (blocked, None)] {
         let rejection = set(&mut bank, "person/clerk", 2, state, day_max).unwrap();
         assert!(

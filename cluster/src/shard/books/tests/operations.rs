@@ -16,15 +16,15 @@ use Condition::{
     AccountClosed, AtBalanceMax, AtDayMax, AtOwedMax, AtTotalMax, Blocked, CustomerClosed, Deceased, Dormant,
     Empty, Held, MonthClosed,
 };
-use OperationKind::{Borrows, Resolves, Receives, Pays, Repays};
-use fixture::{DOLLARS, SUM, Observation, Fixture};
+use OperationKind::{Borrows, Pays, Receives, Repays, Resolves};
+use fixture::{DOLLARS, Fixture, Observation, SUM};
 
+mod backdated;
+mod bank_initiated;
+mod fixture;
 mod history_views;
 mod requests;
-mod bank_initiated;
-mod backdated;
 mod sequences;
-mod fixture;
 
 macro_rules! acts {
     ($($(#[$doc:meta])* $act:ident: $kind:ident,)*) => {
@@ -231,12 +231,22 @@ struct Rule {
 type Conditions = &'static [Condition];
 
 /// Creates a row for all operations of the given kinds.
-const fn kinds(when: Conditions, kinds: &'static [OperationKind], status: &'static str, reason: &'static str) -> Rule {
+const fn kinds(
+    when: Conditions,
+    kinds: &'static [OperationKind],
+    status: &'static str,
+    reason: &'static str,
+) -> Rule {
     Rule { when, kinds, operations: &[], status, cross_shard: status, reason }
 }
 
 /// Creates a row for specific operations. Such exceptions must precede the row for their kind.
-const fn only(when: Conditions, operations: &'static [Act], status: &'static str, reason: &'static str) -> Rule {
+const fn only(
+    when: Conditions,
+    operations: &'static [Act],
+    status: &'static str,
+    reason: &'static str,
+) -> Rule {
     Rule { when, kinds: &[], operations, status, cross_shard: status, reason }
 }
 
@@ -257,8 +267,13 @@ const RULES: &[Rule] = &[
     ),
     only(&[AtOwedMax], &[Act::RepayAhead], "created", "her total debt does not change"),
     only(&[AtDayMax, AtOwedMax], &[Act::MoveOwn], "created", "transfers between her own accounts are exempt"),
-    only(&[CustomerClosed], &[Act::BuyPart], "customer_is_closed", "a closed customer cannot start anything new")
-        .cross_shard("exceeds_credits"),
+    only(
+        &[CustomerClosed],
+        &[Act::BuyPart],
+        "customer_is_closed",
+        "a closed customer cannot start anything new",
+    )
+    .cross_shard("exceeds_credits"),
     kinds(&[CustomerClosed, Empty], &[Pays], "exceeds_credits", "she has no funds"),
     kinds(
         &[AccountClosed],
@@ -281,7 +296,12 @@ const RULES: &[Rule] = &[
         "exceeds_customer_owed_max",
         "limits count her debt on all accounts and loans",
     ),
-    kinds(&[AtTotalMax], &[Pays], "exceeds_total_max", "a spending rule covers all payments from the account"),
+    kinds(
+        &[AtTotalMax],
+        &[Pays],
+        "exceeds_total_max",
+        "a spending rule covers all payments from the account",
+    ),
     only(&[AccountClosed], &[Act::OpenWithBalance], "created", "it is a different account"),
     kinds(
         &[AccountClosed],
@@ -289,13 +309,13 @@ const RULES: &[Rule] = &[
         "credit_account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
-    kinds(&[CustomerClosed], &[Receives], "customer_is_closed", "a closed customer cannot receive payments either"),
     kinds(
-        &[AtBalanceMax],
+        &[CustomerClosed],
         &[Receives],
-        "exceeds_customer_balance_max",
-        "her combined balance is capped",
+        "customer_is_closed",
+        "a closed customer cannot receive payments either",
     ),
+    kinds(&[AtBalanceMax], &[Receives], "exceeds_customer_balance_max", "her combined balance is capped"),
     // Parts of receivables are a means of payment. Their holder is checked on the shard of the holder's
     // account.
     only(
@@ -392,10 +412,25 @@ const RULES: &[Rule] = &[
         "customer_may_not_pay",
         "a customer who may not pay may not commit to a payment",
     ),
-    only(&[Dormant], &[Act::ConfirmClaim], "debit_account_is_dormant", "a commitment is checked like a payment"),
+    only(
+        &[Dormant],
+        &[Act::ConfirmClaim],
+        "debit_account_is_dormant",
+        "a commitment is checked like a payment",
+    ),
     only(&[Held], &[Act::ConfirmClaim], "exceeds_holds", "a commitment is checked like a payment"),
-    only(&[AtDayMax], &[Act::ConfirmClaim], "exceeds_customer_day_max", "a commitment is checked like a payment"),
-    only(&[AtOwedMax], &[Act::ConfirmClaim], "exceeds_customer_owed_max", "a commitment is checked like a payment"),
+    only(
+        &[AtDayMax],
+        &[Act::ConfirmClaim],
+        "exceeds_customer_day_max",
+        "a commitment is checked like a payment",
+    ),
+    only(
+        &[AtOwedMax],
+        &[Act::ConfirmClaim],
+        "exceeds_customer_owed_max",
+        "a commitment is checked like a payment",
+    ),
     only(&[AtTotalMax], &[Act::ConfirmClaim], "exceeds_total_max", "a commitment is checked like a payment"),
     only(&[CustomerClosed], &[Act::CloseDeposit], "exists", "closing the customer closed her deposit"),
     only(
@@ -404,7 +439,12 @@ const RULES: &[Rule] = &[
         "deposit_not_found",
         "closing the customer closed her deposit",
     ),
-    only(&[Dormant], &[Act::CloseDeposit], "deposit_is_dormant", "the customer must reactivate the account first"),
+    only(
+        &[Dormant],
+        &[Act::CloseDeposit],
+        "deposit_is_dormant",
+        "the customer must reactivate the account first",
+    ),
     only(&[Dormant], &[Act::Reactivate], "created", "this is the operation's purpose"),
     only(&[], &[Act::Reactivate], "exists", "she is not dormant"),
     only(&[], &[Act::ValueTransfer], "exists", "it already has that value date"),
@@ -458,7 +498,9 @@ fn expected_changes(operation: Act, condition: Condition) -> Observation {
         Act::Post | Act::PostChain => Observation { anna: -S, shop: S, reserved: -S, ..none },
         Act::Void | Act::Lapse => Observation { reserved: -S, used: -S, spent: spent_reversal, ..none },
         Act::TakeBackPayment => Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, ..none },
-        Act::TakeBackPurchase => Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, parts: -S, ..none },
+        Act::TakeBackPurchase => {
+            Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, parts: -S, ..none }
+        }
         Act::TakeBackSale => Observation { anna: -S, bank: S, parts: S, ..none },
         // Disbursements and repayments that are due do not count towards limits.
         Act::Lend | Act::LendLate | Act::ChargeBack | Act::Refund | Act::TakeBackRepayment => {
@@ -505,7 +547,8 @@ fn run_table(topology: Topology, anna_moves: bool) {
                 cluster.bank.split_shard(|_| ());
             }
             let (status, reason) = expected(operation, condition, topology);
-            let cell = format!("{operation:?}, {condition:?}, {topology:?}, Anna moves: {anna_moves}; {reason}");
+            let cell =
+                format!("{operation:?}, {condition:?}, {topology:?}, Anna moves: {anna_moves}; {reason}");
             let (before, ledger) = (cluster.observe_in_yuan(condition), cluster.ledger());
             assert_eq!(cluster.execute(operation), status, "{cell}");
             let succeeded = status == "created";
@@ -526,8 +569,11 @@ fn run_table(topology: Topology, anna_moves: bool) {
             assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}, retry: {retry_status}");
 
             if succeeded && condition != AccountClosed && cluster.reverse(operation, &cell) {
-                let residual =
-                    if operation.kind() == Resolves { expected_changes(Act::Void, condition) } else { Observation::default() };
+                let residual = if operation.kind() == Resolves {
+                    expected_changes(Act::Void, condition)
+                } else {
+                    Observation::default()
+                };
                 assert_eq!(cluster.observe_in_yuan(condition), before + residual, "{cell}, reversed");
                 assert_eq!(cluster.ledger(), ledger, "{cell}, reversed for all parties");
             }

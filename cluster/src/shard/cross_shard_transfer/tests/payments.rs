@@ -4,7 +4,10 @@ use super::*;
 
 /// Runs a payment through all its steps. Returns the client's final status and the target shard's decision.
 fn run_payment(environment: &mut Environment, transfer: Transfer) -> (Status, Bytes) {
-    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(Status::Created, Disposition::InFlight)]);
+    assert_eq!(
+        environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]),
+        [(Status::Created, Disposition::InFlight)]
+    );
     let open = environment.shard_books(1).cross_shard_transfers().get(transfer.id).copied().unwrap();
     let decisions = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[open.transfer]));
     let response = environment.apply(1, kind::DECIDE, &decisions);
@@ -22,8 +25,9 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let transfer = Transfer { user_data_128: 17, ..plain(50, anna, bea, 400) };
     let before = [1, 2].map(|shard| record_count(&environment, shard));
     environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]);
-    let account =
-        |environment: &Environment, shard, id| environment.shard_books(shard).shard().book().account(id).unwrap();
+    let account = |environment: &Environment, shard, id| {
+        environment.shard_books(shard).shard().book().account(id).unwrap()
+    };
     let payer = account(&environment, 1, anna);
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (400, 0));
     assert_eq!(record_count(&environment, 1), before[0], "no record is written yet");
@@ -35,7 +39,10 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let other = plain(50, customer(1, 1), customer(1, 2), 1);
     assert_eq!(environment.out(1, &[other])[0].0, Status::ExistsWithDifferentDebitAccountId);
     assert_eq!(environment.shard_books(1).shard().audit().faults, Vec::<String>::new());
-    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(Status::Exists, Disposition::AlreadyInFlight)]);
+    assert_eq!(
+        environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]),
+        [(Status::Exists, Disposition::AlreadyInFlight)]
+    );
 
     environment.settle();
     let recorded = |shard| Transfer {
@@ -47,11 +54,20 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let (payer, payee) = (account(&environment, 1, anna), account(&environment, 2, bea));
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 400));
     assert_eq!(payee.credits_posted.get(), 1_400);
-    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(Status::Exists, Disposition::Final)]);
+    assert_eq!(
+        environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]),
+        [(Status::Exists, Disposition::Final)]
+    );
     // The payee has moved in the meantime.
-    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 3)]), [(Status::Exists, Disposition::Final)]);
+    assert_eq!(
+        environment.out(1, &[steps::mark_cross_shard(&transfer, 3)]),
+        [(Status::Exists, Disposition::Final)]
+    );
     let more = Transfer { amount: Amount::new(401), ..transfer };
-    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&more, 2)])[0].0, Status::ExistsWithDifferentAmount);
+    assert_eq!(
+        environment.out(1, &[steps::mark_cross_shard(&more, 2)])[0].0,
+        Status::ExistsWithDifferentAmount
+    );
     let void = Transfer { pending_id: transfer.id, id: TransferId::new(52), ..Transfer::default() };
     let void = flagged(TransferFlags::VOID_PENDING_TRANSFER, void);
     assert_eq!(environment.out(1, &[void])[0].0, Status::PendingTransferNotPending);
@@ -74,7 +90,10 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
     for (transfer, first, on_retry) in cases {
         let (status, decisions) = run_payment(&mut environment, transfer);
         assert_eq!(status, first);
-        assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(on_retry, Disposition::Final)]);
+        assert_eq!(
+            environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]),
+            [(on_retry, Disposition::Final)]
+        );
         // A late step has no effect, and the target shard repeats its decision.
         let late = environment.apply(1, kind::DECIDE, &decisions);
         assert_eq!(steps::results(&late).unwrap()[0].1, Disposition::Known);
@@ -95,7 +114,9 @@ fn payment_is_aborted_unless_already_credited() {
     let (anna, bea) = (customer(1, 0), customer(2, 0));
     let (fails, arrives) = (plain(90, anna, bea, 400), plain(91, anna, bea, 100));
     environment.out(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]);
-    let sent = [fails, arrives].map(|transfer| environment.shard_books(1).cross_shard_transfers().get(transfer.id).unwrap().transfer);
+    let sent = [fails, arrives].map(|transfer| {
+        environment.shard_books(1).cross_shard_transfers().get(transfer.id).unwrap().transfer
+    });
     let credited = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &sent[1..]));
     let aborted = environment.apply(2, kind::ABANDON, &steps::encode_step((1, 2), &sent));
     let decisions = steps::copy::<LegDecision>(&aborted).unwrap();
@@ -107,7 +128,10 @@ fn payment_is_aborted_unless_already_credited() {
     assert_eq!(environment.apply(2, kind::IN, &legs), aborted);
     environment.apply(1, kind::DECIDE, &aborted);
     let on_retry = [(Status::IdAlreadyFailed, Disposition::Final), (Status::Exists, Disposition::Final)];
-    assert_eq!(environment.out(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]), on_retry);
+    assert_eq!(
+        environment.out(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]),
+        on_retry
+    );
     let payer = environment.shard_books(1).shard().book().account(anna).unwrap();
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 100));
     environment.check(&[(1, 2, arrives)]);
@@ -143,15 +167,23 @@ fn history_records_payment_initiator() {
     }
     environment.apply(1, kind::CALLER, &[]);
     let mut restored = CrossShardTable::default();
-    environment.shard_books(1).cross_shard_transfers().pages().iter().for_each(|page| restored.restore(page).unwrap());
-    restored.restore_initiators(environment.shard_books(1).cross_shard_transfers().initiators().all().to_vec());
+    environment
+        .shard_books(1)
+        .cross_shard_transfers()
+        .pages()
+        .iter()
+        .for_each(|page| restored.restore(page).unwrap());
+    restored
+        .restore_initiators(environment.shard_books(1).cross_shard_transfers().initiators().all().to_vec());
     let names = |crossings: &CrossShardTable| {
-        let name =
-            |open: &crate::shard::cross_shard_transfer::table::CrossShardTransfer| crossings.initiators().name(open.initiator()).to_owned();
+        let name = |open: &crate::shard::cross_shard_transfer::table::CrossShardTransfer| {
+            crossings.initiators().name(open.initiator()).to_owned()
+        };
         crossings.iter().map(name).collect::<Vec<_>>()
     };
     assert_eq!(names(&restored), names(environment.shard_books(1).cross_shard_transfers()));
-    let legs: Vec<Transfer> = environment.shard_books(1).cross_shard_transfers().iter().map(|open| open.transfer).collect();
+    let legs: Vec<Transfer> =
+        environment.shard_books(1).cross_shard_transfers().iter().map(|open| open.transfer).collect();
     let decisions = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &legs));
     environment.apply(1, kind::DECIDE, &decisions);
     let book = environment.shard_books(1).shard().book();

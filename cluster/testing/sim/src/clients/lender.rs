@@ -156,7 +156,9 @@ impl Lender {
         let first = {
             let mut history = lock(&self.client.context.history);
             let first = history.loans.len();
-            history.loans.extend(commands.iter().map(|order| SubmittedLoanEvent { order: order.clone(), outcome: None }));
+            history.loans.extend(
+                commands.iter().map(|order| SubmittedLoanEvent { order: order.clone(), outcome: None }),
+            );
             first
         };
         let LoanReply::Orders(outcomes) = self.submit(LoanCommand::Orders(commands)).await else { return };
@@ -168,7 +170,8 @@ impl Lender {
 
     fn random_event(&mut self) -> LoanOrder {
         let id = self.client.next_id().get();
-        let order = |loan_id, operation| LoanOrder { id, loan_id, effective_on: BusinessDate::ZERO, act: operation };
+        let order =
+            |loan_id, operation| LoanOrder { id, loan_id, effective_on: BusinessDate::ZERO, act: operation };
         let rng = &mut self.client.rng;
         if self.loans.is_empty() || rng.chance(300_000) {
             let number = 1 + u128::from(rng.below(4)) % BORROWERS;

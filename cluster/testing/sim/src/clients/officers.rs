@@ -67,7 +67,12 @@ impl Officers {
             self.change_and_record(payer, command, may_pay).await;
         }
         for payer in 1..=self.payers {
-            self.change_and_record(payer, grant(payer_principal(payer), Role::Teller, Scope::default()), true).await;
+            self.change_and_record(
+                payer,
+                grant(payer_principal(payer), Role::Teller, Scope::default()),
+                true,
+            )
+            .await;
         }
     }
 
@@ -89,10 +94,17 @@ impl Officers {
     async fn change(&mut self, command: AccessCommand) {
         let Err(pending_message) = self.send_as("sun", &Request::Order(command)).await else { return };
         let id = pending_message.rsplit(' ').next().and_then(|id| id.parse::<u64>().ok());
-        let Ok(AccessReply::Proposals(proposals)) = self.send_as("wu", &Request::Proposals).await else { return };
-        let proposal = proposals.into_iter().map(|view| view.proposal).find(|candidate| Some(candidate.id) == id);
+        let Ok(AccessReply::Proposals(proposals)) = self.send_as("wu", &Request::Proposals).await else {
+            return;
+        };
+        let proposal =
+            proposals.into_iter().map(|view| view.proposal).find(|candidate| Some(candidate.id) == id);
         let Some(proposal) = proposal else {
-            return self.client.context.trace.fail(&format!("the role change was neither applied nor proposed: {pending_message}"));
+            return self
+                .client
+                .context
+                .trace
+                .fail(&format!("the role change was neither applied nor proposed: {pending_message}"));
         };
         let approval = Request::Release { id: proposal.id, hash: proposal.hash() };
         if let Err(reason) = self.send_as("wu", &approval).await {

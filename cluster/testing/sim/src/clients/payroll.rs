@@ -4,19 +4,23 @@
 //! File execution blocks on its requests, so it runs on its own thread. That thread and the simulated cluster
 //! never run at the same time: each waits for the other, so the seed alone determines the run.
 
-use super::{SubmittedTransfer, CNY, GatewayCalls, SimClient, lock};
+use super::{CNY, GatewayCalls, SimClient, SubmittedTransfer, lock};
 use crate::sim_cluster::first_day;
 use fen_api::{batches, records, wire};
 use fen_book::batches::{BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, Instructions, Which};
-use fen_book::{Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Outcome, Timestamp, Transfer};
-use fen_payments::ledger::{ItemOutcomes, LedgerError, Collected, ItemCommands, PaymentLedger, BatchLimits, PendingOutcomes};
+use fen_book::{
+    Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Outcome, Timestamp, Transfer,
+};
 use fen_payments::check::check;
 use fen_payments::ids::FileIds;
 use fen_payments::item_outcomes::Spool;
+use fen_payments::ledger::{
+    BatchLimits, Collected, ItemCommands, ItemOutcomes, LedgerError, PaymentLedger, PendingOutcomes,
+};
 use fen_payments::open::open;
 use fen_payments::outcome::ItemStatus;
 use fen_payments::rules::Rules;
-use fen_payments::run::{RunResult, FileRun, RunError, run};
+use fen_payments::run::{FileRun, RunError, RunResult, run};
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
 use std::fmt::Write as _;
@@ -83,7 +87,11 @@ fn unexpected<T>() -> Result<T, LedgerError> {
 
 impl PaymentLedger for PayrollChannel {
     fn business_date(&self) -> Result<Option<BusinessDate>, LedgerError> {
-        if let PayrollResponse::Date(date) = self.call(PayrollRequest::Date)? { Ok(date) } else { unexpected() }
+        if let PayrollResponse::Date(date) = self.call(PayrollRequest::Date)? {
+            Ok(date)
+        } else {
+            unexpected()
+        }
     }
     fn registry(&self, command: &BatchOrder) -> Result<BatchReply, LedgerError> {
         if let PayrollResponse::Registry(reply) = self.call(PayrollRequest::Registry(command.clone()))? {
@@ -141,7 +149,12 @@ impl Drop for OutcomesFile {
     }
 }
 
-fn execute_file(channel_end: &PayrollChannel, text: &str, entry: &BatchEntry, outcomes: &Path) -> Result<RunResult, RunError> {
+fn execute_file(
+    channel_end: &PayrollChannel,
+    text: &str,
+    entry: &BatchEntry,
+    outcomes: &Path,
+) -> Result<RunResult, RunError> {
     let rules = Rules::default();
     let duplicates = check(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicates;
     let today = Day::from_number(first_day().get()).expect("the first business date is a valid day");
@@ -173,7 +186,8 @@ impl Payroll {
         let mut text = "id,act,debit_account,credit_account,amount,currency\n".to_owned();
         for item in 0..self.client.rng.between(1, 12) {
             let payee = self.client.random_customer();
-            let payer = if self.client.rng.chance(300_000) { super::BANK } else { self.client.random_customer() };
+            let payer =
+                if self.client.rng.chance(300_000) { super::BANK } else { self.client.random_customer() };
             let amount = self.client.rng.between(1, 300);
             writeln!(text, "{item},transfer,{},{},{amount}.0,CNY", payer.get(), payee.get())
                 .expect("writing to a string cannot fail");
@@ -205,7 +219,8 @@ impl Payroll {
         outcomes.delete();
         let resubmitted = self.run_to_completion(&file, &text, &outcomes).await;
         if first != resubmitted {
-            let message = format!("{message_id} finished with {first:?}, but with {resubmitted:?} when resubmitted");
+            let message =
+                format!("{message_id} finished with {first:?}, but with {resubmitted:?} when resubmitted");
             self.client.context.trace.fail(&message);
         }
         let done = CompletedFile { key: file.key, items: file.items, progress: first };
@@ -213,11 +228,19 @@ impl Payroll {
     }
 
     /// Registers and executes the file, restarting after each interruption until it completes.
-    async fn run_to_completion(&mut self, file: &BatchFile, text: &str, outcomes: &OutcomesFile) -> BatchProgress {
+    async fn run_to_completion(
+        &mut self,
+        file: &BatchFile,
+        text: &str,
+        outcomes: &OutcomesFile,
+    ) -> BatchProgress {
         loop {
             let registered = self.registry(&BatchOrder::Enter(Box::new(file.clone()))).await;
             let Some(entry) = registered.entry else {
-                self.client.context.trace.fail(&format!("the payment file was not registered: {}", registered.outcome.status));
+                self.client
+                    .context
+                    .trace
+                    .fail(&format!("the payment file was not registered: {}", registered.outcome.status));
                 return std::future::pending().await;
             };
             match self.execute_file(text, *entry, &outcomes.0).await {
@@ -225,7 +248,11 @@ impl Payroll {
                     self.client.context.trace.cover("a payment file was done");
                     return finished.progress;
                 }
-                Some(finished) => self.client.context.trace.fail(&format!("the payment file ended unexpectedly: {finished:?}")),
+                Some(finished) => self
+                    .client
+                    .context
+                    .trace
+                    .fail(&format!("the payment file ended unexpectedly: {finished:?}")),
                 None => {
                     self.client.context.trace.cover("a payment file was cut off");
                     if self.client.rng.chance(500_000) {
@@ -267,8 +294,12 @@ impl Payroll {
                 }
                 Ok(_) if request_count > interrupt_after => break None,
                 Ok(PayrollRequest::Date) => PayrollResponse::Date(self.date().await),
-                Ok(PayrollRequest::Registry(command)) => PayrollResponse::Registry(self.registry(&command).await),
-                Ok(PayrollRequest::Transfers(transfers)) => PayrollResponse::Transfers(self.submit_transfers(transfers).await),
+                Ok(PayrollRequest::Registry(command)) => {
+                    PayrollResponse::Registry(self.registry(&command).await)
+                }
+                Ok(PayrollRequest::Transfers(transfers)) => {
+                    PayrollResponse::Transfers(self.submit_transfers(transfers).await)
+                }
                 Err(_disconnected) => break None,
             };
             drop(response_sender.send(response));
@@ -336,11 +367,17 @@ impl Payroll {
         let requested_ms = self.client.context.trace.elapsed_ms();
         let mut history = lock(&self.client.context.history);
         let mut index_of = |transfer: &Transfer| {
-            let existing = history.transfers.iter().position(|submitted| submitted.transfer.id == transfer.id);
+            let existing =
+                history.transfers.iter().position(|submitted| submitted.transfer.id == transfer.id);
             existing.unwrap_or_else(|| {
                 let index = history.transfers.len();
                 let chain = index..index + 1;
-                history.transfers.push(SubmittedTransfer { transfer: *transfer, requested_ms, response: None, chain });
+                history.transfers.push(SubmittedTransfer {
+                    transfer: *transfer,
+                    requested_ms,
+                    response: None,
+                    chain,
+                });
                 index
             })
         };

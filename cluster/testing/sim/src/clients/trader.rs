@@ -7,7 +7,7 @@
 use super::lender::Lender;
 use super::{GatewayCalls, SimClient, lock, status_of};
 use crate::sim_cluster::first_day;
-use fen_api::{replies, records, wire};
+use fen_api::{records, replies, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::purpose::rule::SpendingRule;
@@ -165,8 +165,11 @@ impl Trader {
     async fn change_rule(&mut self, random_firm: AccountId) {
         let payees = (0..self.lender.client.rng.below(4)).map(|_| self.random_firm()).collect();
         let rng = &mut self.lender.client.rng;
-        let mut random_limit = |probability_ppm: u64, to: u64| rng.chance(probability_ppm).then(|| rng.between(1, to));
-        let amount = |random_limit: Option<u64>| random_limit.map(|random_limit| Amount::new(u128::from(random_limit)));
+        let mut random_limit =
+            |probability_ppm: u64, to: u64| rng.chance(probability_ppm).then(|| rng.between(1, to));
+        let amount = |random_limit: Option<u64>| {
+            random_limit.map(|random_limit| Amount::new(u128::from(random_limit)))
+        };
         let change_rule = SpendingRule {
             payees,
             payment_max: amount(random_limit(400_000, 2_000)),
@@ -182,10 +185,18 @@ impl Trader {
         self.submit_agreements(vec![(random_firm, operation)]).await;
     }
 
-    async fn submit_agreements(&mut self, operations: Vec<(AccountId, AgreementAction)>) -> Vec<AgreementStatus> {
-        let submit_receivable_commands =
-            |(account_id, operation)| AgreementOrder { account_id, effective_on: BusinessDate::default(), act: operation };
-        let command = AgreementCommand::Orders(operations.into_iter().map(submit_receivable_commands).collect()).encode();
+    async fn submit_agreements(
+        &mut self,
+        operations: Vec<(AccountId, AgreementAction)>,
+    ) -> Vec<AgreementStatus> {
+        let submit_receivable_commands = |(account_id, operation)| AgreementOrder {
+            account_id,
+            effective_on: BusinessDate::default(),
+            act: operation,
+        };
+        let command =
+            AgreementCommand::Orders(operations.into_iter().map(submit_receivable_commands).collect())
+                .encode();
         let message = wire::LoanBatch { command };
         let reply = self
             .lender
@@ -198,7 +209,11 @@ impl Trader {
         let statuses = reply.results.iter().map(|result| Some(replies::deposit(result)?.status));
         let statuses: Option<Vec<AgreementStatus>> = statuses.collect();
         if statuses.is_none() {
-            self.lender.client.context.trace.fail(&format!("unexpected reply to an agreement command: {reply:?}"));
+            self.lender
+                .client
+                .context
+                .trace
+                .fail(&format!("unexpected reply to an agreement command: {reply:?}"));
         }
         statuses.unwrap_or_default()
     }
@@ -208,13 +223,19 @@ impl Trader {
         let first = {
             let mut history = lock(&self.lender.client.context.history);
             let first = history.trade.claims.len();
-            let submitted = commands.iter().map(|(_, submit_receivable_commands)| SubmittedReceivableCommand { order: submit_receivable_commands.clone(), status: None });
+            let submitted = commands.iter().map(|(_, submit_receivable_commands)| {
+                SubmittedReceivableCommand { order: submit_receivable_commands.clone(), status: None }
+            });
             history.trade.claims.extend(submitted);
             first
         };
-        let operations = commands.iter().cloned().map(|(debtor, submit_receivable_commands)| (debtor, AgreementAction::Receivable(submit_receivable_commands)));
+        let operations = commands.iter().cloned().map(|(debtor, submit_receivable_commands)| {
+            (debtor, AgreementAction::Receivable(submit_receivable_commands))
+        });
         let statuses = self.submit_agreements(operations.collect()).await;
-        for (index, ((debtor, submit_receivable_commands), status)) in commands.into_iter().zip(statuses).enumerate() {
+        for (index, ((debtor, submit_receivable_commands), status)) in
+            commands.into_iter().zip(statuses).enumerate()
+        {
             lock(&self.lender.client.context.history).trade.claims[first + index].status = Some(status);
             let is_applied = matches!(
                 status,
@@ -249,8 +270,10 @@ impl Trader {
         let penalty_rate = if client.rng.chance(500_000) { 180_000 } else { 0 };
         let late_terms = LateTerms { penalty_rate, product_id: 0 };
         let is_elsewhere = client.rng.chance(500_000);
-        let operation = ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late: late_terms };
-        let submit_receivable_commands = ReceivableOrder { receivable_id: client.next_id().get(), act: operation };
+        let operation =
+            ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late: late_terms };
+        let submit_receivable_commands =
+            ReceivableOrder { receivable_id: client.next_id().get(), act: operation };
         self.submit_receivable_commands(vec![(debtor, submit_receivable_commands)]).await;
     }
 

@@ -79,7 +79,8 @@ fn take_step(shards: &mut [ShardLedger], source: usize, transfer: &CrossShardTra
         return Err(format!("there is no shard {}", transfer.target));
     }
     if transfer.stage() == Stage::Out {
-        let decisions = apply(&mut shards[target], kind::IN, &steps::encode_step(pair, &[transfer.transfer]))?;
+        let decisions =
+            apply(&mut shards[target], kind::IN, &steps::encode_step(pair, &[transfer.transfer]))?;
         return apply(&mut shards[source], kind::DECIDE, &decisions).map(|_| ());
     }
     let end = match transfer.stage() {

@@ -41,10 +41,12 @@ impl GrantReader {
                 let rejection = parse_rejection(response);
                 self.rejected += u64::from(rejection.is_some());
                 if !may_pay && rejection.is_none() && response != WRONG_SHARD {
-                    self.violations.push(format!("{} made a payment without a role that covers it", self.caller));
+                    self.violations
+                        .push(format!("{} made a payment without a role that covers it", self.caller));
                 }
                 if let Some(rejection) = rejection.filter(|_| may_pay) {
-                    self.violations.push(format!("{} is authorised to pay but was rejected: {rejection}", self.caller));
+                    self.violations
+                        .push(format!("{} is authorised to pay but was rejected: {rejection}", self.caller));
                 }
             }
             _other => {}
@@ -69,8 +71,10 @@ impl GrantReader {
 /// Checks the responses that payers received while their role was revoked.
 pub fn check_revoked_payers(trace: &Trace, history: &History) {
     for revocation in &history.barred {
-        let payer_requests =
-            history.transfers.iter().filter(|request| request.transfer.id.get() >> 64 == u128::from(revocation.payer));
+        let payer_requests = history
+            .transfers
+            .iter()
+            .filter(|request| request.transfer.id.get() >> 64 == u128::from(revocation.payer));
         for request in payer_requests.filter(|request| request.requested_ms > revocation.from_ms) {
             let Some((responded_ms, result)) = request.response else { continue };
             if responded_ms < revocation.until_ms {

@@ -36,7 +36,8 @@ pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, Repl
             continue;
         };
         let recorded = outcomes.get(&request.order.id).map_or(&[][..], Vec::as_slice);
-        let created: Vec<_> = recorded.iter().filter(|outcome| outcome.status == LoanStatus::Created).collect();
+        let created: Vec<_> =
+            recorded.iter().filter(|outcome| outcome.status == LoanStatus::Created).collect();
         match (response.status, &created[..]) {
             (LoanStatus::Created | LoanStatus::Exists, [once]) if once.timestamp == response.timestamp => {
                 trace.cover("a loan event was done");
@@ -59,7 +60,9 @@ fn decoded(trace: &Trace, shard: u32, applied: &[AppliedCommand], outcomes: &mut
         let command = LoanCommand::decode(&applied.body).ok();
         let reply = wire::LoanReply::decode(&applied.response[..]).ok();
         let decoded = command.zip(reply);
-        match decoded.as_ref().and_then(|(command, reply)| Some((command, replies::loan_reply(command, reply)?)))
+        match decoded
+            .as_ref()
+            .and_then(|(command, reply)| Some((command, replies::loan_reply(command, reply)?)))
         {
             Some((LoanCommand::Orders(orders), LoanReply::Orders(results))) => {
                 for (order, outcome) in orders.iter().zip(results) {
@@ -95,8 +98,8 @@ fn check_dates(trace: &Trace, history: &History) {
 pub fn check_files(trace: &Trace, history: &History, trail: &Trail) {
     for file in &history.files {
         let requests = history.transfers.iter().zip(&trail.posted);
-        let posted_requests =
-            requests.filter(|(request, posted)| request.transfer.user_data_128 == file.key && posted.is_some());
+        let posted_requests = requests
+            .filter(|(request, posted)| request.transfer.user_data_128 == file.key && posted.is_some());
         let amounts: Vec<u128> = posted_requests.map(|(request, _)| request.transfer.amount.get()).collect();
         let progress = &file.progress;
         let posted_count = u64::try_from(amounts.len()).unwrap_or(u64::MAX);
@@ -104,7 +107,10 @@ pub fn check_files(trace: &Trace, history: &History, trail: &Trail) {
             || progress.taken_sum.get() != amounts.iter().sum::<u128>()
             || progress.taken + progress.refused != file.items
         {
-            trace.fail(&format!("a file of {} items reports {progress:?}, but {posted_count} transfers were posted", file.items));
+            trace.fail(&format!(
+                "a file of {} items reports {progress:?}, but {posted_count} transfers were posted",
+                file.items
+            ));
         }
     }
 }

@@ -52,7 +52,11 @@ impl ReceivableState {
         let gain_range = if sim_cluster.has_split { losses_and_gains_of } else { gain_of };
         let gains = self.claims.values().map(|claim| gain_range(claim, account));
         gains.fold((0, 0), |(min_gain, max_gain), (low, high)| {
-            if has_one_shard { (min_gain + low, max_gain + high) } else { (min_gain + low.min(0), max_gain + high.max(0)) }
+            if has_one_shard {
+                (min_gain + low, max_gain + high)
+            } else {
+                (min_gain + low.min(0), max_gain + high.max(0))
+            }
         })
     }
 }
@@ -114,19 +118,26 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
     }
     for account in &trade.accounts {
         let (paid, actual) = (balances.get(account), state.balances.get(account));
-        let (expected_sum, actual_sum) = (paid.copied().unwrap_or_default(), actual.copied().unwrap_or_default());
-        let excess = |actual_sum: u128, expected_sum: u128| i128::try_from(actual_sum.checked_sub(expected_sum)?).ok();
+        let (expected_sum, actual_sum) =
+            (paid.copied().unwrap_or_default(), actual.copied().unwrap_or_default());
+        let excess =
+            |actual_sum: u128, expected_sum: u128| i128::try_from(actual_sum.checked_sub(expected_sum)?).ok();
         // Income is debited from the buying account, and a loss is credited to it.
         let (min_gain, max_gain) = state.gain_of(*account, sim_cluster);
-        let earned = excess(actual_sum.0, expected_sum.0).zip(excess(actual_sum.1, expected_sum.1)).map(|(gain, loss)| gain - loss);
+        let earned = excess(actual_sum.0, expected_sum.0)
+            .zip(excess(actual_sum.1, expected_sum.1))
+            .map(|(gain, loss)| gain - loss);
         if earned.is_none_or(|earned| earned < min_gain || earned > max_gain) {
             let assignments =
                 state.claims.values().flat_map(|claim| claim.handovers.iter().map(|item| (claim.id, item)));
-            for (claim, assignment) in assignments.filter(|(_, item)| [item.from, item.to].contains(account)) {
+            for (claim, assignment) in assignments.filter(|(_, item)| [item.from, item.to].contains(account))
+            {
                 trace.log(&format!("receivable {claim}: {assignment:?}"));
             }
-            trace.fail(&format!("balances and receivables diverge: {account} should have {paid:?} and have earned \
-                 {min_gain} to {max_gain}, but has {actual:?}"));
+            trace.fail(&format!(
+                "balances and receivables diverge: {account} should have {paid:?} and have earned \
+                 {min_gain} to {max_gain}, but has {actual:?}"
+            ));
         }
     }
     for request in &trade.claims {
@@ -155,8 +166,8 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> Receivabl
     let mut state = ReceivableState::default();
     for shard in 1..=sim_cluster.shards {
         let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
-        let mut proposers =
-            intact_hosts.filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
+        let mut proposers = intact_hosts
+            .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
         let Some(proposer) = proposers.next() else { continue };
         let ids = trade.accounts.clone();
         let inspection = proposer.group().read_local(move |machine| {
@@ -165,8 +176,10 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> Receivabl
             let accounts: Vec<&Account> = ids.iter().filter_map(account).collect();
             let is_bank_account =
                 |item: &&&Account| !item.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-            let bank_accounts: Vec<AccountId> = accounts.iter().filter(is_bank_account).map(|item| item.id).collect();
-            let balances = accounts.iter().map(|item| (item.id, (item.debits_posted.get(), item.credits_posted.get())));
+            let bank_accounts: Vec<AccountId> =
+                accounts.iter().filter(is_bank_account).map(|item| item.id).collect();
+            let balances =
+                accounts.iter().map(|item| (item.id, (item.debits_posted.get(), item.credits_posted.get())));
             let claims = ids.iter().flat_map(|id| book.receivables_of(*id));
             (
                 balances.collect::<Vec<_>>(),
@@ -174,7 +187,9 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> Receivabl
                 claims.map(|claim| (claim.id, claim)).collect::<BTreeMap<_, _>>(),
             )
         });
-        let Ok(Ok((balances, bank_accounts, claims))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await else {
+        let Ok(Ok((balances, bank_accounts, claims))) =
+            tokio::time::timeout(INSPECT_TIMEOUT, inspection).await
+        else {
             sim_cluster.trace.fail(&format!("cannot inspect shard {shard}"));
             continue;
         };
@@ -330,7 +345,8 @@ impl RuleReader<'_> {
             }
             steps::kind::DECIDE => {
                 for decision in steps::copy::<steps::LegDecision>(&command.body).unwrap_or_default() {
-                    let in_flight = self.in_flight.remove(&decision.id).filter(|in_flight| !steps::is_due(in_flight));
+                    let in_flight =
+                        self.in_flight.remove(&decision.id).filter(|in_flight| !steps::is_due(in_flight));
                     let in_flight = in_flight.filter(|_| decision.status() != Some(Status::Created));
                     let Some(in_flight) = in_flight else { continue };
                     if let Some(spent) = self.rules.get_mut(&in_flight.debit_account_id) {
@@ -348,7 +364,8 @@ impl RuleReader<'_> {
         let Ok(AgreementCommand::Orders(orders)) = AgreementCommand::decode(&command.body) else {
             return Ok(());
         };
-        let results = wire::LoanReply::decode(&command.response[..]).map_err(|error| error.to_string())?.results;
+        let results =
+            wire::LoanReply::decode(&command.response[..]).map_err(|error| error.to_string())?.results;
         for (order, result) in orders.into_iter().zip(results) {
             if result.name != "created" {
                 continue;
@@ -380,7 +397,8 @@ impl RuleReader<'_> {
         spent.sum += transfer.amount.get();
         spent.payments += 1;
         let rule = &spent.rule;
-        let exceeds = |limit: Option<fen_book::Amount>, sum: u128| limit.is_some_and(|limit| sum > limit.get());
+        let exceeds =
+            |limit: Option<fen_book::Amount>, sum: u128| limit.is_some_and(|limit| sum > limit.get());
         let violates_rule = (!rule.payees.is_empty() && !rule.payees.contains(&transfer.credit_account_id))
             || exceeds(rule.payment_max, transfer.amount.get())
             || exceeds(rule.total_max, spent.sum)

@@ -84,10 +84,13 @@ pub fn check_registers(trace: &Trace, history: &History) {
             continue;
         }
         // Order within a millisecond is unknown, so requests sort first and responses last.
-        let calls =
-            operations.iter().zip(0..).map(|((operation, requested_ms, _), process)| (*requested_ms, 0, process, Action::Call(*operation)));
-        let responses =
-            operations.iter().zip(0..).map(|((operation, _, at_ms), process)| (*at_ms, 1, process, Action::Response(*operation)));
+        let calls = operations.iter().zip(0..).map(|((operation, requested_ms, _), process)| {
+            (*requested_ms, 0, process, Action::Call(*operation))
+        });
+        let responses = operations
+            .iter()
+            .zip(0..)
+            .map(|((operation, _, at_ms), process)| (*at_ms, 1, process, Action::Response(*operation)));
         let mut actions: Vec<(u64, u8, usize, Action<RegisterOperation>)> = calls.chain(responses).collect();
         actions.sort_by_key(|(at_ms, is_response, process, _)| (*at_ms, *is_response, *process));
         let actions = actions.into_iter().map(|(_, _, process, action)| (process, action)).collect();

@@ -101,7 +101,11 @@ fn is_blocked_by_in_flight_funds(model: &Model, event: &TrailEvent, sent: &[Sent
     let in_flight: u128 = sent.iter().filter(is_in_flight).map(|sent| sent.amount).sum();
     let balances = model.balances(payer);
     let sum = |account_of: fn(&Transfer) -> AccountId| -> u128 {
-        before.iter().filter(|transfer| account_of(transfer) == payer).map(|transfer| transfer.amount.get()).sum()
+        before
+            .iter()
+            .filter(|transfer| account_of(transfer) == payer)
+            .map(|transfer| transfer.amount.get())
+            .sum()
     };
     let credits = balances.credits_posted.get() + sum(|transfer| transfer.credit_account_id);
     let debits = balances.debits_posted.get() + balances.debits_pending.get();
@@ -141,7 +145,8 @@ fn check_shard(
         for transfer in &event.transfers {
             // A transfer that resolves a cross-shard reservation need not specify its accounts.
             let posts_pending = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-            let reserved = if posts_pending { model.lookup_transfers(&[transfer.pending_id])[0] } else { None };
+            let reserved =
+                if posts_pending { model.lookup_transfers(&[transfer.pending_id])[0] } else { None };
             let effective = reserved.as_ref().unwrap_or(transfer);
             for account in [effective.debit_account_id, effective.credit_account_id] {
                 let posted = posted(model, account);
@@ -171,7 +176,8 @@ fn check_reads(sim_cluster: &SimCluster, states: &States, history: &History, sha
         reads.sort_by_key(|read| read.requested_ms);
         let changes = states.get(&account).map_or(&[][..], Vec::as_slice);
         // Zero is the initial state.
-        let state_index = |posted: (u128, u128)| match changes.iter().position(|state| state.posted == posted) {
+        let state_index = |posted: (u128, u128)| match changes.iter().position(|state| state.posted == posted)
+        {
             None if posted == (0, 0) => Some(0),
             running => running.map(|running| running + 1),
         };
@@ -185,9 +191,9 @@ fn check_reads(sim_cluster: &SimCluster, states: &States, history: &History, sha
             };
             let too_old = changes[seen..].iter().any(|later| later.responded_ms < read.requested_ms);
             let too_new = changes[..seen].iter().any(|earlier| earlier.requested_ms > read.responded_ms);
-            let is_non_monotonic = reads[..number]
-                .iter()
-                .any(|earlier| state_index(earlier.posted) > Some(seen) && earlier.responded_ms < read.requested_ms);
+            let is_non_monotonic = reads[..number].iter().any(|earlier| {
+                state_index(earlier.posted) > Some(seen) && earlier.responded_ms < read.requested_ms
+            });
             if too_old || is_non_monotonic {
                 trace.fail(&format!("a read of account {account:?} was stale"));
             }

@@ -13,7 +13,7 @@ use fen_book::BusinessDate;
 use fen_book::command::kind;
 use fen_cluster::entry_batch;
 use fen_cluster::log_time::Cut;
-use fen_cluster::shard::books::{WRONG_SHARD, ShardLedger, parse_rejection, split_command};
+use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD, parse_rejection, split_command};
 use fen_cluster::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_cluster::shard::shard_dir::ShardDir;
 use fen_ledger::shard::Shard;
@@ -75,7 +75,9 @@ impl LogRecorder {
             self.trace.cover("a shard refused what its log's grants forbid");
         }
         if compared == 0 && !commands.is_empty() {
-            self.trace.fail(&format!("shard {shard}: no inspected replica is at a position reached by replaying its log"));
+            self.trace.fail(&format!(
+                "shard {shard}: no inspected replica is at a position reached by replaying its log"
+            ));
         }
         for _pulse in commands.iter().filter(|command| command.kind == kind::PULSE) {
             self.trace.cover("a pulse let time pass");
@@ -127,7 +129,8 @@ impl LogRecorder {
             has_released |= replayed.iter().any(|replayed| replayed.kind == split_command::kind::RELEASE);
         }
         if book.shard().applied().get() != applied {
-            self.trace.fail(&format!("shard {shard}: its parent never reached the state from which it was copied"));
+            self.trace
+                .fail(&format!("shard {shard}: its parent never reached the state from which it was copied"));
         }
         book.copied_for(shard)
     }
@@ -164,5 +167,7 @@ fn empty(shard: u32) -> ShardLedger {
     });
     let shard_book = opened.expect("opening an empty in-memory disk succeeds");
     let books = ShardLedger::new(shard, shard_book, CrossShardTable::default(), None);
-    books.with_behaviour(INITIAL_BEHAVIOUR, Release::NEXT.behaviour).expect("the release supports the initial behaviour version")
+    books
+        .with_behaviour(INITIAL_BEHAVIOUR, Release::NEXT.behaviour)
+        .expect("the release supports the initial behaviour version")
 }

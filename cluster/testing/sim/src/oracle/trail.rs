@@ -7,13 +7,13 @@
 //! money, both sides moved the same amount. If it was rejected or the reservation expired, both sides
 //! released their reservations. Anything that contradicts this or the client's response fails the run.
 
-use crate::clients::{SubmittedTransfer, POST_OR_VOID, History, status_of};
+use crate::clients::{History, POST_OR_VOID, SubmittedTransfer, status_of};
 use crate::oracle::shard_of_account;
 use crate::sim_cluster::SimCluster;
 use crate::trace::Trace;
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::{
-    AccountId, CreateTransferStatus as Status, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    AccountId, CreateTransferStatus as Status, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_cluster::directory::Directory;
 use fen_raft::GroupId;
@@ -114,7 +114,9 @@ pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
     tracer.records = records_of(sim_cluster, &steps).await;
     for (index, request) in history.transfers.iter().enumerate() {
         let status = request.response.and_then(|(_, result)| status_of(result));
-        if request.transfer.flags.intersects(POST_OR_VOID) && matches!(status, Some(Status::Created | Status::Exists)) {
+        if request.transfer.flags.intersects(POST_OR_VOID)
+            && matches!(status, Some(Status::Created | Status::Exists))
+        {
             tracer.resolved_by.insert(request.transfer.pending_id, index);
         }
     }
@@ -136,10 +138,11 @@ async fn records_of(
 ) -> BTreeMap<(u32, TransferId), Transfer> {
     let mut records = BTreeMap::new();
     for shard in 1..=sim_cluster.shards {
-        let ids: Vec<TransferId> = steps.iter().filter(|(step_shard, _)| *step_shard == shard).map(|(_, id)| *id).collect();
+        let ids: Vec<TransferId> =
+            steps.iter().filter(|(step_shard, _)| *step_shard == shard).map(|(_, id)| *id).collect();
         let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
-        let mut proposers =
-            intact_hosts.filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
+        let mut proposers = intact_hosts
+            .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
         let Some(proposer) = proposers.next() else { continue };
         let inspection = proposer.group().read_local(move |machine| {
             let found = |id: TransferId| (id, machine.shard().find_record(id).ok().flatten());
@@ -160,7 +163,9 @@ impl Tracer<'_> {
     fn route(&self, transfer: &Transfer) -> Option<TransferRoute> {
         let shard = |account| shard_of_account(self.directory, account);
         match (shard(transfer.debit_account_id), shard(transfer.credit_account_id)) {
-            (Some(source), Some(target)) if source != target => Some(TransferRoute::CrossShard(source, target)),
+            (Some(source), Some(target)) if source != target => {
+                Some(TransferRoute::CrossShard(source, target))
+            }
             (Some(shard), _) | (None, Some(shard)) => Some(TransferRoute::Local(shard)),
             (None, None) => None,
         }
@@ -206,13 +211,15 @@ impl Tracer<'_> {
             };
             responses.push(response);
         }
-        let routes: Vec<TransferRoute> = requests.iter().filter_map(|request| self.route(&request.transfer)).collect();
+        let routes: Vec<TransferRoute> =
+            requests.iter().filter_map(|request| self.route(&request.transfer)).collect();
         if routes.len() != requests.len() {
             return self.fail(&requests[0].transfer, "not routed to any shard");
         }
         let (responded_ms, result, status) = responses[0];
         let window = (requests[0].requested_ms, responded_ms);
-        let spans_shards = routes.iter().any(|route| *route != routes[0] || matches!(route, TransferRoute::CrossShard(..)));
+        let spans_shards =
+            routes.iter().any(|route| *route != routes[0] || matches!(route, TransferRoute::CrossShard(..)));
         match routes[0] {
             _ if requests.len() > 1 && spans_shards => {
                 self.run_trace.cover("a chain over several shards was refused");
@@ -225,7 +232,9 @@ impl Tracer<'_> {
                     responses.iter().map(|(_, result, status)| (result.timestamp, *status)).collect();
                 self.trace_local(shard, requests, first, &results, window);
             }
-            TransferRoute::CrossShard(source, target) if requests[0].transfer.flags.intersects(POST_OR_VOID) => {
+            TransferRoute::CrossShard(source, target)
+                if requests[0].transfer.flags.intersects(POST_OR_VOID) =>
+            {
                 // On the source shard, the clearing account takes the place of the payee.
                 let mut request = requests[0].clone();
                 let clearing = clearing(source, target, &request.transfer);
@@ -299,7 +308,13 @@ impl Tracer<'_> {
         let hold = self.records.get(&(source, requested.id)).filter(|record| record.is_transfer());
         let is_reserved = hold.is_some_and(|hold| hold.flags.contains(TransferFlags::PENDING));
         if !requested.flags.contains(TransferFlags::PENDING) && !is_reserved {
-            return self.trace_payment((source, target), request, index, (client_timestamp, client_status), window);
+            return self.trace_payment(
+                (source, target),
+                request,
+                index,
+                (client_timestamp, client_status),
+                window,
+            );
         }
         let clearing = clearing(source, target, &requested);
         let hold = Transfer {
@@ -338,7 +353,9 @@ impl Tracer<'_> {
         };
         if leg_record.is_transfer() {
             self.add(target, single_event(leg_record.timestamp, leg, Status::Created, Some(window)));
-            if !matches!(client_status, Status::Created | Status::Exists) || client_timestamp != held.timestamp {
+            if !matches!(client_status, Status::Created | Status::Exists)
+                || client_timestamp != held.timestamp
+            {
                 self.fail(&requested, &format!("posted, but the client received {client_status}"));
             }
             self.trail.posted[index] = Some(held.timestamp);
@@ -385,7 +402,9 @@ impl Tracer<'_> {
                 if [paid.amount, arrived.amount] != [requested.amount; 2] {
                     return self.fail(&requested, "the two sides settled differently");
                 }
-                if !matches!(client_status, Status::Created | Status::Exists) || client_timestamp != paid.timestamp {
+                if !matches!(client_status, Status::Created | Status::Exists)
+                    || client_timestamp != paid.timestamp
+                {
                     self.fail(&requested, &format!("posted, but the client received {client_status}"));
                 }
                 sent.posted = Some(paid.timestamp);
@@ -394,7 +413,9 @@ impl Tracer<'_> {
                 self.add(target, single_event(arrived.timestamp, incoming, Status::Created, Some(window)));
                 self.run_trace.cover("a transfer between shards was settled");
             }
-            (Some(_), _) => return self.fail(&requested, "the payer was debited, but the payee was not credited"),
+            (Some(_), _) => {
+                return self.fail(&requested, "the payer was debited, but the payee was not credited");
+            }
             (None, Some(arrived)) if arrived.is_transfer() => {
                 return self.fail(&requested, "the payee was credited, but the payer was not debited");
             }
@@ -404,8 +425,10 @@ impl Tracer<'_> {
                 let rejected = single_event(marker.timestamp, incoming, rejection_status, None);
                 self.add(target, TrailEvent { is_marker: true, ..rejected });
                 if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
-                    let message = format!("the payee's shard returned {rejection_status}, but the client received \
-                         {client_status}");
+                    let message = format!(
+                        "the payee's shard returned {rejection_status}, but the client received \
+                         {client_status}"
+                    );
                     self.fail(&requested, &message);
                 }
                 if paid.is_none() {
@@ -486,9 +509,10 @@ impl Tracer<'_> {
                 self.fail(requested, "a leg that reserved nothing has a resolution");
             }
             Some(record) => {
-                let resolver = self.resolved_by.get(&requested.id).map(|index| &self.history.transfers[*index]);
-                let posted =
-                    resolver.filter(|request| request.transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER));
+                let resolver =
+                    self.resolved_by.get(&requested.id).map(|index| &self.history.transfers[*index]);
+                let posted = resolver
+                    .filter(|request| request.transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER));
                 let amount = posted.map(|request| request.transfer.amount);
                 if posts(&record) != posted.is_some() || amount.is_some_and(|amount| amount != record.amount)
                 {
@@ -498,7 +522,10 @@ impl Tracer<'_> {
                 let window = resolver.and_then(|request| Some((requested_ms?, request.response?.0)));
                 let pending_id = step_id(requested.id, Step::Leg);
                 let amount = amount.unwrap_or(fen_book::Amount::ZERO);
-                self.add(target, event(&record, resolution(posted.is_some(), Step::LegEnd, pending_id, amount), window));
+                self.add(
+                    target,
+                    event(&record, resolution(posted.is_some(), Step::LegEnd, pending_id, amount), window),
+                );
                 self.run_trace.cover(if resolver.is_some() {
                     "a reservation between shards was ended"
                 } else {

@@ -55,7 +55,8 @@ impl SimRun {
     fn can_lose_a_voter(&self) -> bool {
         let running = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
         let proposers = running.flat_map(|(node, _)| node.context().router.proposers());
-        let mut leader_statuses = proposers.map(|proposer| proposer.group().status()).filter(|status| status.is_leader);
+        let mut leader_statuses =
+            proposers.map(|proposer| proposer.group().status()).filter(|status| status.is_leader);
         leader_statuses.all(|status| status.voters.len() > 2)
     }
 
@@ -94,7 +95,10 @@ impl SimRun {
             self.update_client_endpoint(node);
             self.sim_cluster.hosts[node].lost = Some("its disk is a stale copy".to_owned());
             let new_node = self.start_new_node().await;
-            self.spawn_request(OperatorRequest::Replace(wire::ReplaceNodeRequest { lost: id, node: Some(new_node) }));
+            self.spawn_request(OperatorRequest::Replace(wire::ReplaceNodeRequest {
+                lost: id,
+                node: Some(new_node),
+            }));
         } else if was_started_since {
             self.trace.fail("a node runs on an older copy of its disk, and nobody refuses it");
         } else {

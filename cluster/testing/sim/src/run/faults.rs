@@ -6,7 +6,7 @@ use crate::plan::PlannedFault;
 use fen_cluster::Node;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use fen_store::disk::{Call, Disk, InjectedFault as DiskTrouble, Effect};
+use fen_store::disk::{Call, Disk, Effect, InjectedFault as DiskTrouble};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -17,8 +17,12 @@ impl SimRun {
     /// Injects one fault.
     pub(super) async fn inject(&mut self, fault: PlannedFault) {
         let description = format!("{fault:?}");
-        let kind =
-            description.trim_start_matches("Members(").split([' ', ')']).next().unwrap_or_default().to_owned();
+        let kind = description
+            .trim_start_matches("Members(")
+            .split([' ', ')'])
+            .next()
+            .unwrap_or_default()
+            .to_owned();
         if self.has_target(fault) {
             self.trace.fault(&kind, &description);
         } else {
@@ -64,8 +68,12 @@ impl SimRun {
                 self.sim_cluster.hosts[node].latency.set_disk_delay_ms_max(delay_ms_max);
                 self.schedule_fault_end(duration_ms, FaultEnd::SlowDisk(node));
             }
-            PlannedFault::ClockSkew { node, skew_ms } => self.sim_cluster.hosts[node].clock.set_skew_ms(skew_ms),
-            PlannedFault::TransferLeadership { shard, to } => self.transfer_leadership(shard, to as u64 + 1).await,
+            PlannedFault::ClockSkew { node, skew_ms } => {
+                self.sim_cluster.hosts[node].clock.set_skew_ms(skew_ms)
+            }
+            PlannedFault::TransferLeadership { shard, to } => {
+                self.transfer_leadership(shard, to as u64 + 1).await
+            }
             PlannedFault::StateSnapshot { node } => self.trigger_snapshots(node).await,
             PlannedFault::DiskFull { node, duration_ms } => {
                 let disk = &self.sim_cluster.hosts[node].disk;
@@ -77,7 +85,9 @@ impl SimRun {
                 let call = Some(if torn { Call::Write } else { Call::Sync });
                 self.sim_cluster.hosts[node].disk.fail(DiskTrouble { call, after: after_calls, effect });
             }
-            PlannedFault::SilentCorruption { node, after_writes, mode } => self.inject_silent_corruption(node, after_writes, mode).await,
+            PlannedFault::SilentCorruption { node, after_writes, mode } => {
+                self.inject_silent_corruption(node, after_writes, mode).await
+            }
             PlannedFault::BitRot { node, bits } => self.inject_bit_rot(node, bits).await,
             PlannedFault::LongOutage { node, down_ms } => {
                 self.stop(node, false, Duration::from_millis(down_ms)).await;
@@ -124,8 +134,9 @@ impl SimRun {
     fn link_from_directory_leader(&self, random: usize) -> Option<(u64, u64)> {
         let running =
             self.sim_cluster.hosts.iter().filter_map(|host| Some((host.id, host.running.as_ref()?)));
-        let is_leader =
-            |node: &Node| node.context().router.directory_group().is_some_and(|group| group.status().is_leader);
+        let is_leader = |node: &Node| {
+            node.context().router.directory_group().is_some_and(|group| group.status().is_leader)
+        };
         let (leaders, others): (Vec<_>, Vec<_>) = running.partition(|(_, (node, _))| is_leader(node));
         let (leader, _) = leaders.first()?;
         let (other, _) = others.get(random.checked_rem(others.len())?)?;
@@ -205,7 +216,8 @@ impl SimRun {
 fn links_between(sides: u64, nodes: usize) -> Vec<(u64, u64)> {
     let nodes = nodes as u64;
     let links = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
-    links.filter(|(from, to)| (sides >> from ^ sides >> to) & 1 == 1)
+    links
+        .filter(|(from, to)| (sides >> from ^ sides >> to) & 1 == 1)
         .map(|(from, to)| (from + 1, to + 1))
         .collect()
 }

@@ -77,7 +77,9 @@ impl SimRun {
         let number = 300 + self.clients.len() as u64;
         let mut operator = SimClient::new(self.seed, number, self.client_context.clone());
         self.clients.push(tokio::spawn(async move {
-            let mut result = operator.try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone())).await;
+            let mut result = operator
+                .try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone()))
+                .await;
             // A node involved in the change may currently be down or partitioned. The operator waits for that
             // to be fixed and retries.
             for _retry in 0..RETRIES_MAX {
@@ -86,7 +88,9 @@ impl SimRun {
                 }
                 operator.context.trace.cover("a change was refused while a node was silent");
                 tokio::time::sleep(operator.rng.delay(100, 1_000)).await;
-                result = operator.try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone())).await;
+                result = operator
+                    .try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone()))
+                    .await;
             }
             operator.context.trace.cover(match (&operator_request, result) {
                 (OperatorRequest::Upgrade(_), Err(_rejected)) => {
@@ -136,7 +140,9 @@ impl SimRun {
         }
         let running = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref());
         let Some((node, _)) = running else { return false };
-        send_request(node.gateway().clone(), OperatorRequest::Upgrade(wire::UpgradeRequest::default())).await.is_ok()
+        send_request(node.gateway().clone(), OperatorRequest::Upgrade(wire::UpgradeRequest::default()))
+            .await
+            .is_ok()
     }
 
     /// Returns whether a cluster member is permanently lost and not yet replaced.

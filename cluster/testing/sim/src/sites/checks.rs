@@ -1,7 +1,7 @@
 //! Invariants checked after failover to the second site, and after the first site returns.
 
-use super::{NODES, FAILOVER_TIMEOUT, TwoSiteRun, copy_file, collect_files};
-use crate::clients::{POST_OR_VOID, History, status_of};
+use super::{FAILOVER_TIMEOUT, NODES, TwoSiteRun, collect_files, copy_file};
+use crate::clients::{History, POST_OR_VOID, status_of};
 use crate::oracle;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
@@ -71,7 +71,10 @@ impl TwoSiteRun {
             }
             for shard in 1..=self.sites[1].shards {
                 let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
-                let in_flight = proposer.group().read_local(|machine| machine.books().cross_shard_transfers().len()).await;
+                let in_flight = proposer
+                    .group()
+                    .read_local(|machine| machine.books().cross_shard_transfers().len())
+                    .await;
                 if !in_flight.is_ok_and(|in_flight| in_flight == 0) {
                     return false;
                 }
@@ -106,7 +109,8 @@ impl TwoSiteRun {
                     // Payments in flight when the site failed are decided again, so their rejections may be
                     // lost too.
                     (None, true)
-                        if !sent.is_unacknowledged && sent.rejected_ms.is_some_and(|at| at <= self.recovery_point_ms) =>
+                        if !sent.is_unacknowledged
+                            && sent.rejected_ms.is_some_and(|at| at <= self.recovery_point_ms) =>
                     {
                         return Err(format!(
                             "transfer {number} was rejected at {:?} ms but exists",
@@ -158,8 +162,11 @@ impl TwoSiteRun {
             self.supervise().await;
         };
         let lost = self.sites[1].hosts.iter().filter(|host| host.lost.is_some());
-        let unresponsive_errors: Vec<String> = lost.map(|host| format!("node {} does not answer", host.id)).collect();
-        let is_expected = |fault: &str| unresponsive_errors.iter().any(|unresponsive_errors| fault.contains(unresponsive_errors));
+        let unresponsive_errors: Vec<String> =
+            lost.map(|host| format!("node {} does not answer", host.id)).collect();
+        let is_expected = |fault: &str| {
+            unresponsive_errors.iter().any(|unresponsive_errors| fault.contains(unresponsive_errors))
+        };
         if let Some(fault) = oracle::verify_errors(&verified).into_iter().find(|fault| !is_expected(fault)) {
             return Err(format!("verification of the second site's ledger failed: {fault}"));
         }
@@ -246,6 +253,10 @@ impl TwoSiteRun {
             self.supervise().await;
         }
         // If most disks are stale copies, no node may be able to report the losses.
-        if has_stale_disks { Ok(()) } else { Err("the first site did not report its lost transfers".to_owned()) }
+        if has_stale_disks {
+            Ok(())
+        } else {
+            Err("the first site did not report its lost transfers".to_owned())
+        }
     }
 }

@@ -60,7 +60,12 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
             append!(out, ",\"limit\":\"{}\"", change.limit);
         }
         Ok(Applied::Loans(LoanCommand::PutProduct(product))) => {
-            append!(out, ",\"op\":\"put_product\",\"id\":\"{}\",\"stopped\":{}", product.id, product.is_stopped);
+            append!(
+                out,
+                ",\"op\":\"put_product\",\"id\":\"{}\",\"stopped\":{}",
+                product.id,
+                product.is_stopped
+            );
         }
         Ok(Applied::Loans(LoanCommand::DayEnd { through, .. })) => {
             out.push_str(",\"op\":\"day_end\"");
@@ -140,7 +145,12 @@ fn write_agreement(out: &mut String, order: &AgreementOrder, day: BusinessDate) 
         }
         AgreementAction::Decide(decision) => {
             append!(out, ",\"id\":\"{}\",\"decision\":\"{}\"", decision.id, decision.outcome.name());
-            append!(out, ",\"score\":\"{}\",\"hash\":\"{}\"", decision.score, HEXLOWER.encode(&decision.hash));
+            append!(
+                out,
+                ",\"score\":\"{}\",\"hash\":\"{}\"",
+                decision.score,
+                HEXLOWER.encode(&decision.hash)
+            );
         }
         AgreementAction::WithdrawConsent { consent } => append!(out, ",\"consent\":\"{consent}\""),
         AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {

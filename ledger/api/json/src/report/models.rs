@@ -1,7 +1,7 @@
 //! Machine-readable performance reports for credit models. Shards respond in the same format, so that their
 //! reports can be merged.
 
-use crate::responses::{ToResponse as _, Minor, responses};
+use crate::responses::{Minor, ToResponse as _, responses};
 use data_encoding::HEXLOWER;
 use fen_book::decision::performance::{LoansOfModel, ModelPerformance, MonthOfModel};
 use fen_book::decision::{Score, ScoreScale};
@@ -151,7 +151,8 @@ impl ModelReport {
 pub fn join(parts: impl IntoIterator<Item = ModelReport>) -> Vec<ModelReport> {
     let mut all: Vec<ModelReport> = Vec::new();
     for part in parts {
-        let existing = all.iter_mut().find(|existing| existing.model == part.model && existing.ledger == part.ledger);
+        let existing =
+            all.iter_mut().find(|existing| existing.model == part.model && existing.ledger == part.ledger);
         match existing {
             Some(existing) => existing.merge(part),
             None => all.push(part),

@@ -1,8 +1,8 @@
 //! The loan portfolio report in JSON.
 
 use super::models::ModelReport;
-use crate::responses::{ToResponse as _, Date, Id, Minor, responses};
 use crate::reply::to_json;
+use crate::responses::{Date, Id, Minor, ToResponse as _, responses};
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
 use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
@@ -81,7 +81,10 @@ fn by_name<'a>(names: impl Iterator<Item = &'a str>, slices: &[Slice]) -> BTreeM
 
 fn ageing(slices: &[Slice]) -> Vec<AgeingResponse> {
     let names = AGEING.iter().map(|(name, _)| (*name).to_owned());
-    names.zip(slices).map(|(days_past_due, part)| AgeingResponse { days_past_due, slice: part.into() }).collect()
+    names
+        .zip(slices)
+        .map(|(days_past_due, part)| AgeingResponse { days_past_due, slice: part.into() })
+        .collect()
 }
 
 fn vintage(((year, month), vintage): (&(i32, u32), &Vintage)) -> VintageResponse {

@@ -8,14 +8,14 @@
 //! shards and merges their results.
 
 use super::models::{self, ModelReport};
-use crate::agreement_reply::{AgreementsResponse, DepositResponse, DepositProductResponse};
-use crate::responses::HasSchema;
+use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
 use crate::decisions::DecisionResponse;
 use crate::line::{Field, ids, single_field, values};
-use crate::loan_reply::{LoanSummary, LoanResponse};
+use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::receivables::ReceivableResponse;
 use crate::reply::{Document, to_json};
-use crate::{Path, FieldError, id, object, parse, required, text};
+use crate::responses::HasSchema;
+use crate::{FieldError, Path, id, object, parse, required, text};
 use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, Book};
 use serde::{Deserialize, Serialize};
@@ -365,7 +365,10 @@ fn concatenate(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>>
     Ok(parts.into_iter().flatten().flatten().map(Some).collect())
 }
 
-#[allow(clippy::needless_pass_by_value, reason = "shares a signature with merge functions that consume their input")]
+#[allow(
+    clippy::needless_pass_by_value,
+    reason = "shares a signature with merge functions that consume their input"
+)]
 fn by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<ModelReport>(json));
     models::join(parts.collect::<Result<Vec<_>, _>>()?)

@@ -1,7 +1,7 @@
 //! Search results and turnover in JSON.
 
-use crate::responses::{ToResponse as _, Date, Minor, responses};
 use crate::reply::{AccountResponse, TransferResponse, to_json};
+use crate::responses::{Date, Minor, ToResponse as _, responses};
 use fen_ledger::{Account, FoundTransfers, Total, Turnover, Turnovers};
 
 responses! {

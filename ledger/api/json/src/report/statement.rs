@@ -1,7 +1,7 @@
 //! Account and loan statements in JSON.
 
-use crate::responses::{ToResponse as _, Date, Id, responses};
 use crate::reply::{BalancesResponse, TransferResponse, to_json};
+use crate::responses::{Date, Id, ToResponse as _, responses};
 use fen_book::Transfer;
 use fen_ledger::{LoanId, Statement, StatementLine, loan_posting};
 
@@ -54,7 +54,11 @@ pub fn statement(statement: &Statement, next: Option<&str>) -> String {
 }
 
 /// Formats a page of a statement with the requester of each line, where one is given.
-pub fn statement_with_requesters(statement: &Statement, next: Option<&str>, requesters: &[Option<String>]) -> String {
+pub fn statement_with_requesters(
+    statement: &Statement,
+    next: Option<&str>,
+    requesters: &[Option<String>],
+) -> String {
     let line = |(index, line): (usize, &StatementLine)| StatementRow {
         asked_by: requesters.get(index).cloned(),
         ..line.to_response()
@@ -77,11 +81,18 @@ pub fn loan_postings(loan: LoanId, postings: &[Transfer]) -> String {
 }
 
 /// Formats a loan's postings with the requester of each, where one is given.
-pub fn loan_postings_with_requesters(loan: LoanId, postings: &[Transfer], requesters: &[Option<String>]) -> String {
+pub fn loan_postings_with_requesters(
+    loan: LoanId,
+    postings: &[Transfer],
+    requesters: &[Option<String>],
+) -> String {
     let line = |(index, posting): (usize, &Transfer)| LoanPostingRow {
         event: loan_posting(posting).unwrap_or_default().to_owned(),
         transfer: TransferResponse::from(posting),
         asked_by: requesters.get(index).cloned(),
     };
-    to_json(&LoanStatementResponse { loan_id: Id(loan), lines: postings.iter().enumerate().map(line).collect() })
+    to_json(&LoanStatementResponse {
+        loan_id: Id(loan),
+        lines: postings.iter().enumerate().map(line).collect(),
+    })
 }

@@ -41,7 +41,8 @@ impl CamtDateTime {
 
     /// Returns the date at the given UTC offset.
     fn day_at(self, offset: Option<i64>) -> Day {
-        let (Some(seconds), Some(own_offset), Some(target_offset)) = (self.seconds, self.offset, offset) else {
+        let (Some(seconds), Some(own_offset), Some(target_offset)) = (self.seconds, self.offset, offset)
+        else {
             return self.day;
         };
         self.day.plus_days((seconds + target_offset - own_offset).div_euclid(86_400)).unwrap_or(self.day)
@@ -111,9 +112,13 @@ impl CamtStatement {
     }
 
     fn finish(self) -> Result<BankStatement, String> {
-        let utc_offset = self.closing.and_then(|(on, _)| on?.offset).or(self.created_at.and_then(|created_at| created_at.offset));
+        let utc_offset = self
+            .closing
+            .and_then(|(on, _)| on?.offset)
+            .or(self.created_at.and_then(|created_at| created_at.offset));
         let last = self.last_day(utc_offset);
-        let last_entry_day = || self.entries.iter().filter_map(|(on, ..)| *on).map(|on| on.day_at(utc_offset)).max();
+        let last_entry_day =
+            || self.entries.iter().filter_map(|(on, ..)| *on).map(|on| on.day_at(utc_offset)).max();
         let last = last.or_else(last_entry_day);
         let mut statement = self.statement;
         let missing_date = || "neither the entry nor its statement has a date".to_owned();
@@ -197,7 +202,8 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 match &name[..] {
                     "Stmt" | "Rpt" | "Ntfctn" if statement.is_none() => {
                         let is_interim = name != "Stmt";
-                        statement = Some(CamtStatement { created_at, is_interim, ..CamtStatement::default() });
+                        statement =
+                            Some(CamtStatement { created_at, is_interim, ..CamtStatement::default() });
                     }
                     "Bal" | "Ntry" => item = PartialItem::default(),
                     "TxDtls" => part = PartialItem { is_debit: item.is_debit, ..PartialItem::default() },
@@ -214,9 +220,12 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 if let Some(current) = &mut statement {
                     let value = (text, xml.attribute("Ccy"));
                     let result = match &subpath[..] {
-                        ["Ntry", "NtryDtls", "TxDtls", subpath @ ..] => {
-                            handle_payment_element(current.statement.currency, &mut item, &mut part, (subpath, value))
-                        }
+                        ["Ntry", "NtryDtls", "TxDtls", subpath @ ..] => handle_payment_element(
+                            current.statement.currency,
+                            &mut item,
+                            &mut part,
+                            (subpath, value),
+                        ),
                         _ => handle_element(current, &mut item, &subpath, value),
                     };
                     result.map_err(|message| error_at_position(&message))?;

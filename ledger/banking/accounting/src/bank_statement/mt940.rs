@@ -186,8 +186,7 @@ fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String>
             _ => return None,
         };
         let rest = value.get(7..)?;
-        let code =
-            rest.get(..3).filter(|code| code.bytes().all(|ch| ch.is_ascii_uppercase()));
+        let code = rest.get(..3).filter(|code| code.bytes().all(|ch| ch.is_ascii_uppercase()));
         let currency = code.map(Currency::from_code);
         // Unknown currency code: the currency is obsolete or the file is corrupt.
         if currency == Some(None) {
@@ -267,7 +266,8 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
 /// Extracts an entry's narrative and the references in it. German banks use subfields:
 /// `166?00CREDIT?20EREF+4711?21SVWZ+Invoice?32NAME`.
 fn details(text: &str) -> (String, Vec<String>) {
-    let has_subfields = text.get(3..4) == Some("?") && text.bytes().take(3).all(|digit| digit.is_ascii_digit());
+    let has_subfields =
+        text.get(3..4) == Some("?") && text.bytes().take(3).all(|digit| digit.is_ascii_digit());
     if !has_subfields {
         let reference = text.split_once("/EREF/").and_then(|(_, rest)| rest.split('/').next());
         return (text.to_owned(), reference.and_then(parse_reference).into_iter().collect());
@@ -287,8 +287,7 @@ fn details(text: &str) -> (String, Vec<String>) {
         // The value ends at the next keyword: four letters and a plus sign.
         let mut keyword_starts = rest.match_indices('+').filter_map(|(plus, _)| plus.checked_sub(4));
         let end = keyword_starts.find(|from| {
-            rest.get(*from..from + 4)
-                .is_some_and(|keyword| keyword.bytes().all(|ch| ch.is_ascii_uppercase()))
+            rest.get(*from..from + 4).is_some_and(|keyword| keyword.bytes().all(|ch| ch.is_ascii_uppercase()))
         });
         parse_reference(&rest[..end.unwrap_or(rest.len())])
     };

@@ -56,7 +56,8 @@ impl Chart {
     pub fn missing(&self, balances: &[SourceBalance]) -> Vec<UnmappedSource> {
         let mut missing: BTreeMap<BalanceSource, UnmappedSource> = BTreeMap::new();
         for balances in balances.iter().filter(|balances| self.index_of(balances.source).is_none()) {
-            let empty = UnmappedSource { source: balances.source, accounts: 0, sum: DebitsAndCredits::default() };
+            let empty =
+                UnmappedSource { source: balances.source, accounts: 0, sum: DebitsAndCredits::default() };
             let missing = missing.entry(balances.source).or_insert(empty);
             missing.accounts += balances.accounts;
             missing.sum.include(&balances.sum);
@@ -67,7 +68,8 @@ impl Chart {
     /// Returns the chart's codes that no ledger account uses, which is either harmless or a typo. Omits the
     /// general ledger's internal codes.
     pub fn unused(&self, balances: &[SourceBalance]) -> Vec<u16> {
-        let is_used = |code: &u16| balances.iter().any(|balances| balances.source == BalanceSource::Code(*code));
+        let is_used =
+            |code: &u16| balances.iter().any(|balances| balances.source == BalanceSource::Code(*code));
         let is_internal =
             |code: &u16| (CONTROL_CODE..=internal::MARGIN).contains(code) || *code == self.retained_code();
         self.codes.keys().filter(|code| !is_used(code) && !is_internal(code)).copied().collect()
@@ -77,10 +79,13 @@ impl Chart {
     pub fn unknown_products(&self, ledger_products: &[u64]) -> Vec<String> {
         let mut unknown = Vec::new();
         for account in &self.accounts {
-            for product in account.products.iter().filter(|id| !ledger_products.contains(&product_bits(**id))) {
+            for product in account.products.iter().filter(|id| !ledger_products.contains(&product_bits(**id)))
+            {
                 let line = account.line;
-                unknown.push(format!("line {line}: product {product} is not in the ledger: remove it, or register it with \
-                     `fen product`"));
+                unknown.push(format!(
+                    "line {line}: product {product} is not in the ledger: remove it, or register it with \
+                     `fen product`"
+                ));
             }
         }
         unknown
@@ -124,11 +129,17 @@ impl Chart {
         };
         let kind = account.kind;
         if is_retained_earnings && kind != AccountKind::Equity {
-            return Some(format!("{key}: account {number} is of kind {}: specify an equity account", kind.name()));
+            return Some(format!(
+                "{key}: account {number} is of kind {}: specify an equity account",
+                kind.name()
+            ));
         }
-        let has_code = !is_retained_earnings || self.with_number(number).any(|(_, account)| !account.codes.is_empty());
+        let has_code =
+            !is_retained_earnings || self.with_number(number).any(|(_, account)| !account.codes.is_empty());
         (!has_code).then(|| {
-            format!("{key}: account {number} needs a code that identifies its ledger account: add `codes = [...]`")
+            format!(
+                "{key}: account {number} needs a code that identifies its ledger account: add `codes = [...]`"
+            )
         })
     }
 }
@@ -151,7 +162,8 @@ fn account_inconsistencies(account: &ChartAccount) -> impl Iterator<Item = Strin
         })
     });
     let nameless = is_nameless.then(|| "an account must have a number and a name".to_owned());
-    let missing_roles = has_products_without_roles
-        .then(|| "products are specified without `roles`: list the roles that map to this account".to_owned());
+    let missing_roles = has_products_without_roles.then(|| {
+        "products are specified without `roles`: list the roles that map to this account".to_owned()
+    });
     nameless.into_iter().chain(missing_roles).chain(kind_mismatches)
 }

@@ -88,8 +88,9 @@ impl Chart {
                 match id {
                     Some(id) => products.push(id),
                     None => {
-                        errors
-                            .push(format!("line {line}: invalid product id: write it as in the product's own file"));
+                        errors.push(format!(
+                            "line {line}: invalid product id: write it as in the product's own file"
+                        ));
                     }
                 }
             }
@@ -126,8 +127,13 @@ impl Chart {
         for (position, column) in positions.iter_mut().zip(COLUMNS) {
             *position = table.column(column).map_err(|error| single_error(error.to_string()))?;
         }
-        if let Some((_, column)) = positions.iter().zip(COLUMNS).take(3).find(|(position, _)| position.is_none()) {
-            return Err(single_error(format!("missing column '{column}': a chart has the columns {}", COLUMNS.join(", "))));
+        if let Some((_, column)) =
+            positions.iter().zip(COLUMNS).take(3).find(|(position, _)| position.is_none())
+        {
+            return Err(single_error(format!(
+                "missing column '{column}': a chart has the columns {}",
+                COLUMNS.join(", ")
+            )));
         }
         let (mut accounts, mut errors, mut settings) = (Vec::new(), Vec::new(), BTreeMap::new());
         while let Some(row) = table.next_row().map_err(|error| single_error(error.to_string()))? {
@@ -193,10 +199,13 @@ fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) 
     };
     let mut parse_ids = |text: &str, label: &str| {
         // Spreadsheets treat a cell with a single number as numeric and export it as 1001.0 or 1,001.
-        let number = |token: &str| values::id(&plain_number(token).map_or(token.into(), |(digits, _)| digits));
+        let number =
+            |token: &str| values::id(&plain_number(token).map_or(token.into(), |(digits, _)| digits));
         let ids: Option<Vec<u128>> = text.split_whitespace().map(number).collect();
         ids.unwrap_or_else(|| {
-            errors.push(format!("line {line}: '{text}' is not a list of {label}: separate numbers with spaces"));
+            errors.push(format!(
+                "line {line}: '{text}' is not a list of {label}: separate numbers with spaces"
+            ));
             Vec::new()
         })
     };
@@ -222,7 +231,9 @@ fn roles<'a>(names: impl Iterator<Item = &'a str>, line: usize, errors: &mut Vec
         if roles.len() == before {
             let known = Role::ALL.iter().map(|role| role.name()).filter(|name| !name.starts_with(FUNDERS));
             let known = known.collect::<Vec<_>>().join(", ");
-            errors.push(format!("line {line}: '{name}' is not a control role: expected one of {known}, {FUNDERS}"));
+            errors.push(format!(
+                "line {line}: '{name}' is not a control role: expected one of {known}, {FUNDERS}"
+            ));
         }
     }
     roles

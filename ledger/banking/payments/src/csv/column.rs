@@ -1,10 +1,10 @@
 //! Infers how to read a cell from the rest of its column: whether `04/11/2026` is in April or November, and
 //! whether a spreadsheet has rounded the column's numbers.
 
-use crate::values::excerpt;
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rows::{FIELDS, YearLastDate, year_last_date};
 use crate::rules::DateOrder;
+use crate::values::excerpt;
 
 /// The number of significant digits that spreadsheets keep. They replace the rest with zeros.
 const SPREADSHEET_DIGITS: usize = 15;
@@ -50,11 +50,16 @@ impl ColumnHints {
     }
 
     /// Returns an error if the row has an ambiguous date that needs a rule for the order of day and month.
-    pub(super) fn ambiguous_date_error(&self, cells: &[String; FIELDS.len()], line: u64) -> Option<FileError> {
+    pub(super) fn ambiguous_date_error(
+        &self,
+        cells: &[String; FIELDS.len()],
+        line: u64,
+    ) -> Option<FileError> {
         if self.order().is_some() {
             return None;
         }
-        let ambiguous = |index: &&usize| year_last_date(&cells[**index]).is_some_and(YearLastDate::is_ambiguous);
+        let ambiguous =
+            |index: &&usize| year_last_date(&cells[**index]).is_some_and(YearLastDate::is_ambiguous);
         let text = &cells[*DATE_FIELDS.iter().find(ambiguous)?];
         let cause = if self.has_both_orders {
             "some dates in the file have the day first, and others the month"
@@ -71,7 +76,8 @@ impl ColumnHints {
     /// Returns an error if a spreadsheet has rounded one of the row's numbers, so that the original cannot be
     /// identified.
     pub(super) fn rounded_number_error(&self, cells: &[String; FIELDS.len()]) -> Option<ItemError> {
-        let looks_rounded = |index: &usize| !self.is_exact[*index] && is_rounded(&cells[*index]) == Some(true);
+        let looks_rounded =
+            |index: &usize| !self.is_exact[*index] && is_rounded(&cells[*index]) == Some(true);
         let number = &cells[NUMBER_FIELDS.into_iter().find(looks_rounded)?];
         let message = format!(
             "'{}' is a number that a spreadsheet has rounded to {SPREADSHEET_DIGITS} digits: format \
@@ -113,9 +119,18 @@ mod tests {
         let rounded = row("6222020200012340000", "");
         let mut column = ColumnHints::default();
         column.observe(&rounded);
-        assert!(column.rounded_number_error(&rounded).unwrap().message.contains("'6222020200012340000' is a number"));
+        assert!(
+            column
+                .rounded_number_error(&rounded)
+                .unwrap()
+                .message
+                .contains("'6222020200012340000' is a number")
+        );
         assert!(column.rounded_number_error(&row("=\"6222020200012340000\"", "")).is_none());
-        assert!(column.rounded_number_error(&row("100000000000000", "")).is_none(), "spreadsheets preserve 15 digits");
+        assert!(
+            column.rounded_number_error(&row("100000000000000", "")).is_none(),
+            "spreadsheets preserve 15 digits"
+        );
         column.observe(&row("6222020200012345678", ""));
         assert!(column.rounded_number_error(&rounded).is_none());
     }
@@ -128,9 +143,16 @@ mod tests {
         assert!(column.ambiguous_date_error(&ambiguous, 2).unwrap().message.contains("no other day"));
         assert!(column.ambiguous_date_error(&row("", "04/04/2026"), 2).is_none());
         column.observe(&row("", "13-11-2026"));
-        assert_eq!((column.order(), column.ambiguous_date_error(&ambiguous, 2)), (Some(DateOrder::DayFirst), None));
+        assert_eq!(
+            (column.order(), column.ambiguous_date_error(&ambiguous, 2)),
+            (Some(DateOrder::DayFirst), None)
+        );
         column.observe(&row("", "11/13/2026"));
         assert!(column.ambiguous_date_error(&ambiguous, 2).unwrap().message.contains("others the month"));
-        assert!(ColumnHints::with_order(Some(DateOrder::MonthFirst)).ambiguous_date_error(&ambiguous, 2).is_none());
+        assert!(
+            ColumnHints::with_order(Some(DateOrder::MonthFirst))
+                .ambiguous_date_error(&ambiguous, 2)
+                .is_none()
+        );
     }
 }

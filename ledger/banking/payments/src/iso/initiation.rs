@@ -10,12 +10,12 @@
 //! rules define a namespace, as names. **Limits.** Those of the XML reader. An error in one item is recorded
 //! on that item; a schema violation rejects the file.
 
-use super::schema::{SchemaVersion, CREDIT_TRANSFER, DIRECT_DEBIT, ElementLevel, ContentModel, Tag};
-use super::xml::{Token, Fragment, Xml};
-use crate::values::{self, excerpt};
-use crate::item::{Operation, Block, FileElement, Format, FileHeader, Item, ItemSource, Sum, Texts};
+use super::schema::{CREDIT_TRANSFER, ContentModel, DIRECT_DEBIT, ElementLevel, SchemaVersion, Tag};
+use super::xml::{Fragment, Token, Xml};
+use crate::item::{Block, FileElement, FileHeader, Format, Item, ItemSource, Operation, Sum, Texts};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::Rules;
+use crate::values::{self, excerpt};
 use fen_book::batches::Acceptance;
 use fen_terms::{Currency, Day};
 use std::io::Read;
@@ -163,7 +163,9 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         match self.format {
             Format::CreditTransfer(3) | Format::DirectDebit(2) => SchemaVersion::First,
             Format::CreditTransfer(11) | Format::DirectDebit(10) => SchemaVersion::Latest,
-            Format::CreditTransfer(_) | Format::DirectDebit(_) | Format::Csv | Format::Ndjson => SchemaVersion::Second,
+            Format::CreditTransfer(_) | Format::DirectDebit(_) | Format::Csv | Format::Ndjson => {
+                SchemaVersion::Second
+            }
         }
     }
 
@@ -179,8 +181,10 @@ impl<'a, R: Read> InitiationFile<'a, R> {
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
     fn on_open(&mut self) -> Result<Option<FileElement>, FileError> {
         let schema_version = self.schema_version();
-        let level =
-            self.levels.last_mut().ok_or_else(|| FileError::format("", "the file contains a second message"))?;
+        let level = self
+            .levels
+            .last_mut()
+            .ok_or_else(|| FileError::format("", "the file contains a second message"))?;
         let has_text = !matches!(level.content, ContentModel::Any) && !self.xml.text().trim().is_empty();
         let part = if matches!(level.content, ContentModel::Any) {
             level.open("", schema_version)
@@ -239,9 +243,9 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 let count = text.chars().count();
                 if count == 0 || count > max_chars {
                     let name = excerpt(self.xml.name());
-                    return Err(
-                        self.format_error(format!("<{name}> has {count} characters, it must have 1 to {max_chars}"))
-                    );
+                    return Err(self.format_error(format!(
+                        "<{name}> has {count} characters, it must have 1 to {max_chars}"
+                    )));
                 }
                 self.leaf(level.tag, &text)?;
             }
@@ -303,15 +307,17 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Tag::MessageId => text.clone_into(&mut self.header_mut().message_id),
             Tag::Created => {
                 if !is_date_time(text) {
-                    return Err(self.format_error(format!("'{}' is not a valid date and time", excerpt(text))));
+                    return Err(
+                        self.format_error(format!("'{}' is not a valid date and time", excerpt(text)))
+                    );
                 }
                 text.clone_into(&mut self.header_mut().created);
             }
             Tag::Authorisation if text == ALL_OR_NOTHING => self.header_mut().acceptance = Acceptance::Whole,
             Tag::Count => {
-                let count: u64 = text
-                    .parse()
-                    .map_err(|_| self.format_error(format!("'{}' is not a valid item count", excerpt(text))))?;
+                let count: u64 = text.parse().map_err(|_| {
+                    self.format_error(format!("'{}' is not a valid item count", excerpt(text)))
+                })?;
                 if self.is_in_block {
                     self.block.items = Some(count);
                 } else {
@@ -325,7 +331,9 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 })?;
                 if self.is_in_block { self.block.sum = Some(sum) } else { self.header_mut().sum = Some(sum) }
             }
-            Tag::PartyName if self.owner == Tag::Initiator => text.clone_into(&mut self.header_mut().initiator),
+            Tag::PartyName if self.owner == Tag::Initiator => {
+                text.clone_into(&mut self.header_mut().initiator)
+            }
             Tag::PartyId if self.owner == Tag::Initiator && self.header_mut().initiator.is_empty() => {
                 text.clone_into(&mut self.header_mut().initiator);
             }
@@ -348,10 +356,17 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         match (self.format, text) {
             (Format::CreditTransfer(_), "TRF" | "TRA") | (Format::DirectDebit(_), "DD") => {}
             (Format::CreditTransfer(_), "CHK") => {
-                self.block_defaults.error =
-                    Some(ItemError::new(Reason::OperationInvalid, "cheques are not supported in payment files"));
+                self.block_defaults.error = Some(ItemError::new(
+                    Reason::OperationInvalid,
+                    "cheques are not supported in payment files",
+                ));
             }
-            _ => return Err(self.format_error(format!("'{}' is not a valid payment method for this message type", excerpt(text)))),
+            _ => {
+                return Err(self.format_error(format!(
+                    "'{}' is not a valid payment method for this message type",
+                    excerpt(text)
+                )));
+            }
         }
         Ok(())
     }
@@ -378,7 +393,10 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 // Community instruments such as CORE are not products, so the error is reported only for a
                 // loan that needs a product.
                 let product = self.rules.id(text).ok_or_else(|| {
-                    ItemError::new(Reason::Narrative, format!("'{}' is not a valid product id", excerpt(text)))
+                    ItemError::new(
+                        Reason::Narrative,
+                        format!("'{}' is not a valid product id", excerpt(text)),
+                    )
                 });
                 match &mut self.draft {
                     Some(draft) => draft.product = Some(product),

@@ -6,6 +6,6 @@
 
 pub mod initiation;
 pub mod parallel;
-pub mod writer;
 mod schema;
+pub mod writer;
 pub mod xml;

@@ -9,7 +9,7 @@
 //! **Invariants.** Records and errors are identical to those of [`InitiationFile`], including their
 //! locations. At most four chunks of one megabyte, and their records, are in memory.
 
-use super::initiation::{ResumeState, InitiationFile};
+use super::initiation::{InitiationFile, ResumeState};
 use crate::item::{FileElement, Format, ItemSource};
 use crate::reason::FileError;
 use crate::rules::Rules;
@@ -185,7 +185,9 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
             self.parallelism = 1;
         }
         while self.pending_chunks.len() < self.parallelism {
-            let Some(chunk) = splitter.next_chunk().map_err(|error| read_error(self.offset, &error))? else { break };
+            let Some(chunk) = splitter.next_chunk().map_err(|error| read_error(self.offset, &error))? else {
+                break;
+            };
             self.pending_chunks.push_back(chunk);
         }
         let is_last = splitter.is_at_end && splitter.rest.is_empty();
@@ -228,7 +230,8 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
         read.extend_from_slice(&splitter.rest);
         let file = Cursor::new(read).chain(splitter.file);
         let state = (*self.state).clone();
-        self.sequential = Some(Box::new(InitiationFile::resume((file, self.offset), self.rules, state, self.items)?));
+        self.sequential =
+            Some(Box::new(InitiationFile::resume((file, self.offset), self.rules, state, self.items)?));
         Ok(())
     }
 }
@@ -297,7 +300,9 @@ mod tests {
     }
 
     /// Collects all records and the final error, if any.
-    fn collect_records<'a>(source: Result<Box<dyn ItemSource + 'a>, FileError>) -> (Vec<FileElement>, Option<FileError>) {
+    fn collect_records<'a>(
+        source: Result<Box<dyn ItemSource + 'a>, FileError>,
+    ) -> (Vec<FileElement>, Option<FileError>) {
         let mut records = Vec::new();
         let mut source = match source {
             Ok(source) => source,

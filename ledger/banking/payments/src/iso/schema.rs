@@ -89,14 +89,28 @@ pub(super) enum SchemaVersion {
 }
 
 const fn required(name: &'static str, content: ContentModel, tag: Tag) -> ElementDecl {
-    ElementDecl { name, content, min: 1, max: 1, tag, since: SchemaVersion::First, until: SchemaVersion::Latest, is_optional_in_latest: false }
+    ElementDecl {
+        name,
+        content,
+        min: 1,
+        max: 1,
+        tag,
+        since: SchemaVersion::First,
+        until: SchemaVersion::Latest,
+        is_optional_in_latest: false,
+    }
 }
 
 const fn optional(name: &'static str, content: ContentModel, tag: Tag) -> ElementDecl {
     ElementDecl { min: 0, ..required(name, content, tag) }
 }
 
-const fn repeated(name: &'static str, content: ContentModel, (min, max): (u16, u16), tag: Tag) -> ElementDecl {
+const fn repeated(
+    name: &'static str,
+    content: ContentModel,
+    (min, max): (u16, u16),
+    tag: Tag,
+) -> ElementDecl {
     ElementDecl { min, max, ..required(name, content, tag) }
 }
 
@@ -126,7 +140,8 @@ const fn skip_many(name: &'static str, max: u16) -> ElementDecl {
 const DATE_CHARS_MAX: usize = 16;
 
 /// The root content of a `pain.001`.
-pub(super) const CREDIT_TRANSFER: &[ElementDecl] = &[required("CstmrCdtTrfInitn", Sequence(TRANSFERS), Tag::None)];
+pub(super) const CREDIT_TRANSFER: &[ElementDecl] =
+    &[required("CstmrCdtTrfInitn", Sequence(TRANSFERS), Tag::None)];
 
 /// The root content of a `pain.008`.
 pub(super) const DIRECT_DEBIT: &[ElementDecl] = &[required("CstmrDrctDbtInitn", Sequence(DEBITS), Tag::None)];
@@ -242,9 +257,11 @@ const DEBIT_TYPE: &[ElementDecl] = &[
     optional("CtgyPurp", Choice(SHORT_CODE), Tag::CategoryPurpose),
 ];
 
-const SHORT_CODE: &[ElementDecl] = &[required("Cd", Text(4), Tag::Code), required("Prtry", Text(35), Tag::Proprietary)];
+const SHORT_CODE: &[ElementDecl] =
+    &[required("Cd", Text(4), Tag::Code), required("Prtry", Text(35), Tag::Proprietary)];
 
-const LONG_CODE: &[ElementDecl] = &[required("Cd", Text(35), Tag::Code), required("Prtry", Text(35), Tag::Proprietary)];
+const LONG_CODE: &[ElementDecl] =
+    &[required("Cd", Text(35), Tag::Code), required("Prtry", Text(35), Tag::Proprietary)];
 
 const ACCOUNT: &[ElementDecl] = &[
     ElementDecl { is_optional_in_latest: true, ..required("Id", Choice(ACCOUNT_ID), Tag::None) },
@@ -296,10 +313,13 @@ const TRANSFER: &[ElementDecl] = &[
     since_second(skip_many("SplmtryData", UNBOUNDED)),
 ];
 
-const AMOUNT: &[ElementDecl] =
-    &[required("InstdAmt", Text(20), Tag::Amount), required("EqvtAmt", Sequence(EQUIVALENT), Tag::EquivalentAmount)];
+const AMOUNT: &[ElementDecl] = &[
+    required("InstdAmt", Text(20), Tag::Amount),
+    required("EqvtAmt", Sequence(EQUIVALENT), Tag::EquivalentAmount),
+];
 
-const EQUIVALENT: &[ElementDecl] = &[required("Amt", Text(20), Tag::Amount), required("CcyOfTrf", Text(3), Tag::None)];
+const EQUIVALENT: &[ElementDecl] =
+    &[required("Amt", Text(20), Tag::Amount), required("CcyOfTrf", Text(3), Tag::None)];
 
 const DEBIT: &[ElementDecl] = &[
     required("PmtId", Sequence(PAYMENT_ID), Tag::None),
@@ -374,11 +394,16 @@ impl ElementLevel {
                 if count >= part.max {
                     return Err(format!("<{name}> stands here more than {} times", part.max));
                 }
-                (self.next, self.count) = (index, if part.max == UNBOUNDED { 1 } else { count.saturating_add(1) });
+                (self.next, self.count) =
+                    (index, if part.max == UNBOUNDED { 1 } else { count.saturating_add(1) });
                 return Ok(*part);
             }
             if !is_choice && count < min_occurs(part, version) {
-                return Err(format!("<{}> stands where <{}> must be", crate::values::excerpt(name), part.name));
+                return Err(format!(
+                    "<{}> stands where <{}> must be",
+                    crate::values::excerpt(name),
+                    part.name
+                ));
             }
             (index, count) = (index + 1, 0);
         }

@@ -6,7 +6,7 @@
 //! elements nested deeper than [`DEPTH_MAX`]; tags, text and comments longer than [`TOKEN_BYTES_MAX`];
 //! malformed XML. Memory use does not depend on the file's content.
 
-use crate::parser_bounds::{TokenLimiter, TokenBytes};
+use crate::parser_bounds::{TokenBytes, TokenLimiter};
 use crate::reason::FileError;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
@@ -122,7 +122,10 @@ impl<R: Read> Xml<R> {
     ///
     /// # Errors
     /// Returns an error if the XML is malformed or exceeds a limit.
-    #[allow(clippy::should_implement_trait, reason = "an unreadable document ends with an error, not with None")]
+    #[allow(
+        clippy::should_implement_trait,
+        reason = "an unreadable document ends with an error, not with None"
+    )]
     pub fn next(&mut self) -> Result<Token, FileError> {
         self.text.clear();
         loop {
@@ -140,7 +143,9 @@ impl<R: Read> Xml<R> {
                         has_ended: &mut self.has_ended,
                         is_first: !std::mem::replace(&mut self.is_started, true),
                     };
-                    state.handle(event).map_err(|message| FileError::format(format!("byte {position}"), message))
+                    state
+                        .handle(event)
+                        .map_err(|message| FileError::format(format!("byte {position}"), message))
                 }
                 Err(error) => Err(self.format_error(format!("not well-formed XML: {error}"))),
             };

@@ -3,10 +3,10 @@
 //! Ids that a party sent to its own bank (message, block, instruction) are reported to that party only. The
 //! end-to-end id, names, accounts and remittance information are reported to both parties.
 
-use crate::values::format_id;
 use crate::ids;
 use crate::iso::writer::XmlWriter;
 use crate::texts::RemittanceInfo;
+use crate::values::format_id;
 use fen_ledger::{AccountId, BusinessDate, StatementLine, loan_posting};
 use fen_terms::Day;
 use std::io::{self, Write};

@@ -1,13 +1,13 @@
 //! Writes item outcomes as CSV or NDJSON, one line per item, in file order.
 
-use super::{ReportError, ReportElement, for_each_with_outcome};
-use crate::values::{currency_code, money, format_id};
+use super::{ReportElement, ReportError, for_each_with_outcome};
 use crate::file_store::StoredFile;
 use crate::ids::FileIds;
 use crate::item::{DUE, Item};
-use crate::outcome::{Outcome, IsoStatus};
+use crate::outcome::{IsoStatus, Outcome};
 use crate::plan::LOAN;
 use crate::reason::Reason;
+use crate::values::{currency_code, format_id, money};
 use fen_tabular::as_text_cell;
 use serde_json::json;
 use std::io::Write;

@@ -8,7 +8,7 @@ pub mod status_report;
 use crate::file_store::{FileStoreError, StoredFile};
 use crate::item::{Block, FileElement, Item};
 use crate::item_outcomes::Spool;
-use crate::outcome::{Outcome, IsoStatus};
+use crate::outcome::{IsoStatus, Outcome};
 use std::io;
 use uuid::Uuid;
 

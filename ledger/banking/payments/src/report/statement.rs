@@ -15,9 +15,9 @@
 
 use super::entry::{account_id, entry};
 use super::{message_id, short_hash};
-use crate::values::currency_code;
 use crate::iso::writer::XmlWriter;
-use crate::texts::{RemittanceStore, RemittanceInfo};
+use crate::texts::{RemittanceInfo, RemittanceStore};
+use crate::values::currency_code;
 use fen_ledger::{Account, Balances, BusinessDate, Period, Statement, StatementLine};
 use fen_terms::Day;
 use std::collections::HashMap;
@@ -103,7 +103,12 @@ pub fn write<E>(
     pages: &mut Pages<'_, E>,
 ) -> Result<(), StatementError<E>> {
     let today = request.days.1.plus_days(1).unwrap_or(request.days.1);
-    write_with_context(out, request, &mut StatementContext { today, payment_details: RemittanceStore::new(HashMap::new()) }, pages)
+    write_with_context(
+        out,
+        request,
+        &mut StatementContext { today, payment_details: RemittanceStore::new(HashMap::new()) },
+        pages,
+    )
 }
 
 /// Writes the message page by page, so that memory use does not grow with the number of entries.
@@ -123,7 +128,11 @@ pub fn write_with_context<E>(
         (side.count, side.sum) = (side.count + 1, side.sum.saturating_add(amount));
         if iban.is_empty() && lookups < IBAN_LOOKUPS_MAX {
             lookups += 1;
-            iban = context.payment_details.for_line(line).map(|details| own_account(details, credit)).unwrap_or_default();
+            iban = context
+                .payment_details
+                .for_line(line)
+                .map(|details| own_account(details, credit))
+                .unwrap_or_default();
         }
         Ok(())
     })?;

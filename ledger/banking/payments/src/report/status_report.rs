@@ -5,13 +5,13 @@
 //! the file, its blocks and its items, and for paid items `AcctSvcrRef`, which identifies the entry in the
 //! account statement. **Sums** count every item as specified in the file, including rejected items.
 
-use super::{ReportError, ReportElement, StatusTally, group_status, message_id, for_each_with_outcome};
-use crate::values::{currency_code, money, format_id};
+use super::{ReportElement, ReportError, StatusTally, for_each_with_outcome, group_status, message_id};
 use crate::file_store::StoredFile;
 use crate::iso::writer::XmlWriter;
-use crate::item::{Operation, DUE, FileHeader, Item, Sum};
-use crate::outcome::{ItemStatus, Outcome, IsoStatus};
+use crate::item::{DUE, FileHeader, Item, Operation, Sum};
+use crate::outcome::{IsoStatus, ItemStatus, Outcome};
 use crate::reason::{FileError, Reason};
+use crate::values::{currency_code, format_id, money};
 use fen_book::batches::{BatchEntry, BatchState};
 use std::io::Write;
 
@@ -53,7 +53,12 @@ pub fn write_rejection(
 ///
 /// # Errors
 /// See [`ReportError`].
-pub fn write(out: impl Write, entry: &BatchEntry, stored_file: &StoredFile, created: &str) -> Result<(), ReportError> {
+pub fn write(
+    out: impl Write,
+    entry: &BatchEntry,
+    stored_file: &StoredFile,
+    created: &str,
+) -> Result<(), ReportError> {
     let is_cancelled = entry.state == BatchState::Cancelled;
     // All funds are reserved, so every item not posted yet will be posted.
     let is_accepted = entry.state == BatchState::Posts;
@@ -86,14 +91,16 @@ pub fn write(out: impl Write, entry: &BatchEntry, stored_file: &StoredFile, crea
                 let tally = groups.next().unwrap_or_default();
                 writer.open("OrgnlPmtInfAndSts")?;
                 writer.text("OrgnlPmtInfId", if block.id.is_empty() { "NOTPROVIDED" } else { &block.id })?;
-                writer.text("OrgnlNbOfTxs", &tally.iter().map(|(count, _)| count).sum::<u64>().to_string())?;
+                writer
+                    .text("OrgnlNbOfTxs", &tally.iter().map(|(count, _)| count).sum::<u64>().to_string())?;
                 writer.text("OrgnlCtrlSum", &total(&tally).to_string())?;
                 writer.text("PmtInfSts", group_status(&tally, is_accepted))?;
                 per_status(&mut writer, &tally, is_accepted)?;
             }
             ReportElement::Item(position, item, outcome) => {
                 // An item collected in parts is posted under separate ids.
-                let is_single_posting = item.operation != Operation::Repay || !stored_file.rules.collect.allows_partial_or_retry();
+                let is_single_posting = item.operation != Operation::Repay
+                    || !stored_file.rules.collect.allows_partial_or_retry();
                 let id = is_single_posting.then(|| stored_file.ids.item(&item, position));
                 self::item(&mut writer, &item, &outcome, (id, is_accepted))?;
             }
@@ -105,7 +112,10 @@ pub fn write(out: impl Write, entry: &BatchEntry, stored_file: &StoredFile, crea
 }
 
 /// Returns the file's header and each block's tally of item statuses.
-fn tallies(stored_file: &StoredFile, is_cancelled: bool) -> Result<(FileHeader, Vec<StatusTally>), ReportError> {
+fn tallies(
+    stored_file: &StoredFile,
+    is_cancelled: bool,
+) -> Result<(FileHeader, Vec<StatusTally>), ReportError> {
     let mut groups: Vec<StatusTally> = Vec::new();
     for_each_with_outcome(stored_file, is_cancelled, |element| {
         match element {
@@ -150,7 +160,11 @@ fn code(status: IsoStatus, is_accepted: bool) -> &'static str {
     if status == IsoStatus::Pending && is_accepted { "ACSP" } else { status.code() }
 }
 
-fn per_status<W: Write>(writer: &mut XmlWriter<W>, tally: &StatusTally, is_accepted: bool) -> std::io::Result<()> {
+fn per_status<W: Write>(
+    writer: &mut XmlWriter<W>,
+    tally: &StatusTally,
+    is_accepted: bool,
+) -> std::io::Result<()> {
     for (status, (count, sum)) in IsoStatus::ALL.into_iter().zip(tally).filter(|(_, (count, _))| *count > 0) {
         writer.open("NbOfTxsPerSts")?;
         writer.text("DtldNbOfTxs", &count.to_string())?;

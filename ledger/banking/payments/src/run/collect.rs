@@ -5,10 +5,10 @@
 //! restarted run can query the loan for the amounts that earlier attempts collected.
 
 use super::{RunContext, RunError, SentItem};
-use crate::ledger::{ItemCommands, PaymentLedger};
 use crate::ids::FileIds;
 use crate::item::DUE;
-use crate::outcome::{ItemStatus, Outcome, IsoStatus};
+use crate::ledger::{ItemCommands, PaymentLedger};
+use crate::outcome::{IsoStatus, ItemStatus, Outcome};
 use fen_book::Timestamp;
 use fen_book::loan::status::LoanStatus;
 use fen_terms::Day;
@@ -58,7 +58,9 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
             match self.attempt(sent_item, id, item.amount - moved, allows_partial)? {
                 Attempt::NoFunds => break,
                 Attempt::Retry => {}
-                Attempt::Collected(amount, collected_at) => (moved, timestamp) = (moved + amount, collected_at),
+                Attempt::Collected(amount, collected_at) => {
+                    (moved, timestamp) = (moved + amount, collected_at)
+                }
                 Attempt::Rejected(status) => {
                     let status = if moved > 0 { ItemStatus::Partly } else { status };
                     return Ok(Outcome { status, timestamp, moved });
@@ -75,7 +77,12 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
 
     /// Collects for a repayment of the full amount due. The loan determines that amount on each attempt,
     /// until nothing is due.
-    fn collect_due(&mut self, sent_item: &SentItem, ids: &[(Day, u128)], last: Day) -> Result<Outcome, RunError> {
+    fn collect_due(
+        &mut self,
+        sent_item: &SentItem,
+        ids: &[(Day, u128)],
+        last: Day,
+    ) -> Result<Outcome, RunError> {
         let (item, today, is_finished) = (&sent_item.item, self.planner.today, self.has_ended());
         let events: Vec<u128> = [sent_item.id].into_iter().chain(ids.iter().map(|(_, id)| *id)).collect();
         let collected_amounts = self.books.collected(item.loan_id, &events)?.amounts;
@@ -170,7 +177,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         shortfall: u128,
         allows_partial: bool,
     ) -> Result<Attempt, RunError> {
-        let available = self.books.available(sent_item.item.debit, sent_item.item.loan_id)?.unwrap_or(shortfall);
+        let available =
+            self.books.available(sent_item.item.debit, sent_item.item.loan_id)?.unwrap_or(shortfall);
         let amount = if available >= shortfall || allows_partial { shortfall.min(available) } else { 0 };
         if amount == 0 {
             return Ok(Attempt::NoFunds);

@@ -85,7 +85,8 @@ impl InstructionTextWriter {
         let mut hash = Sha256::new();
         io::copy(&mut texts, &mut hash)?;
         let content: [u8; 32] = hash.finalize().into();
-        let hash_prefix = content.iter().take(8).fold(0, |hash_prefix: u128, byte| hash_prefix << 8 | u128::from(*byte));
+        let hash_prefix =
+            content.iter().take(8).fold(0, |hash_prefix: u128, byte| hash_prefix << 8 | u128::from(*byte));
         let key = u128::from(key_prefix()) << 64 | hash_prefix;
         index(draft, FileIds::from_key(key))?;
         let directory = self.root.join(format!("{key:032x}-{}", HEXLOWER.encode(&content[..4])));

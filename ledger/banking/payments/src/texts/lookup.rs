@@ -3,7 +3,7 @@
 use super::instructions::is_instruction_key;
 use super::nodes::open_on_nodes;
 use super::store::Store;
-use super::{HAS_LOANS, TextNodes, RemittanceInfo, upper_half};
+use super::{HAS_LOANS, RemittanceInfo, TextNodes, upper_half};
 use crate::ids::FileIds;
 use crate::item::Item;
 use fen_ledger::{StatementLine, loan_posting};
@@ -73,7 +73,8 @@ impl RemittanceStore {
         let (id, loan, timestamp) = (transfer.id.get(), transfer.user_data_128, transfer.timestamp.get());
         if upper_half(id) == u64::MAX {
             let (event_loan, first_timestamp, info) = self.last_event.as_ref()?;
-            let is_same = *event_loan == loan && (*first_timestamp..*first_timestamp + POSTINGS_MAX).contains(&timestamp);
+            let is_same = *event_loan == loan
+                && (*first_timestamp..*first_timestamp + POSTINGS_MAX).contains(&timestamp);
             return info.clone().filter(|_| is_same);
         }
         let day = Day::from_number(line.booked_on.get()).unwrap_or(Day::MIN);
@@ -97,7 +98,8 @@ impl RemittanceStore {
     /// Returns the texts with which a standing instruction was created.
     pub fn for_instruction(&mut self, name: &str) -> Option<RemittanceInfo> {
         let instruction = Item { end_to_end_id: name.to_owned(), ..Item::default() };
-        let mut instruction_files = self.instruction_files.take().unwrap_or_else(|| self.instruction_file_keys());
+        let mut instruction_files =
+            self.instruction_files.take().unwrap_or_else(|| self.instruction_file_keys());
         let found = instruction_files.iter().enumerate().find_map(|(index, key)| {
             let payment_id = FileIds::from_key(*key).item(&instruction, 0);
             Some((index, self.in_file(*key, |store| store.find(payment_id))?))

@@ -4,10 +4,10 @@
 //! followed by the length of the first. They are read in pages.
 
 use super::store::{ByteSource, Store};
-use super::{HAS_LOANS, FILE_NAMES};
-use crate::ledger::LedgerError;
+use super::{FILE_NAMES, HAS_LOANS};
 use crate::encrypted;
 use crate::ids::FileIds;
+use crate::ledger::LedgerError;
 use fen_connection::{TextNodes, TextsChunk};
 use std::cell::RefCell;
 use std::collections::HashMap;

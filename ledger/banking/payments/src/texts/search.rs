@@ -4,9 +4,9 @@
 //! erased. A scan reads a bounded amount and returns a cursor for the next one. Scanning a day's payments
 //! takes a few hundredths of a second.
 
-use super::store::{OffsetReader, Store};
 use super::lookup::RemittanceStore;
-use super::{BLOCK, TextRecord, RemittanceInfo, length, try_read_exact, decode_record};
+use super::store::{OffsetReader, Store};
+use super::{BLOCK, RemittanceInfo, TextRecord, decode_record, length, try_read_exact};
 use regex::bytes::{Regex, RegexBuilder};
 use std::io::{self, BufReader, Read as _};
 
@@ -59,7 +59,12 @@ pub struct TextSearchPage {
 
 impl RemittanceStore {
     /// Searches the texts of these files in order, starting at a cursor.
-    pub fn search(&mut self, terms: &SearchTerms, files: &[u128], from: Option<SearchCursor>) -> TextSearchPage {
+    pub fn search(
+        &mut self,
+        terms: &SearchTerms,
+        files: &[u128],
+        from: Option<SearchCursor>,
+    ) -> TextSearchPage {
         let (mut results, mut budget_bytes) = (TextSearchPage::default(), SCAN_BYTES_MAX);
         let start = from.and_then(|from| files.iter().position(|key| *key == from.key)).unwrap_or(0);
         for key in files.iter().skip(start) {
@@ -72,8 +77,9 @@ impl RemittanceStore {
                 continue;
             }
             // Skip a file whose texts cannot be read, as statements do.
-            let scanned =
-                self.in_file(*key, |store| store.scan(terms, offset, &mut budget_bytes, &mut results.payments).map(Some));
+            let scanned = self.in_file(*key, |store| {
+                store.scan(terms, offset, &mut budget_bytes, &mut results.payments).map(Some)
+            });
             if let Some(Some(offset)) = scanned {
                 results.next = Some(SearchCursor { key: *key, offset });
                 break;

@@ -2,8 +2,8 @@
 
 use super::nodes::NodeTextPart;
 use super::{
-    ENTRY_BYTES, ItemRecord, FILE_NAMES, RUN_ENTRIES, TextRecord, RemittanceInfo, first_record_offset, length, loan_index_key, try_read_exact, decode_record,
-    upper_half,
+    ENTRY_BYTES, FILE_NAMES, ItemRecord, RUN_ENTRIES, RemittanceInfo, TextRecord, decode_record,
+    first_record_offset, length, loan_index_key, try_read_exact, upper_half,
 };
 use crate::encrypted;
 use crate::ids::FileIds;
@@ -84,7 +84,12 @@ impl Store {
 
     /// Looks up the texts of a loan repayment that was collected in parts or after its requested date. The
     /// collecting event's id is derived from the item id and the date.
-    pub(super) fn find_collected(&mut self, event: u128, loan: u128, on: Day) -> io::Result<Option<RemittanceInfo>> {
+    pub(super) fn find_collected(
+        &mut self,
+        event: u128,
+        loan: u128,
+        on: Day,
+    ) -> io::Result<Option<RemittanceInfo>> {
         for offset in self.offsets(upper_half(loan_index_key(self.file_ids, loan)))? {
             if let Some((TextRecord::Item(item), _)) = self.read(offset)?
                 && item.loan == loan

@@ -12,8 +12,10 @@ use fen_book::{
     Outcome, Prefetch, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_ledger::{Statement, StatementLine};
-use fen_payments::ledger::{ItemOutcomes, LedgerError, Collected, ItemCommands, PaymentLedger, BatchLimits, PendingOutcomes};
 use fen_payments::file_store::{FileStore, Submission};
+use fen_payments::ledger::{
+    BatchLimits, Collected, ItemCommands, ItemOutcomes, LedgerError, PaymentLedger, PendingOutcomes,
+};
 use fen_payments::outcome::ItemStatus;
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::report::statement::{self, Kind, StatementError, StatementRequest};
@@ -46,7 +48,8 @@ impl InMemoryBooks {
 }
 
 fn convert_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> ItemOutcomes {
-    let convert_outcomes = |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
+    let convert_outcomes =
+        |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
     outcomes.into_iter().map(convert_outcomes).collect()
 }
 
@@ -95,7 +98,8 @@ impl PaymentLedger for InMemoryBooks {
 
     fn executed_at(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
         let book = self.0.borrow();
-        let find_transfer = |id: &u128| book.tail().find(TransferId::new(*id)).filter(|record| record.is_transfer());
+        let find_transfer =
+            |id: &u128| book.tail().find(TransferId::new(*id)).filter(|record| record.is_transfer());
         Ok(ids.iter().map(|id| find_transfer(id).map(|record| record.timestamp)).collect())
     }
 
@@ -156,7 +160,10 @@ fn assert_golden(name: &str, written: &[u8]) {
     }
     let expected = std::fs::read(&path).unwrap_or_default();
     let (expected, written) = (String::from_utf8_lossy(&expected), String::from_utf8_lossy(written));
-    assert_eq!(written, expected, "{name} differs from the golden file; run with FEN_BLESS=1 to regenerate it");
+    assert_eq!(
+        written, expected,
+        "{name} differs from the golden file; run with FEN_BLESS=1 to regenerate it"
+    );
 }
 
 #[test]

@@ -169,7 +169,9 @@ impl<'t> Affixes<'t> {
         }
         let marks = CREDIT_MARKS.map(|affix| (affix, SignMark::Credit)).into_iter();
         for (affix, mark) in marks.chain(DEBIT_MARKS.map(|affix| (affix, SignMark::Debit))) {
-            let Some(rest) = strip_suffix_ignore_case(self.number, affix).filter(|rest| ends_in_non_letter(rest)) else {
+            let Some(rest) =
+                strip_suffix_ignore_case(self.number, affix).filter(|rest| ends_in_non_letter(rest))
+            else {
                 continue;
             };
             self.number = rest;
@@ -184,7 +186,8 @@ impl<'t> Affixes<'t> {
             return false;
         }
         for (symbol, codes) in SYMBOLS {
-            let rest = strip_prefix_ignore_case(self.number, symbol).or_else(|| strip_suffix_ignore_case(self.number, symbol));
+            let rest = strip_prefix_ignore_case(self.number, symbol)
+                .or_else(|| strip_suffix_ignore_case(self.number, symbol));
             if let Some(rest) = rest.filter(|rest| !starts_or_ends_with_letter(rest)) {
                 self.number = rest;
                 self.currency = Some(CurrencyMark::Symbol(codes));
@@ -192,9 +195,8 @@ impl<'t> Affixes<'t> {
             }
         }
         let (prefix, end) = (self.number.split_at_checked(3), self.number.len().checked_sub(3));
-        let end = end
-            .and_then(|length| self.number.split_at_checked(length))
-            .map(|(rest, code)| (code, rest));
+        let end =
+            end.and_then(|length| self.number.split_at_checked(length)).map(|(rest, code)| (code, rest));
         for (code, rest) in prefix.into_iter().chain(end) {
             if code.bytes().all(|byte| byte.is_ascii_alphabetic()) && !starts_or_ends_with_letter(rest) {
                 self.number = rest;
@@ -229,5 +231,8 @@ fn starts_or_ends_with_letter(text: &str) -> bool {
 
 /// Matches forms such as `12.50 USD DR` and `USD 12.50 DR`.
 fn ends_in_mark(text: &str) -> bool {
-    CREDIT_MARKS.iter().chain(&DEBIT_MARKS).any(|affix| strip_suffix_ignore_case(text, affix).is_some_and(ends_in_non_letter))
+    CREDIT_MARKS
+        .iter()
+        .chain(&DEBIT_MARKS)
+        .any(|affix| strip_suffix_ignore_case(text, affix).is_some_and(ends_in_non_letter))
 }

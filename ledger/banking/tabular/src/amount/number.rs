@@ -1,7 +1,7 @@
 //! Parses the digits of an amount and decides which separators group thousands and which one marks the
 //! decimals.
 
-use super::{AmountFormat, AmountErrorKind, MINOR_MAX, SeparatorName};
+use super::{AmountErrorKind, AmountFormat, MINOR_MAX, SeparatorName};
 
 /// The digits and separators of an amount, without sign and currency.
 #[derive(Debug)]
@@ -42,8 +42,10 @@ impl<'t> ParsedNumber<'t> {
         let is_bare = |(index, (separator, digits)): (usize, &(char, usize))| {
             *digits == 0 && (index + 1 < number.separators.len() || !matches!(separator, '.' | ','))
         };
-        let digits: usize = number.leading_digits + number.separators.iter().map(|(_, digits)| digits).sum::<usize>();
-        let begins_bare = number.leading_digits == 0 && (number.separators.len() > 1 || text.starts_with([' ', '\'']));
+        let digits: usize =
+            number.leading_digits + number.separators.iter().map(|(_, digits)| digits).sum::<usize>();
+        let begins_bare =
+            number.leading_digits == 0 && (number.separators.len() > 1 || text.starts_with([' ', '\'']));
         if digits == 0 || begins_bare || number.separators.iter().enumerate().any(is_bare) {
             return Err(AmountErrorKind::NotANumber);
         }
@@ -73,7 +75,9 @@ impl<'t> ParsedNumber<'t> {
             (Some(decimal), Some(((last, digits), before))) if *last == decimal => (before, *digits),
             _ => (&self.separators[..], 0),
         };
-        if let Some(decimal) = decimal.filter(|decimal| groups.iter().any(|(separator, _)| separator == decimal)) {
+        if let Some(decimal) =
+            decimal.filter(|decimal| groups.iter().any(|(separator, _)| separator == decimal))
+        {
             return Err(AmountErrorKind::MisplacedDecimalSeparator(SeparatorName(decimal)));
         }
         self.check_groups(groups)?;
@@ -83,9 +87,9 @@ impl<'t> ParsedNumber<'t> {
     /// Returns the configured or inferred decimal separator, or an error if the text is ambiguous.
     fn decimal_separator(&self, format: &AmountFormat) -> Result<Option<char>, AmountErrorKind> {
         let [(separator @ ('.' | ','), 3)] = self.separators[..] else {
-            return Ok(format
-                .decimal
-                .or_else(|| self.infer_decimal_separator().filter(|inferred| Some(*inferred) != format.thousands)));
+            return Ok(format.decimal.or_else(|| {
+                self.infer_decimal_separator().filter(|inferred| Some(*inferred) != format.thousands)
+            }));
         };
         // A single separator followed by three digits: `1.250`.
         let has_no_decimals = format.decimals == 0 && format.decimal != Some(separator);

@@ -32,9 +32,12 @@ impl Separators {
         let mut groups = digits.split(thousands);
         let leading_group = groups.next().unwrap_or_default();
         let is_grouped = !digits.contains(thousands)
-            || (1..=3).contains(&leading_group.len()) && groups.all(|group| group.len() == 3 && is_digits(group));
-        let is_number =
-            is_grouped && is_digits(leading_group) && is_digits(fraction) && !(digits.is_empty() && fraction.is_empty());
+            || (1..=3).contains(&leading_group.len())
+                && groups.all(|group| group.len() == 3 && is_digits(group));
+        let is_number = is_grouped
+            && is_digits(leading_group)
+            && is_digits(fraction)
+            && !(digits.is_empty() && fraction.is_empty());
         let point = if fraction.is_empty() { "" } else { "." };
         is_number.then(|| format!("{}{point}{fraction}", integer_part.replace(thousands, "")))
     }
@@ -115,7 +118,10 @@ mod tests {
     #[test]
     fn separators_are_inferred_from_unambiguous_amounts() {
         assert_eq!(detector(&["1.250", "5", "-12,50"]).separators(), Ok(Some(Separators::of(','))));
-        assert_eq!(detector(&["1.250", "", "total", "1,234,567"]).separators(), Ok(Some(Separators::of('.'))));
+        assert_eq!(
+            detector(&["1.250", "", "total", "1,234,567"]).separators(),
+            Ok(Some(Separators::of('.')))
+        );
         assert_eq!(detector(&["1.234.567"]).separators(), Ok(Some(Separators::of(','))));
         assert_eq!(detector(&["1.250", "5"]).separators(), Ok(None));
         assert_eq!(detector(&["1,50 EUR", "(2.75)"]).separators(), Err(["(2.75)", "1,50 EUR"]));

@@ -28,8 +28,10 @@ pub(super) fn find(head: &[u8], config: &TableConfig) -> TableLayout {
         return TableLayout { delimiter, skipped_bytes: skipped, header_index: header };
     }
     let configured = config.delimiter.into_iter();
-    let candidates = configured.chain(DELIMITERS.into_iter().filter(|other| Some(*other) != config.delimiter));
-    let fallback = TableLayout { delimiter: config.delimiter.unwrap_or(b','), skipped_bytes: 0, header_index: 0 };
+    let candidates =
+        configured.chain(DELIMITERS.into_iter().filter(|other| Some(*other) != config.delimiter));
+    let fallback =
+        TableLayout { delimiter: config.delimiter.unwrap_or(b','), skipped_bytes: 0, header_index: 0 };
     let mut best = (fallback, DelimiterScore { names: 0, width: 0 });
     for delimiter in candidates {
         let rows = rows(head, delimiter, config.quote);

@@ -108,7 +108,8 @@ impl RawRecord<'_> {
         if begin >= cell.begin || !text.iter().any(|byte| is_line_end(*byte)) {
             return false;
         }
-        let enclosing: Vec<&[u8]> = self.bytes[begin..cell.begin].split(|byte| *byte == self.delimiter).collect();
+        let enclosing: Vec<&[u8]> =
+            self.bytes[begin..cell.begin].split(|byte| *byte == self.delimiter).collect();
         let trailing = self.bytes[cell.end..].split(|byte| is_line_end(*byte)).next().unwrap_or_default();
         let trailing = trailing.split(|byte| *byte == self.delimiter).count() - 1;
         let columns = enclosing.len() + trailing;
@@ -121,9 +122,14 @@ impl RawRecord<'_> {
             let is_last = lines.peek().is_none();
             let is_complete = cells.len() == columns || (is_last && cells.len() + trailing == columns);
             let is_prose = cells.iter().skip(1).any(|cell| cell.starts_with(b" "));
-            let shapes =
-                || enclosing.iter().zip(&cells).map(|(enclosing, cell)| (CellShape::of(enclosing), CellShape::of(cell)));
-            let has_same_shape = shapes().all(|(enclosing, cell)| enclosing == CellShape::Text || enclosing == cell)
+            let shapes = || {
+                enclosing
+                    .iter()
+                    .zip(&cells)
+                    .map(|(enclosing, cell)| (CellShape::of(enclosing), CellShape::of(cell)))
+            };
+            let has_same_shape = shapes()
+                .all(|(enclosing, cell)| enclosing == CellShape::Text || enclosing == cell)
                 && shapes().any(|(enclosing, _)| enclosing != CellShape::Text);
             if columns > 1 && is_complete && !is_prose && has_same_shape {
                 return true;

@@ -2,9 +2,10 @@
 
 use fen_credit::shared::{SHARED_MAX, verify_record};
 use fen_credit::{
-    ConsentedRecord, FeatureErrorKind as WrongFeature, InvalidFeature, FeatureReader, Features, FeatureInput, Policy,
+    ConsentedRecord, FeatureErrorKind as WrongFeature, FeatureInput, FeatureReader, Features, InvalidFeature,
+    Policy,
 };
-use fen_json::{Json, Path, FieldError, boolean, list, money, parse, text, unknown_field};
+use fen_json::{FieldError, Json, Path, boolean, list, money, parse, text, unknown_field};
 use fen_terms::Money;
 use serde::Serialize;
 use std::borrow::Cow;
@@ -82,7 +83,9 @@ impl LineErrors {
         let Self { line, field, reason, more } = self;
         let colon = if field.is_empty() { "" } else { ": " };
         let first = format!("line {line}: {field}{colon}{reason}\n");
-        more.iter().fold(first, |message, error| format!("{message}line {line}: {}: {}\n", error.field, error.reason))
+        more.iter().fold(first, |message, error| {
+            format!("{message}line {line}: {}: {}\n", error.field, error.reason)
+        })
     }
 }
 
@@ -125,7 +128,12 @@ struct CaseEnvelope<'j> {
 }
 
 /// Parses an application from a line, or returns all of its errors.
-pub fn read(line: &[u8], number: u64, reader: &mut FeatureReader, context: &ParseContext) -> Result<Case, LineErrors> {
+pub fn read(
+    line: &[u8],
+    number: u64,
+    reader: &mut FeatureReader,
+    context: &ParseContext,
+) -> Result<Case, LineErrors> {
     let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
     let root = Path::Root;
     let text = std::str::from_utf8(line)
@@ -186,8 +194,9 @@ fn envelope<'j>(fields: &'j [Field]) -> Result<CaseEnvelope<'j>, FieldError> {
             "first_time_borrower" => envelope.first_time_borrower = Some(boolean(value, &field)?),
             "shared" => {
                 let records = list(value, &field)?.iter().enumerate();
-                envelope.records =
-                    records.map(|(index, json)| text(json, &field.element(index))).collect::<Result<_, _>>()?;
+                envelope.records = records
+                    .map(|(index, json)| text(json, &field.element(index)))
+                    .collect::<Result<_, _>>()?;
                 if envelope.records.len() > SHARED_MAX {
                     return Err(field.error(format!("at most {SHARED_MAX} records are accepted")));
                 }
@@ -215,7 +224,8 @@ fn apply_shared_records(
     let verification = (context.policy.sources.as_slice(), customer, now);
     let records = envelope.records.iter().enumerate();
     let take = |(index, record): (usize, &&str)| {
-        verify_record(record, verification, reader).map_err(|error| path.element(index).error(error.to_string()))
+        verify_record(record, verification, reader)
+            .map_err(|error| path.element(index).error(error.to_string()))
     };
     records.map(take).collect()
 }

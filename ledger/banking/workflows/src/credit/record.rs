@@ -100,7 +100,8 @@ pub fn is_recorded(status: AgreementStatus) -> bool {
 impl RecordedDecision {
     /// Returns whether the ledger fully executed the decision.
     pub fn is_complete(&self) -> bool {
-        self.recorded.is_none_or(is_recorded) && self.disbursement.as_ref().is_none_or(Disbursement::is_disbursed)
+        self.recorded.is_none_or(is_recorded)
+            && self.disbursement.as_ref().is_none_or(Disbursement::is_disbursed)
     }
 }
 
@@ -141,7 +142,11 @@ impl DecisionRecorder<'_> {
     /// # Errors
     /// Returns an error if the ledger does not respond.
     pub fn find(&self, id: &str) -> Result<Option<StoredDecision>, OrderError> {
-        let found = self.connection.run_report(question::Decisions(vec![Case::derive_id(id, "decision")]))?.pop().flatten();
+        let found = self
+            .connection
+            .run_report(question::Decisions(vec![Case::derive_id(id, "decision")]))?
+            .pop()
+            .flatten();
         Ok(found.map(StoredDecision::from))
     }
 
@@ -225,7 +230,12 @@ impl DecisionRecorder<'_> {
     }
 
     /// Converts a decision to its form in the ledger's log.
-    fn to_log_record(&self, (case, id): (&Case, &str), decision: &Decision, decider: &Decider) -> CreditDecision {
+    fn to_log_record(
+        &self,
+        (case, id): (&Case, &str),
+        decision: &Decision,
+        decider: &Decider,
+    ) -> CreditDecision {
         let policy = decider.policy();
         let shared = decision.shared.iter();
         CreditDecision {
@@ -260,12 +270,17 @@ impl DecisionRecorder<'_> {
 }
 
 /// Builds the disbursement command for an approved application.
-fn disbursement_command((case, id): (&Case, &str), decision: &Decision, product_id: ProductId) -> Option<LoanOrder> {
+fn disbursement_command(
+    (case, id): (&Case, &str),
+    decision: &Decision,
+    product_id: ProductId,
+) -> Option<LoanOrder> {
     let (PolicyOutcome::Approve, Some(account), Some(amount)) = (decision.outcome, case.account, case.amount)
     else {
         return None;
     };
-    let [loan_id, event_id, decision_id] = ["loan", "event", "decision"].map(|kind| Case::derive_id(id, kind));
+    let [loan_id, event_id, decision_id] =
+        ["loan", "event", "decision"].map(|kind| Case::derive_id(id, kind));
     // The score is stored as an integer: millionths of a probability, or whole points.
     let unit = if decision.scale == ModelScale::Probability { 10_000 } else { 10_000_000_000 };
     let opening = Opening {
@@ -395,7 +410,10 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
         };
         for recorded in [AgreementStatus::Created, AgreementStatus::Exists] {
             let (outcome, result, request_count) = decide(8_000);
-            assert_eq!((outcome, result.recorded, request_count), (PolicyOutcome::Approve, Some(recorded), 1));
+            assert_eq!(
+                (outcome, result.recorded, request_count),
+                (PolicyOutcome::Approve, Some(recorded), 1)
+            );
             assert!(result.is_complete() && result.disbursement.is_some_and(|loan| loan.is_disbursed()));
         }
         let (outcome, result, request_count) = decide(3_000);

@@ -1,8 +1,8 @@
 //! Errors from payment file operations.
 
 use fen_book::batches::BatchStatus;
-use fen_payments::ledger::LedgerError;
 use fen_payments::file_store::FileStoreError;
+use fen_payments::ledger::LedgerError;
 use fen_payments::repeats::Duplicates;
 use fen_payments::report::ReportError;
 use fen_payments::run::RunError;

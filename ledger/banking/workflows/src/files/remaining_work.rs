@@ -1,7 +1,7 @@
 //! Determines a payment file's remaining work from its state.
 
 use fen_book::batches::{Acceptance, BatchEntry, BatchState};
-use fen_payments::file_store::{FileStoreError, FileStore};
+use fen_payments::file_store::{FileStore, FileStoreError};
 
 /// Returns whether the file has work to execute once its date arrives.
 pub fn is_runnable(entry: &BatchEntry) -> bool {

@@ -1,11 +1,11 @@
 //! Standing instructions: creation, cancellation, execution on their due dates, and their remittance texts.
 
-use super::{EraseResult, PaymentFiles, FilesError, LoadedRules};
+use super::{EraseResult, FilesError, LoadedRules, PaymentFiles};
 use fen_book::batches::{BatchOrder, BatchStatus, Instructions, Which};
-use fen_payments::ledger::PaymentLedger as _;
 use fen_payments::file_store::FileStoreError;
+use fen_payments::ledger::PaymentLedger as _;
 use fen_payments::run::RunError;
-use fen_payments::standing::{self, RegistrationSummary, Recurrence};
+use fen_payments::standing::{self, Recurrence, RegistrationSummary};
 use fen_terms::Day;
 use std::fs::File;
 use std::path::Path;
@@ -24,7 +24,8 @@ impl PaymentFiles<'_> {
         let today = self.business_date()?.unwrap_or_else(|| loaded_rules.now().0);
         let file = File::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
         let (file, schedule) = ((file, &loaded_rules.rules), (recurring, today));
-        let created = standing::register(&self.books, &self.store, &mut self.remittance_store(), file, schedule);
+        let created =
+            standing::register(&self.books, &self.store, &mut self.remittance_store(), file, schedule);
         let created = created.map_err(|error| match error {
             RunError::File(error) => FileStoreError::Rejected(error).into(),
             RunError::Ledger(error) => FilesError::Books(error),

@@ -207,7 +207,13 @@ impl AgreementCommand {
 
     /// Returns whether `body` starts with the kind byte of an agreement command.
     pub fn is_one(body: &[u8]) -> bool {
-        let kinds = [KIND_PRODUCT, KIND_OPERATIONS, KIND_EXTENDED_PRODUCT, KIND_LOANS, KIND_PRODUCT_WITH_EXTENDED_TERMS];
+        let kinds = [
+            KIND_PRODUCT,
+            KIND_OPERATIONS,
+            KIND_EXTENDED_PRODUCT,
+            KIND_LOANS,
+            KIND_PRODUCT_WITH_EXTENDED_TERMS,
+        ];
         body.first().is_some_and(|kind| kinds.contains(kind))
     }
 
@@ -223,7 +229,9 @@ impl AgreementCommand {
     /// # Errors
     /// Returns an error message if the bytes are not an agreement command of this release.
     pub fn decode(body: &[u8]) -> Result<Self, String> {
-        Self::read(body).ok_or_else(|| format!("cannot decode {} bytes as an agreement command of this release", body.len()))
+        Self::read(body).ok_or_else(|| {
+            format!("cannot decode {} bytes as an agreement command of this release", body.len())
+        })
     }
 
     fn read(body: &[u8]) -> Option<Self> {
@@ -264,7 +272,9 @@ impl AgreementCommand {
         let AgreementAction::Receivable(operation) = action else { return None };
         match &operation.act {
             ReceivableAction::Confirm { .. } => Some(operation.receivable_id),
-            ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => Some(assignment.id),
+            ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
+                Some(assignment.id)
+            }
             ReceivableAction::Settle { .. } => None,
         }
     }
@@ -312,11 +322,12 @@ impl AgreementCommand {
         let mut reader = Reader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
-        let timestamps_per_event = if kind == KIND_LOANS { TIMESTAMPS_PER_LOAN } else { TIMESTAMPS_PER_OPERATION };
+        let timestamps_per_event =
+            if kind == KIND_LOANS { TIMESTAMPS_PER_LOAN } else { TIMESTAMPS_PER_OPERATION };
         (count, count.saturating_mul(usize::try_from(timestamps_per_event).unwrap_or(usize::MAX)))
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{AgreementAction as AgreementAct};
+pub use self::AgreementAction as AgreementAct;

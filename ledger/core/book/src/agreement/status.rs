@@ -140,7 +140,8 @@ impl DepositProduct {
             return Some(Status::LedgerMustNotBeZero);
         }
         let change_tier_counts = self.terms.changes.iter().map(|change| change.tiers.len());
-        let introductory_tier_counts = self.terms.introductory.iter().map(|introductory| introductory.tiers.len());
+        let introductory_tier_counts =
+            self.terms.introductory.iter().map(|introductory| introductory.tiers.len());
         let held_rate_count = self.terms.held_rates.len();
         let tiers = change_tier_counts
             .chain(introductory_tier_counts)

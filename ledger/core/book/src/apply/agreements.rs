@@ -30,7 +30,8 @@ impl Book {
             AgreementCommand::Lend(loans) => return self.lend(loans, last, prefetch),
         };
         let count = u64::try_from(operations.len()).unwrap_or(u64::MAX);
-        let mut timestamp = Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_OPERATION)));
+        let mut timestamp =
+            Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_OPERATION)));
         let mut outcomes = Vec::with_capacity(operations.len());
         for operation in &operations {
             let previous_timestamp = timestamp;
@@ -42,13 +43,18 @@ impl Book {
                 AgreementAction::CloseDeposit => self.close_deposit(operation, previous_timestamp, prefetch),
                 AgreementAction::SetRule(rule) => self.set_rule(operation.account_id, rule),
                 AgreementAction::EndRule => self.end_rule(operation.account_id),
-                AgreementAction::Decide(decision) => self.record_decision(operation.account_id, decision, timestamp),
+                AgreementAction::Decide(decision) => {
+                    self.record_decision(operation.account_id, decision, timestamp)
+                }
                 AgreementAction::WithdrawConsent { consent } => {
                     self.withdraw_consent(operation.account_id, *consent, timestamp)
                 }
-                AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-                    self.value_transfer(operation, (*transfer_id, *value_on, *correction), previous_timestamp, prefetch)
-                }
+                AgreementAction::ValueTransfer { transfer_id, value_on, correction } => self.value_transfer(
+                    operation,
+                    (*transfer_id, *value_on, *correction),
+                    previous_timestamp,
+                    prefetch,
+                ),
                 AgreementAction::SetSweep(sweep) => self.set_sweep(operation.account_id, *sweep),
                 AgreementAction::EndSweep => self.end_sweep(operation.account_id),
                 AgreementAction::Reactivate => self.reactivate(operation.account_id),

@@ -20,8 +20,9 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Vec<ChainOutcome> {
         let timestamps_per_event = u64::try_from(EVENTS_MAX).unwrap_or(u64::MAX);
-        let mut previous_timestamp =
-            last.get().saturating_sub(timestamps_per_event.saturating_mul(u64::try_from(events.len()).unwrap_or(0)));
+        let mut previous_timestamp = last
+            .get()
+            .saturating_sub(timestamps_per_event.saturating_mul(u64::try_from(events.len()).unwrap_or(0)));
         let mut outcomes = Vec::with_capacity(events.len());
         for event in events {
             outcomes.push(self.end_chain(event, Timestamp::new(previous_timestamp), prefetch));
@@ -30,7 +31,12 @@ impl Book {
         outcomes
     }
 
-    fn end_chain(&mut self, event: &ChainEnd, previous_timestamp: Timestamp, prefetch: &Prefetch) -> ChainOutcome {
+    fn end_chain(
+        &mut self,
+        event: &ChainEnd,
+        previous_timestamp: Timestamp,
+        prefetch: &Prefetch,
+    ) -> ChainOutcome {
         let view = View { book: self, prefetch, overlay: None };
         let timestamp = Timestamp::new(previous_timestamp.get().saturating_add(1));
         if let Some(outcome) = precheck_chain_end(view, event, timestamp) {
@@ -38,8 +44,12 @@ impl Book {
         }
         let transfers = self.resolving_transfers(event);
         let count = u64::try_from(transfers.len()).unwrap_or(u64::MAX);
-        let outcomes =
-            run::<TransferBatch>(self, &transfers, Timestamp::new(previous_timestamp.get().saturating_add(count)), prefetch);
+        let outcomes = run::<TransferBatch>(
+            self,
+            &transfers,
+            Timestamp::new(previous_timestamp.get().saturating_add(count)),
+            prefetch,
+        );
         let failed = CreateTransferStatus::LinkedEventFailed;
         let decisive = outcomes.iter().find(|result| result.status != failed);
         let outcome = *decisive.expect("a chain has a transfer that was created or that caused it to fail");
@@ -70,13 +80,19 @@ impl Book {
         let last = pendings.len().saturating_sub(1);
         let flags = |index| if index == last { event.flags } else { event.flags.with(TransferFlags::LINKED) };
         let numbered = pendings.iter().enumerate().zip(0u128..);
-        numbered.map(|((index, chained), offset)| make_transfer(chained.transfer.id, offset, flags(index))).collect()
+        numbered
+            .map(|((index, chained), offset)| make_transfer(chained.transfer.id, offset, flags(index)))
+            .collect()
     }
 }
 
 /// Returns the outcome of an event if it can be determined without reading the chain: invalid flags, or an id
 /// that was already used.
-fn precheck_chain_end(view: View<'_>, event: &ChainEnd, timestamp: Timestamp) -> Option<Outcome<CreateTransferStatus>> {
+fn precheck_chain_end(
+    view: View<'_>,
+    event: &ChainEnd,
+    timestamp: Timestamp,
+) -> Option<Outcome<CreateTransferStatus>> {
     let flags = event.flags;
     if flags != TransferFlags::POST_PENDING_TRANSFER && flags != TransferFlags::VOID_PENDING_TRANSFER {
         return Some(reject(CreateTransferStatus::FlagsAreMutuallyExclusive, timestamp));

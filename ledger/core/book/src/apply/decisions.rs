@@ -1,7 +1,7 @@
 //! Applies credit decisions, the loans disbursed with them, and consent withdrawals to the book. Each is
 //! validated first, then written.
 
-use crate::agreement::command::{TIMESTAMPS_PER_OPERATION, TIMESTAMPS_PER_LOAN};
+use crate::agreement::command::{TIMESTAMPS_PER_LOAN, TIMESTAMPS_PER_OPERATION};
 use crate::agreement::lending::DecidedLoan;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::Originator;
@@ -26,14 +26,15 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Vec<Outcome<Status>> {
         let count = u64::try_from(loans.len()).unwrap_or(u64::MAX);
-        let mut timestamp = Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_LOAN)));
+        let mut timestamp =
+            Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_LOAN)));
         let mut outcomes = Vec::with_capacity(loans.len());
         for mut loan in loans {
             let decision_timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_OPERATION));
             timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_LOAN));
-            let decision_status = loan
-                .check_matches_decision()
-                .unwrap_or_else(|| self.record_decision(loan.account_id(), &loan.decision, decision_timestamp));
+            let decision_status = loan.check_matches_decision().unwrap_or_else(|| {
+                self.record_decision(loan.account_id(), &loan.decision, decision_timestamp)
+            });
             if decision_status == Status::Created {
                 self.record_agreement(&loan.recorded(), decision_timestamp);
             }
@@ -101,7 +102,12 @@ impl Book {
         self.behaviour() >= Behaviour::FOURTH && customer.is_some_and(|entry| !entry.record.shares_facts)
     }
 
-    pub(crate) fn withdraw_consent(&mut self, account: AccountId, consent: u128, timestamp: Timestamp) -> Status {
+    pub(crate) fn withdraw_consent(
+        &mut self,
+        account: AccountId,
+        consent: u128,
+        timestamp: Timestamp,
+    ) -> Status {
         if consent == 0 {
             return Status::IdMustNotBeZero;
         }
@@ -116,7 +122,10 @@ impl Book {
     /// Returns the business date, or the date of the timestamp if there is none yet, in days since
     /// 1970-01-01.
     fn day_of(&self, timestamp: Timestamp) -> i32 {
-        let day_of_timestamp = || i32::try_from(timestamp.get().checked_div(NANOSECONDS_PER_DAY).unwrap_or_default()).unwrap_or_default();
+        let day_of_timestamp = || {
+            i32::try_from(timestamp.get().checked_div(NANOSECONDS_PER_DAY).unwrap_or_default())
+                .unwrap_or_default()
+        };
         self.loans.business_date().map_or_else(day_of_timestamp, crate::quantity::BusinessDate::get)
     }
 }

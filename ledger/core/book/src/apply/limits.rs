@@ -9,7 +9,11 @@ use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::SetLimitStatus;
 
 impl Book {
-    pub(crate) fn set_limits(&mut self, events: &[LimitChange], last: Timestamp) -> Vec<Outcome<SetLimitStatus>> {
+    pub(crate) fn set_limits(
+        &mut self,
+        events: &[LimitChange],
+        last: Timestamp,
+    ) -> Vec<Outcome<SetLimitStatus>> {
         let preceding = u64::try_from(events.len()).unwrap_or(u64::MAX).saturating_sub(1);
         let first = last.get().saturating_sub(preceding);
         let mut outcomes = Vec::with_capacity(events.len());

@@ -14,8 +14,8 @@ mod deposits;
 mod limits;
 mod loans;
 mod purposes;
-mod receivables;
 mod quarantine;
+mod receivables;
 
 use crate::book::Book;
 use crate::command::{Command, Reply};
@@ -33,10 +33,19 @@ impl Book {
     /// Panics if the log violates its contract: the timestamp does not exceed the previous one, or there are
     /// more than [`EVENTS_MAX`](crate::EVENTS_MAX) events. Both are checked when commands enter the log.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
-        let timestamp_count = u64::try_from(command.stamp_count()).expect("a command's timestamp count fits in 64 bits");
-        let now = Timestamp::new(timestamp.get().checked_sub(timestamp_count).expect("a command's timestamp is at least its timestamp count"));
+        let timestamp_count =
+            u64::try_from(command.stamp_count()).expect("a command's timestamp count fits in 64 bits");
+        let now = Timestamp::new(
+            timestamp
+                .get()
+                .checked_sub(timestamp_count)
+                .expect("a command's timestamp is at least its timestamp count"),
+        );
         assert!(now >= self.clock, "timestamps increase from command to command");
-        assert!(command.event_count() <= command.event_count_max(), "a command's event count is within the log's limit");
+        assert!(
+            command.event_count() <= command.event_count_max(),
+            "a command's event count is within the log's limit"
+        );
         self.ended_pendings.clear();
         self.day_end_item = None;
         #[cfg(feature = "planted")]

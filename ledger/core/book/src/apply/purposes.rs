@@ -11,7 +11,7 @@ use crate::day_end_item::DayEndItem;
 use crate::loan::register::customer;
 use crate::prefetch::Prefetch;
 use crate::purpose::REST_CODE;
-use crate::purpose::register::{HOLDS_MAX, Held, RemainderPayment, AccountRestrictions};
+use crate::purpose::register::{AccountRestrictions, HOLDS_MAX, Held, RemainderPayment};
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
@@ -45,8 +45,11 @@ impl Book {
         let accepts_remainder = |account| {
             // An account that moved to another shard in a split is paid there.
             let local_slot = self.accounts.slot_of(account);
-            let remainder_slot = if resets_spending { self.accounts.any_slot_of(account) } else { local_slot };
-            account != account_id && remainder_slot.is_some_and(|remainder_slot| self.accounts.get(remainder_slot).ledger == ledger)
+            let remainder_slot =
+                if resets_spending { self.accounts.any_slot_of(account) } else { local_slot };
+            account != account_id
+                && remainder_slot
+                    .is_some_and(|remainder_slot| self.accounts.get(remainder_slot).ledger == ledger)
         };
         if !rule.rest_to.is_none_or(accepts_remainder) {
             return Status::RestAccountNotFound;
@@ -61,7 +64,12 @@ impl Book {
         let since = if resets_spending { self.tail.last_transfer_stamp() } else { Timestamp::ZERO };
         self.update_agreements(slot, |agreements| {
             let holds = core::mem::take(&mut agreements.holds);
-            *agreements = AccountRestrictions { rule: Some(rule.clone()), holds, since, ..AccountRestrictions::default() };
+            *agreements = AccountRestrictions {
+                rule: Some(rule.clone()),
+                holds,
+                since,
+                ..AccountRestrictions::default()
+            };
         });
         Status::Created
     }
@@ -91,7 +99,9 @@ impl Book {
             Some(held) if held.amount != amount => return Status::ExistsWithDifferentAmount,
             Some(held) if held.released_by != released_by => return Status::ExistsWithDifferentParties,
             Some(_) => return Status::Exists,
-            None if existing_holds.is_some_and(|holds| holds.len() >= HOLDS_MAX) => return Status::TooManyHolds,
+            None if existing_holds.is_some_and(|holds| holds.len() >= HOLDS_MAX) => {
+                return Status::TooManyHolds;
+            }
             None => {}
         }
         self.update_agreements(slot, |agreements| {
@@ -163,7 +173,11 @@ impl Book {
     }
 
     /// Updates an account's agreements and sets the flag that makes payment planning check them.
-    pub(crate) fn update_agreements(&mut self, slot: AccountSlot, change: impl FnOnce(&mut AccountRestrictions)) {
+    pub(crate) fn update_agreements(
+        &mut self,
+        slot: AccountSlot,
+        change: impl FnOnce(&mut AccountRestrictions),
+    ) {
         let has_agreements = self.purposes.change(slot, change) || self.deposits.is_dormant(slot);
         let account = self.accounts.get_mut(slot);
         let has_agreements = has_agreements || self.purposes.customers.whose(account.id).is_some();

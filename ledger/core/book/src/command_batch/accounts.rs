@@ -5,7 +5,7 @@ use super::{Batch, EventPosition, Timestamps};
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
 use crate::outcome::Outcome;
-use crate::plan::{AccountRequest, AccountPlan, Overlay, View, reject};
+use crate::plan::{AccountPlan, AccountRequest, Overlay, View, reject};
 use crate::quantity::Timestamp;
 use crate::status::CreateAccountStatus as Status;
 

@@ -160,7 +160,8 @@ fn run_chain<B: Batch>(
         Ok(plans) => results.extend(plans.iter().map(|plan| B::post(book, plan))),
         Err(failure) => {
             B::record_rejection(book, &events[failure.index], failure.rejected.status);
-            let outcomes = (start.index..chain.end).map(|index| failure.outcome_of::<B>(index, start, &chain));
+            let outcomes =
+                (start.index..chain.end).map(|index| failure.outcome_of::<B>(index, start, &chain));
             results.extend(outcomes.map(B::rejected));
         }
     }
@@ -232,7 +233,11 @@ fn plan_chain<B: Batch>(
                 plans.push(plan);
             }
             Err(rejected) => {
-                return Err(ChainFailure { index, rejected, planned: plans.iter().map(B::timestamp).collect() });
+                return Err(ChainFailure {
+                    index,
+                    rejected,
+                    planned: plans.iter().map(B::timestamp).collect(),
+                });
             }
         }
     }

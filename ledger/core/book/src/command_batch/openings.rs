@@ -7,7 +7,7 @@ use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::opening::{AccountOpening, next_timestamp};
 use crate::outcome::{OpeningStatus, Outcome};
-use crate::plan::{AccountRequest, AccountPlan, Overlay, TransferRequest, TransferPlan, View, reject};
+use crate::plan::{AccountPlan, AccountRequest, Overlay, TransferPlan, TransferRequest, View, reject};
 use crate::quantity::Timestamp;
 use crate::status::{CreateAccountStatus, CreateTransferStatus};
 
@@ -49,9 +49,10 @@ impl Batch for OpeningBatch {
             return Err(reject(account_only(status), timestamp));
         }
         let request = AccountRequest { account: &event.account, opening: Some(event), timestamp };
-        let account = view
-            .plan_account(request)
-            .map_err(|rejection| Outcome { timestamp: rejection.timestamp, status: account_only(rejection.status) })?;
+        let account = view.plan_account(request).map_err(|rejection| Outcome {
+            timestamp: rejection.timestamp,
+            status: account_only(rejection.status),
+        })?;
         if !event.has_balance() {
             return Ok(OpeningPlan { account, transfer: None });
         }
@@ -74,7 +75,10 @@ impl Batch for OpeningBatch {
         if let Some(transfer) = &plan.transfer {
             book.post_for_client(transfer);
         }
-        Outcome { timestamp: plan.account.account.timestamp, status: account_only(CreateAccountStatus::Created) }
+        Outcome {
+            timestamp: plan.account.account.timestamp,
+            status: account_only(CreateAccountStatus::Created),
+        }
     }
 
     fn record_rejection(book: &mut Book, event: &AccountOpening, status: OpeningStatus) {
@@ -99,8 +103,10 @@ fn plan_balance(
     let mut overlay = view.overlay.cloned().unwrap_or_default();
     overlay.open(view.book, &account);
     let view = View { overlay: Some(&overlay), ..view };
-    let (timestamp_after, chain, originator) = (next_timestamp(timestamp), Timestamp::ZERO, Originator::Client);
-    let request = TransferRequest { transfer: &transfer, timestamp: timestamp_after, chain, initiator: originator };
+    let (timestamp_after, chain, originator) =
+        (next_timestamp(timestamp), Timestamp::ZERO, Originator::Client);
+    let request =
+        TransferRequest { transfer: &transfer, timestamp: timestamp_after, chain, initiator: originator };
     match view.plan_in_command(request, (&[], 0)) {
         Ok(plan) => Ok(OpeningPlan { transfer: Some(plan), account }),
         Err(rejection) => {

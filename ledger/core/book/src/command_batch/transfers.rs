@@ -7,7 +7,7 @@ use crate::book::Book;
 use crate::clearing::is_leg;
 use crate::look_ahead::{GROUP, look_ahead, look_ahead_for_decisions};
 use crate::outcome::{Outcome, Receipt};
-use crate::plan::{Overlay, TransferRequest, TransferPlan, View, reject};
+use crate::plan::{Overlay, TransferPlan, TransferRequest, View, reject};
 use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -37,7 +37,10 @@ fn plan(
     if let Some(status) = origin.check(position.timestamps, &ENVELOPE) {
         return Err(reject(status, timestamp));
     }
-    view.plan_in_command(TransferRequest { transfer, timestamp, chain: position.chain, initiator: originator }, (events, position.index))
+    view.plan_in_command(
+        TransferRequest { transfer, timestamp, chain: position.chain, initiator: originator },
+        (events, position.index),
+    )
 }
 
 /// See [`Batch`].

@@ -209,7 +209,13 @@ impl Decisions {
         let model = self.model_indices.get(&model_key).copied().unwrap_or_else(|| {
             let position = to_u32(self.models.len());
             let (hash, ledger) = model_key;
-            self.models.push(RegisteredModel { hash, ledger, scale: decision.scale, approvals: 0, approved: 0 });
+            self.models.push(RegisteredModel {
+                hash,
+                ledger,
+                scale: decision.scale,
+                approvals: 0,
+                approved: 0,
+            });
             self.model_indices.insert(model_key, position);
             position
         });
@@ -300,7 +306,8 @@ impl Decisions {
     /// # Errors
     /// Returns an error message if the bytes and the table are inconsistent.
     pub(crate) fn restore(bytes: &[u8], records: DecisionTable) -> Result<Self, String> {
-        Self::read(bytes, records).ok_or_else(|| "the decisions in the checkpoint are corrupt or inconsistent".to_owned())
+        Self::read(bytes, records)
+            .ok_or_else(|| "the decisions in the checkpoint are corrupt or inconsistent".to_owned())
     }
 
     fn read(bytes: &[u8], records: DecisionTable) -> Option<Self> {
@@ -347,9 +354,14 @@ impl Decisions {
 }
 
 /// Returns whether a decision fits its sandbox, given the model's earlier approvals.
-pub(crate) fn fits_sandbox(registered: Option<&RegisteredModel>, decision: &CreditDecision, today: i32) -> bool {
+pub(crate) fn fits_sandbox(
+    registered: Option<&RegisteredModel>,
+    decision: &CreditDecision,
+    today: i32,
+) -> bool {
     let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { return true };
-    let (approvals, approved) = registered.map_or((0, 0), |registered| (registered.approvals, registered.approved));
+    let (approvals, approved) =
+        registered.map_or((0, 0), |registered| (registered.approvals, registered.approved));
     let amount: Amount = decision.approved();
     approvals < u64::from(sandbox.approvals)
         && approved.checked_add(amount.get()).is_some_and(|sum| sum <= sandbox.amount.get())

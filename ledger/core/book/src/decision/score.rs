@@ -45,7 +45,11 @@ impl FromStr for Score {
         let (is_negative, digits) = text.strip_prefix('-').map_or((false, text), |digits| (true, digits));
         let (integer_part, fraction) = digits.split_once('.').unwrap_or((digits, ""));
         let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-        if integer_part.is_empty() || fraction.len() > DECIMALS || !is_number(integer_part) || !is_number(fraction) {
+        if integer_part.is_empty()
+            || fraction.len() > DECIMALS
+            || !is_number(integer_part)
+            || !is_number(fraction)
+        {
             return Err(());
         }
         let units: i64 = format!("{integer_part}{fraction:0<DECIMALS$}").parse().map_err(|_| ())?;
@@ -103,7 +107,8 @@ impl ScoreScale {
     /// Returns the inclusive lower bound and the exclusive upper bound of a band.
     pub fn ends(self, band: i64) -> (Option<Score>, Option<Score>) {
         let Some(width) = self.width() else {
-            let end = |index: i64| PROBABILITY_BAND_BOUNDS.get(usize::try_from(index).ok()?).copied().map(Score);
+            let end =
+                |index: i64| PROBABILITY_BAND_BOUNDS.get(usize::try_from(index).ok()?).copied().map(Score);
             return (band.checked_sub(1).and_then(end), end(band));
         };
         let end = |index: i64| index.checked_mul(width).map(Score);

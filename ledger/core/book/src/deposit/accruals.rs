@@ -160,9 +160,11 @@ impl Deposits {
     /// Requeues the deposits whose introductory period has ended by `today`.
     pub(crate) fn end_introductory_rates(&mut self, today: Day) {
         let is_expired = |(group, opened_on): &AccrualKey| {
-            *opened_on != STANDARD_RATES && !self.accrual_product(*group).terms.has_first_rates(day(*opened_on), today)
+            *opened_on != STANDARD_RATES
+                && !self.accrual_product(*group).terms.has_first_rates(day(*opened_on), today)
         };
-        let expired: Vec<AccrualKey> = self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
+        let expired: Vec<AccrualKey> =
+            self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
         for key in expired {
             for index in self.accruals.groups.remove(&key).map(|totals| totals.members).unwrap_or_default() {
                 let is_member = self.accruals.is_included(index) && self.record(index).opened_on == key.1;

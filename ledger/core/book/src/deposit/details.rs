@@ -64,7 +64,12 @@ impl DepositDetails {
     }
 
     /// Sets a future value date for a transfer. With `None`, the transfer takes value from today.
-    pub(crate) fn set_future_value_date(&mut self, index: u32, transfer: u128, future_value: Option<(Day, i128)>) {
+    pub(crate) fn set_future_value_date(
+        &mut self,
+        index: u32,
+        transfer: u128,
+        future_value: Option<(Day, i128)>,
+    ) {
         if let Some((on, _)) = self.future_valued.remove(&(index, transfer)) {
             self.due.remove(&(on, index, transfer));
         }
@@ -96,7 +101,8 @@ impl DepositDetails {
     }
 
     fn prune_payments(&mut self, index: u32, before: i32) {
-        while let Some(month) = self.payment_counts.range((index, i32::MIN)..(index, before)).next().map(|(month, _)| *month)
+        while let Some(month) =
+            self.payment_counts.range((index, i32::MIN)..(index, before)).next().map(|(month, _)| *month)
         {
             self.payment_counts.remove(&month);
         }
@@ -234,7 +240,11 @@ impl DepositDetails {
         }
         for _ in 0..reader.u32()? {
             let (index, transfer) = (reader.u32()?, reader.u128()?);
-            details.set_future_value_date(index, transfer, Some((reader.day()?, reader.u128()?.cast_signed())));
+            details.set_future_value_date(
+                index,
+                transfer,
+                Some((reader.day()?, reader.u128()?.cast_signed())),
+            );
         }
         for _ in 0..reader.u32()? {
             let (index, month) = (reader.u32()?, reader.u32()?.cast_signed());
@@ -251,7 +261,8 @@ impl DepositDetails {
     pub(crate) fn has_valid_indices(&self, deposits: usize) -> bool {
         let per_transfer = self.future_valued.keys().chain(self.reversals.keys()).map(|(index, _)| index);
         let per_deposit = self.penalties.keys().chain(self.overdrawn.keys());
-        let indices = per_deposit.chain(per_transfer).chain(self.payment_counts.keys().map(|(index, _)| index));
+        let indices =
+            per_deposit.chain(per_transfer).chain(self.payment_counts.keys().map(|(index, _)| index));
         indices.copied().all(|index| usize::try_from(index).is_ok_and(|index| index < deposits))
     }
 }

@@ -26,7 +26,8 @@ impl Deposits {
     pub(crate) fn would_be_dormant_on(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
         let product = self.version(record.version);
-        let can_become_dormant = product.dormant_after > 0 && product.terms.term.is_none() && record.is_open();
+        let can_become_dormant =
+            product.dormant_after > 0 && product.terms.term.is_none() && record.is_open();
         let last_activity_on = day(record.last_activity_on.max(record.opened_on));
         last_activity_on.plus_months(i32::from(product.dormant_after)).filter(|_| can_become_dormant)
     }

@@ -18,12 +18,12 @@
 mod accruals;
 mod details;
 mod dormant;
-mod up_to_date_cache;
 pub(crate) mod paid_interest;
 mod payments;
 pub mod product;
 pub mod register;
 pub mod sweep;
+mod up_to_date_cache;
 pub(crate) mod value_days;
 pub mod view;
 

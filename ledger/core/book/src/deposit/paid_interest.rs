@@ -217,7 +217,8 @@ impl PaidInterest {
 
     /// Returns the state after a payment is reversed today, as if it had never been made.
     pub(crate) fn reverse(&self, balance: i128, payment: u128, reversal: TakenBack) -> Self {
-        let net_movement = vec![(self.on, reversal.amount), (reversal.paid_on, reversal.amount.saturating_neg())];
+        let net_movement =
+            vec![(self.on, reversal.amount), (reversal.paid_on, reversal.amount.saturating_neg())];
         let mut reversals = self.reversals.clone();
         reversals.push((payment, reversal));
         self.corrected(balance, &ValueDateChange { net_movement, reversals }, &[]).0
@@ -242,7 +243,8 @@ impl PaidInterest {
         };
         let reversal = reversals[position].1;
         if to <= today {
-            let (paid_on, back_on) = if is_reversal { (reversal.paid_on, to) } else { (to, reversal.back_on) };
+            let (paid_on, back_on) =
+                if is_reversal { (reversal.paid_on, to) } else { (to, reversal.back_on) };
             reversals[position].1 = TakenBack { paid_on, back_on, ..reversal };
             return ValueDateChange { net_movement: Vec::new(), reversals };
         }
@@ -304,7 +306,11 @@ impl Deposits {
     }
 
     /// Updates a deposit's state if it is tracked.
-    pub(crate) fn update_paid_interest(&mut self, index: u32, change: impl FnOnce(&mut PaidInterest)) -> bool {
+    pub(crate) fn update_paid_interest(
+        &mut self,
+        index: u32,
+        change: impl FnOnce(&mut PaidInterest),
+    ) -> bool {
         let Some(mut paid) = self.paid_interest(index) else { return false };
         change(&mut paid);
         self.store_paid_interest(index, &paid);
@@ -417,7 +423,10 @@ mod tests {
         // higher, and 200 more of it earned no interest.
         let change = paid.revalued((7, true), 300, (day(75), day(70)), day(80));
         let (corrected, extra_earning) = paid.corrected(10_150, &change, &[]);
-        assert_eq!([69, 70, 72, 74, 75].map(|on| amount_on(&extra_earning, day(on))), [0, -200, -150, -150, 0]);
+        assert_eq!(
+            [69, 70, 72, 74, 75].map(|on| amount_on(&extra_earning, day(on))),
+            [0, -200, -150, -150, 0]
+        );
         assert_eq!(corrected.idle(10_150), 150);
         // A future-valued reversal does not undo the payment yet.
         let change = corrected.revalued((7, true), 300, (day(70), day(90)), day(80));

@@ -56,7 +56,8 @@ impl Deposits {
 
     /// Counts an outgoing payment from a deposit.
     pub(crate) fn count_payment(&mut self, index: u32, today: Day) {
-        let (free, current_month, since) = (self.free_payments(index), month(today), self.first_refundable_month(index, today));
+        let (free, current_month, since) =
+            (self.free_payments(index), month(today), self.first_refundable_month(index, today));
         let (last, before) = self.record(index).last_paid();
         let mut count = 1;
         if last == month_code(current_month) {
@@ -75,7 +76,9 @@ impl Deposits {
     /// Removes a reversed payment made on `paid_on` from the counts.
     pub(crate) fn uncount_payment(&mut self, index: u32, paid_on: Day, today: Day) {
         let (free, payment_month) = (self.free_payments(index), month(paid_on));
-        if payment_month < self.first_refundable_month(index, today) || paid_on < day(self.record(index).opened_on) {
+        if payment_month < self.first_refundable_month(index, today)
+            || paid_on < day(self.record(index).opened_on)
+        {
             return;
         }
         let (last, mut count) = self.record(index).last_paid();

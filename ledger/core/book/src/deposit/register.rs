@@ -7,10 +7,10 @@
 
 use super::accruals::Accruals;
 use super::details::DepositDetails;
-use super::up_to_date_cache::UpToDateCache;
 use super::paid_interest::PaidInterest;
 use super::product::DepositProduct;
 use super::sweep::Sweeps;
+use super::up_to_date_cache::UpToDateCache;
 use super::value_days::{PackedTable, ValueDays};
 use crate::account::Account;
 use crate::codec::{Reader, Writer};
@@ -160,7 +160,11 @@ impl Deposits {
     pub(crate) fn version_number(&self, position: u32) -> u32 {
         let id = self.version(position).id;
         to_u32(
-            self.versions.iter().take(to_usize(position).saturating_add(1)).filter(|other| other.id == id).count(),
+            self.versions
+                .iter()
+                .take(to_usize(position).saturating_add(1))
+                .filter(|other| other.id == id)
+                .count(),
         )
     }
 
@@ -204,8 +208,13 @@ impl Deposits {
     /// Marks a record as up to date if further payments on `today` would not change it.
     pub(crate) fn mark_up_to_date(&mut self, index: u32, today: Day) {
         let record = self.record(index);
-        let is_current = record.since >= today.number() && record.last_activity_on == today.number() && record.idle <= 0;
-        if is_current && !self.tracks_paid_interest(index) && !self.is_term(index) && !self.charges_for_payments(index) {
+        let is_current =
+            record.since >= today.number() && record.last_activity_on == today.number() && record.idle <= 0;
+        if is_current
+            && !self.tracks_paid_interest(index)
+            && !self.is_term(index)
+            && !self.charges_for_payments(index)
+        {
             self.up_to_date.insert(record.account, today);
         }
     }
@@ -261,7 +270,10 @@ impl Deposits {
     /// Returns the first day at the start of which a sweep, a posting or a dormancy check is due.
     pub(crate) fn first_wake(&self) -> Option<Day> {
         let first = |of: &BTreeSet<(i32, u32)>| of.first().map(|(on, _)| day(*on));
-        [first(&self.wakes), first(&self.dormancy_checks), self.sweeps.next_check_on()].into_iter().flatten().min()
+        [first(&self.wakes), first(&self.dormancy_checks), self.sweeps.next_check_on()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Takes the first deposit whose dormancy check is due by the given day. It is not checked again until
@@ -379,7 +391,9 @@ impl Deposits {
 
     /// Returns the specified value dates of all deposits, each with its deposit index.
     pub(crate) fn all_value_dates(&self) -> impl Iterator<Item = (u32, TransferId, Day)> {
-        self.specified_value_date.iter().map(|((index, transfer), on)| (*index, TransferId::new(*transfer), day(*on)))
+        self.specified_value_date
+            .iter()
+            .map(|((index, transfer), on)| (*index, TransferId::new(*transfer), day(*on)))
     }
 
     pub(crate) fn set_value_date(&mut self, index: u32, transfer: TransferId, on: Day) {
@@ -452,8 +466,9 @@ impl Deposits {
     pub(crate) fn prune_steps_before(&mut self, index: u32, from: Day) {
         while let Some(first) = self.record(index).first_step.checked_sub(1) {
             let next = self.steps.get(to_usize(first)).next;
-            let ends =
-                next.checked_sub(1).map_or(self.record(index).since, |next| self.steps.get(to_usize(next)).on);
+            let ends = next
+                .checked_sub(1)
+                .map_or(self.record(index).since, |next| self.steps.get(to_usize(next)).on);
             if ends > from.number() {
                 return;
             }
@@ -576,8 +591,9 @@ impl Deposits {
             }
         }
         let deposits = self.records.len();
-        let fits =
-            self.sweeps.indexes_in_bounds(deposits) && self.details.has_valid_indices(deposits) && self.value_days.indexes_in_bounds(deposits);
+        let fits = self.sweeps.indexes_in_bounds(deposits)
+            && self.details.has_valid_indices(deposits)
+            && self.value_days.indexes_in_bounds(deposits);
         fits.then_some(())
     }
 
@@ -608,7 +624,9 @@ impl Deposits {
                 let (group, posted) = (reader.u32()?, (reader.u128()?, reader.u128()?));
                 deposits.accruals.posted.insert(group, (posted.0.cast_signed(), posted.1.cast_signed()));
             }
-            if !deposits.records.restore_len(to_usize(records)) || !deposits.steps.restore_len(to_usize(steps)) {
+            if !deposits.records.restore_len(to_usize(records))
+                || !deposits.steps.restore_len(to_usize(steps))
+            {
                 return None;
             }
         }

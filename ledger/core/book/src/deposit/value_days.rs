@@ -106,7 +106,8 @@ fn unpack(mut bytes: &[u8]) -> Option<Vec<ValueDay>> {
     while !bytes.is_empty() {
         let header = read_varint(&mut bytes)?;
         previous = previous.wrapping_add(u32::try_from(header >> 2).ok()?.cast_signed());
-        let mut amount = |bit: u128| if header & bit == 0 { Some(0) } else { read_varint(&mut bytes).map(zigzag_decode) };
+        let mut amount =
+            |bit: u128| if header & bit == 0 { Some(0) } else { read_varint(&mut bytes).map(zigzag_decode) };
         let (moved, posted) = (amount(1)?, amount(2)?);
         days.push(ValueDay { on: Day::from_number(previous)?, net_movement: moved, posted });
     }

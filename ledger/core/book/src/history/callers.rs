@@ -3,7 +3,7 @@
 
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::callers::{Callers, RecordedCallers, NAME_MAX, CALLER_RECORD_INTERVAL, caller_before};
+use crate::callers::{CALLER_RECORD_INTERVAL, Callers, NAME_MAX, RecordedCallers, caller_before};
 use crate::non_money::CALLER_CODE;
 use crate::quantity::{RecordNumber, Timestamp};
 
@@ -48,7 +48,8 @@ impl Book {
             let distance = self.tail.next_number().get().saturating_sub(told.told_at.get());
             // If no caller was ever named, there is nothing to search for. Earlier behaviour versions never
             // repeated the record for an anonymous caller.
-            let is_anonymous = current_caller.is_empty() && (told.told_at == since || self.behaviour() < Behaviour::FIFTH);
+            let is_anonymous =
+                current_caller.is_empty() && (told.told_at == since || self.behaviour() < Behaviour::FIFTH);
             if distance < CALLER_RECORD_INTERVAL || is_anonymous {
                 return;
             }

@@ -59,7 +59,12 @@ impl Book {
     }
 
     /// Records an accepted loan event.
-    pub(crate) fn record_loan_event(&mut self, order: &LoanOrder, product_id: ProductId, timestamp: Timestamp) {
+    pub(crate) fn record_loan_event(
+        &mut self,
+        order: &LoanOrder,
+        product_id: ProductId,
+        timestamp: Timestamp,
+    ) {
         let ledger = self.loans.product(product_id).map(|product| product.ledger);
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(EVENT_CODE.saturating_add(order.act.number())),

@@ -66,13 +66,16 @@ impl Loans {
             }
             let stored = &shelf.accruals;
             if (&earning.lines, earning.recognised_early) != (&stored.lines, stored.recognised_early) {
-                errors.push(format!("product {id}: unbilled interest of its loans does not match its totals"));
+                errors
+                    .push(format!("product {id}: unbilled interest of its loans does not match its totals"));
             }
             sum[Role::InterestAccrued] += stored.posted + stored.posted_for_moved_loans;
             sum[Role::InterestIncome] -= stored.posted + stored.posted_for_moved_loans;
             for role in Role::ALL {
                 let control_balance = balance(accounts, *id, *role);
-                if sum[*role] != shelf.posted[*role] || control_balance != Some(sum[*role] + shelf.settled[*role]) {
+                if sum[*role] != shelf.posted[*role]
+                    || control_balance != Some(sum[*role] + shelf.settled[*role])
+                {
                     let name = role.name();
                     errors.push(format!(
                         "product {id}: loans total {:?} in {name}, but the control account holds \
@@ -176,7 +179,12 @@ impl Loans {
             return Some(format!("loan {}: posted position does not match its events", loan.id));
         }
         let accrual_matches = outlook.is_ok_and(|outlook| same_accrual(&outlook.unbilled, &unbilled, as_of));
-        let message = || format!("loan {}: interest accrued according to its events does not match its product's totals", loan.id);
+        let message = || {
+            format!(
+                "loan {}: interest accrued according to its events does not match its product's totals",
+                loan.id
+            )
+        };
         (!accrual_matches).then(message)
     }
 }

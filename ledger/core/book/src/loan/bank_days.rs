@@ -125,7 +125,7 @@ impl BankDays {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{explicit_value_date as stated_value_day};
+pub use self::explicit_value_date as stated_value_day;
 
 #[cfg(test)]
 mod tests {
@@ -145,7 +145,11 @@ mod tests {
         let now = Timestamp::new(1_000);
         assert_eq!(days.close_of(day("2026-03-02"), now), Some(Timestamp::new(250)));
         assert_eq!(days.close_of(day("2026-03-03"), now), Some(Timestamp::new(400)));
-        assert_eq!(days.close_of(day("2026-03-05"), now), Some(Timestamp::new(400)), "closed in a single day-end");
+        assert_eq!(
+            days.close_of(day("2026-03-05"), now),
+            Some(Timestamp::new(400)),
+            "closed in a single day-end"
+        );
         assert_eq!(days.close_of(day("2026-03-06"), now), None, "today is open");
         assert_eq!(days.close_of(day("2026-03-01"), now), Some(Timestamp::new(100)), "before the first day");
         for (timestamp, on) in

@@ -270,7 +270,9 @@ impl Reader<'_> {
                 in_advance: self.optional(Self::in_advance)?,
             },
             4 => LoanAction::Prepay { account_id: self.account()?, amount: self.amount()? },
-            5 => LoanAction::Charge { kind: self.charge_kind()?, amount: self.amount()?, due_on: self.date()? },
+            5 => {
+                LoanAction::Charge { kind: self.charge_kind()?, amount: self.amount()?, due_on: self.date()? }
+            }
             6 => LoanAction::Waive {
                 event_id: self.u128()?,
                 forgive: self.optional(|reader| Some((reader.charge_kind()?, reader.amount()?)))?,

@@ -22,7 +22,8 @@ const KIND_DAY_END: u8 = 3;
 /// Timestamps reserved for a product: one per control account.
 const TIMESTAMPS_PER_PRODUCT: usize = 32;
 
-const _: () = assert!(super::control::ROLES <= TIMESTAMPS_PER_PRODUCT, "each control account has its own timestamp");
+const _: () =
+    assert!(super::control::ROLES <= TIMESTAMPS_PER_PRODUCT, "each control account has its own timestamp");
 
 /// Timestamps reserved for a loan event: one per transfer that it can produce.
 pub const TIMESTAMPS_PER_EVENT: u64 = 32;
@@ -164,7 +165,8 @@ impl<'a> Orders<'a> {
     pub(crate) fn of(body: &'a [u8]) -> Option<Self> {
         let mut reader = Reader::new(body);
         let (kind, remaining) = (reader.u8()?, reader.u32()?);
-        (kind == KIND_ORDERS && usize::try_from(remaining).ok()? <= ORDERS_MAX).then_some(Self { reader, remaining })
+        (kind == KIND_ORDERS && usize::try_from(remaining).ok()? <= ORDERS_MAX)
+            .then_some(Self { reader, remaining })
     }
 
     /// Returns the number of remaining events.
@@ -204,4 +206,4 @@ impl Iterator for Orders<'_> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT};
+pub use self::TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT;

@@ -234,8 +234,12 @@ const ROLE_PAIRS: [(Role, Role); 2] =
     [(Role::InterestIncome, Role::InterestAccrued), (Role::ProvisionExpense, Role::Provision)];
 
 /// From behaviour version 5, also income against suspense, when it is suspended or released.
-const ROLE_PAIRS_V5: [(Role, Role); 4] =
-    [ROLE_PAIRS[0], ROLE_PAIRS[1], (Role::InterestIncome, Role::Suspense), (Role::PenaltyIncome, Role::Suspense)];
+const ROLE_PAIRS_V5: [(Role, Role); 4] = [
+    ROLE_PAIRS[0],
+    ROLE_PAIRS[1],
+    (Role::InterestIncome, Role::Suspense),
+    (Role::PenaltyIncome, Role::Suspense),
+];
 
 /// Writes the transfers that effect a change, deterministically, so that every replica posts equal changes
 /// identically. Paired roles get their own transfers, preceded by the remainder as matched by
@@ -331,7 +335,10 @@ mod tests {
         for (index, role) in Role::ALL.iter().enumerate() {
             assert_eq!(usize::from(role.number()), index);
             for product in [1, 7, u128::MAX - 1] {
-                assert_eq!(control_product_bits(control_account(product, *role)), Some(product_bits(product)));
+                assert_eq!(
+                    control_product_bits(control_account(product, *role)),
+                    Some(product_bits(product))
+                );
             }
         }
     }

@@ -20,13 +20,16 @@ const EVENT_TIMESTAMPS: usize = 32;
 
 const _: () = assert!(TIMESTAMPS_PER_EVENT == 32, "the two constants must be equal");
 
-const _: () = assert!(2 * EVENT_TIMESTAMPS + ROLES <= TIMESTAMPS_PER_UNIT, "a loan's timestamps must fit in one unit");
+const _: () =
+    assert!(2 * EVENT_TIMESTAMPS + ROLES <= TIMESTAMPS_PER_UNIT, "a loan's timestamps must fit in one unit");
 
 /// Number of product accruals, at one timestamp each, that use as much of a chunk as one loan.
 pub(crate) const PRODUCTS_PER_UNIT: usize = 64;
 
-const _: () =
-    assert!(2 * PRODUCTS_PER_UNIT <= TIMESTAMPS_PER_UNIT, "a partial unit is not counted, so it needs spare timestamps");
+const _: () = assert!(
+    2 * PRODUCTS_PER_UNIT <= TIMESTAMPS_PER_UNIT,
+    "a partial unit is not counted, so it needs spare timestamps"
+);
 
 /// Number of timestamps reserved for a chunk: those of its units, plus the last day's accruals, which may
 /// exceed the budget.
@@ -51,4 +54,4 @@ pub struct DayEndReply {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{TIMESTAMPS_PER_CHUNK as STAMPS_PER_CHUNK};
+pub use self::TIMESTAMPS_PER_CHUNK as STAMPS_PER_CHUNK;

@@ -39,7 +39,10 @@ impl FeeRule {
     pub fn of(&self, base: Money, rounding: &Rounding) -> Money {
         let percent = accrual::ratio(self.percent.numerator(), self.percent.denominator());
         let share = accrual::exact(base.or_zero()) * percent / accrual::ratio(100, 1);
-        let rounded = rounding.mode.round(&share, rounding.to).expect("a percentage of a bounded amount does not overflow");
+        let rounded = rounding
+            .mode
+            .round(&share, rounding.to)
+            .expect("a percentage of a bounded amount does not overflow");
         self.amount + super::lifecycle::from_terms(rounded)
     }
 }
@@ -66,6 +69,10 @@ mod tests {
         assert_eq!(rule.of(Money::new(1_000_100), &Rounding::BANKERS), Money::new(100 + 5_000));
         assert_eq!(rule.of(Money::new(1_000_300), &Rounding::BANKERS), Money::new(100 + 5_002));
         let fees = Fees { disbursement: Some(rule), ..Fees::default() };
-        assert_eq!(fees.of_draw(Money::new(50), &Rounding::BANKERS), Money::new(50), "the fee is capped at the amount drawn");
+        assert_eq!(
+            fees.of_draw(Money::new(50), &Rounding::BANKERS),
+            Money::new(50),
+            "the fee is capped at the amount drawn"
+        );
     }
 }

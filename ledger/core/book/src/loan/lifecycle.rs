@@ -279,7 +279,8 @@ impl<'a> LoanLifecycle<'a> {
     /// Checks that the loan can still be drawn. A charge-off, write-off or sale dated before a draw is
     /// rejected.
     fn check_drawable(&self) -> Result<(), LoanStatus> {
-        let is_derecognised = self.charged_off.is_some() || self.written_off_on.is_some() || self.sold.is_some();
+        let is_derecognised =
+            self.charged_off.is_some() || self.written_off_on.is_some() || self.sold.is_some();
         if is_derecognised { Err(LoanStatus::EventMustNotPrecedeDisbursement) } else { Ok(()) }
     }
 
@@ -391,7 +392,10 @@ impl<'a> LoanLifecycle<'a> {
             };
             let row = self.rows.iter_mut().rev().find(|row| is_down_payment_row(row));
             let paid = row.map_or(Money::ZERO, |row| row.pay(Component::Principal, withheld.principal, on));
-            assert!(paid == withheld.principal, "the withheld down payment must match the draw's down payment row");
+            assert!(
+                paid == withheld.principal,
+                "the withheld down payment must match the draw's down payment row"
+            );
             self.movements.push((on, paid));
         }
         if fee.is_positive() {
@@ -601,4 +605,4 @@ pub(super) fn to_terms(money: Money) -> fen_terms::Money {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{LoanLifecycle as Life};
+pub use self::LoanLifecycle as Life;

@@ -4,7 +4,8 @@ use super::bank_days::BankDays;
 use super::compact::{CompactState, CompactTerms};
 use super::contract::Contract;
 use super::control::{
-    ControlSlots, Position, ROLES, Role, control_account, control_product_bits, product_bits, counterparty_control,
+    ControlSlots, Position, ROLES, Role, control_account, control_product_bits, counterparty_control,
+    product_bits,
 };
 use super::event::{Event, EventId, EventKind};
 use super::lifecycle::LoanLifecycle;
@@ -353,7 +354,12 @@ impl Loans {
     }
 
     /// Evaluates a loan as of a date with the given events, under the current behaviour version.
-    pub(crate) fn evaluate(&self, loan: &Loan, events: &[Event], as_of: Day) -> Result<LoanEvaluation, LoanStatus> {
+    pub(crate) fn evaluate(
+        &self,
+        loan: &Loan,
+        events: &[Event],
+        as_of: Day,
+    ) -> Result<LoanEvaluation, LoanStatus> {
         Self::evaluate_with(loan, self.product_of(loan), events, as_of, self.behaviour)
     }
 
@@ -386,7 +392,10 @@ impl Loans {
         as_of: Day,
         behaviour: Behaviour,
     ) -> Result<LoanEvaluation, LoanStatus> {
-        let state_of = LoanLifecycle { posting_behaviour: behaviour, ..LoanLifecycle::fold(&loan.contract, events, as_of)? };
+        let state_of = LoanLifecycle {
+            posting_behaviour: behaviour,
+            ..LoanLifecycle::fold(&loan.contract, events, as_of)?
+        };
         let is_derecognised = state_of.charged_off.is_some() || state_of.sold.is_some();
         let ordinary = if loan.line.is_none() { CompactTerms::of(&loan.contract, product) } else { None };
         Ok(LoanEvaluation {
@@ -432,11 +441,16 @@ impl Loans {
     /// could claim before.
     pub(crate) fn subsidy_room(&self, loan: &Loan, product: &Product, on: Day) -> Result<Money, LoanStatus> {
         let allowance = loan.contract.subsidy_room;
-        let Some(cap) = product.subsidy.and_then(|subsidy| subsidy.borrower_max) else { return Ok(allowance) };
+        let Some(cap) = product.subsidy.and_then(|subsidy| subsidy.borrower_max) else {
+            return Ok(allowance);
+        };
         let mut unbounded = loan.contract.clone();
         unbounded.subsidy_room = Money::from_minor(super::money::MONEY_MAX);
-        let planned =
-            LoanLifecycle::fold(&unbounded, &loan.events, on)?.rows.iter().map(|row| row.subsidised).sum::<Money>();
+        let planned = LoanLifecycle::fold(&unbounded, &loan.events, on)?
+            .rows
+            .iter()
+            .map(|row| row.subsidised)
+            .sum::<Money>();
         Ok(planned.min(self.subsidy_available(loan, cap)).max(allowance))
     }
 
@@ -456,15 +470,22 @@ impl Loans {
     /// Creates the record for the loan that an operation opens.
     pub(crate) fn open(&mut self, operation: &LoanOrder, accounts: &Accounts) -> LoanSlot {
         let opening = opening_of(operation);
-        let account = accounts.slot_of(opening.account_id).expect("a planned event's borrower account exists");
+        let account =
+            accounts.slot_of(opening.account_id).expect("a planned event's borrower account exists");
         let entry = self.products.get(&opening.product_id).expect("a planned event's product exists");
         let version = u32::try_from(entry.versions.len()).unwrap_or(u32::MAX);
-        let agreement = self.register.agreements.intern(entry.current(), version, &opening.terms, self.behaviour);
+        let agreement =
+            self.register.agreements.intern(entry.current(), version, &opening.terms, self.behaviour);
         self.open_with_agreement(operation, agreement, account)
     }
 
     /// Creates the record for a new loan whose agreement is already stored.
-    pub(crate) fn open_with_agreement(&mut self, operation: &LoanOrder, agreement: u32, account: AccountSlot) -> LoanSlot {
+    pub(crate) fn open_with_agreement(
+        &mut self,
+        operation: &LoanOrder,
+        agreement: u32,
+        account: AccountSlot,
+    ) -> LoanSlot {
         let record = LoanRecord::new(operation.loan_id, account, agreement);
         self.register.add(record, opening_of(operation).facts.into())
     }

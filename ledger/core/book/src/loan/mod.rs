@@ -35,8 +35,8 @@ pub mod product;
 mod product_codec;
 pub mod product_status;
 pub(crate) mod register;
-mod reschedule;
 mod reprice;
+mod reschedule;
 mod restructure;
 pub mod row;
 pub mod share;
@@ -53,11 +53,11 @@ pub mod apply {
     pub use super::codes::{CONTROL_CODE, DAY_END_CODE, EVENT_CODE};
     pub use super::command::TIMESTAMPS_PER_EVENT;
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT};
+    // Deprecated names from earlier releases.
+    #[doc(hidden)]
+    pub use self::TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT;
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{lifecycle as life};
+pub use self::lifecycle as life;

@@ -234,7 +234,8 @@ impl LoanOrder {
             (self.act.amount() != other.act.amount(), Status::ExistsWithDifferentAmount),
             (self.effective_on != other.effective_on, Status::ExistsWithDifferentEffectiveOn),
         ];
-        let common_difference = differences.into_iter().find(|(differs, _)| *differs).map(|(_, status)| status);
+        let common_difference =
+            differences.into_iter().find(|(differs, _)| *differs).map(|(_, status)| status);
         common_difference.or_else(|| self.act.action_difference(&other.act))
     }
 }
@@ -286,7 +287,10 @@ impl LoanAction {
             return None;
         }
         Some(match (self, other) {
-            (Self::OpenLine(existing) | Self::Disburse(existing), Self::OpenLine(new) | Self::Disburse(new)) => {
+            (
+                Self::OpenLine(existing) | Self::Disburse(existing),
+                Self::OpenLine(new) | Self::Disburse(new),
+            ) => {
                 if existing.terms == new.terms {
                     Status::ExistsWithDifferentFacts
                 } else {
@@ -311,4 +315,4 @@ impl LoanAction {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{LoanAction as LoanAct};
+pub use self::LoanAction as LoanAct;

@@ -94,7 +94,10 @@ impl BalanceIndex {
         let owed = if self.as_of.is_some_and(|as_of| day < as_of) {
             sum_as_of(&self.actual, day)
         } else if self.as_of.is_some() {
-            self.planned_on(day, self.paid_in_advance.total() - self.paid_in_advance.prefix_sum(self.due_by(day)))
+            self.planned_on(
+                day,
+                self.paid_in_advance.total() - self.paid_in_advance.prefix_sum(self.due_by(day)),
+            )
         } else {
             self.planned_on(day, self.settled_after(day))
         };
@@ -103,7 +106,8 @@ impl BalanceIndex {
             InterestOn::Balance => owed,
         };
         debug_assert!(
-            state.rows.len() > ROWS_CHECKED_MAX || interest_base == state.accruing_balance_on(day, self.as_of),
+            state.rows.len() > ROWS_CHECKED_MAX
+                || interest_base == state.accruing_balance_on(day, self.as_of),
             "the running sums match the rows"
         );
         interest_base

@@ -46,7 +46,8 @@ impl LoanLifecycle<'_> {
         }
         let owed = self.payoff(on) + self.overpaid;
         let is_future = |row: &Row| row.age(on) == Age::InAdvance && !row.is_settled();
-        let accrues_on_balance = self.contract.interest_on == InterestOn::Balance && self.rows.iter().any(is_future);
+        let accrues_on_balance =
+            self.contract.interest_on == InterestOn::Balance && self.rows.iter().any(is_future);
         amount >= owed && (accrues_on_balance || owed < open.total())
     }
 
@@ -163,7 +164,8 @@ impl LoanLifecycle<'_> {
         let paid = row.pay(component, limit, on);
         if component == Component::Principal && paid.is_positive() {
             let is_early = row.age(on) == Age::InAdvance;
-            let counts_from = if is_early && includes_payment_day { on.plus_days(1).unwrap_or(on) } else { on };
+            let counts_from =
+                if is_early && includes_payment_day { on.plus_days(1).unwrap_or(on) } else { on };
             self.movements.push((counts_from, paid));
         }
         if accrues_on_balance && matches!(component, Component::Principal | Component::Interest) {
@@ -380,7 +382,8 @@ impl LoanLifecycle<'_> {
     fn interest_of_settlement(&self, on: Day) -> (Option<usize>, Money) {
         let (current, to_date) = self.interest_to_date(on);
         let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
-        let started = current.and_then(|index| self.rows.get(index)).filter(|row| charges_full_period && on > row.from);
+        let started =
+            current.and_then(|index| self.rows.get(index)).filter(|row| charges_full_period && on > row.from);
         let for_period =
             started.map(|row| (row.due.interest - row.paid.interest - row.waived.interest).or_zero());
         (current, for_period.unwrap_or(to_date))
@@ -419,7 +422,11 @@ impl LoanLifecycle<'_> {
         for age in [Age::PastDue, Age::Due] {
             let components: Vec<Component> = self.contract.allocation.components(age).collect();
             let in_advance = InAdvance::NextInstalments;
-            remaining = self.pay_pass(remaining, &AllocationPass { on, age, components: &components, in_advance }, effect);
+            remaining = self.pay_pass(
+                remaining,
+                &AllocationPass { on, age, components: &components, in_advance },
+                effect,
+            );
         }
         remaining
     }
@@ -440,7 +447,8 @@ impl LoanLifecycle<'_> {
         }
         let (current, interest) = self.interest_of_settlement(on);
         for (row_index, row) in self.rows.iter_mut().enumerate() {
-            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance && Some(row_index) != current {
+            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance && Some(row_index) != current
+            {
                 row.drop_planned_fee();
             }
         }
@@ -470,7 +478,8 @@ impl LoanLifecycle<'_> {
             current.filter(|_| !is_fixed).map_or(Money::ZERO, |index| self.interest_to(index, on));
         for (row_index, row) in self.rows.iter_mut().enumerate() {
             if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
-                let row_accrued = if Some(row_index) == current { current_accrued } else { row.interest_settled };
+                let row_accrued =
+                    if Some(row_index) == current { current_accrued } else { row.interest_settled };
                 row.interest_settled += row.due.interest - row_accrued;
                 if is_fixed {
                     row.interest_planned = Money::ZERO;

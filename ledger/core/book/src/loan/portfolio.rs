@@ -11,7 +11,7 @@ use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
 use super::money::Money;
 use super::order::{Facts, LoanId};
-use super::position::{Classification, position, classify};
+use super::position::{Classification, classify, position};
 use super::product::ProductId;
 use super::register::{LoanSlot, to_usize};
 use crate::accounts::Accounts;
@@ -134,7 +134,8 @@ impl ProductPortfolio {
 
     fn add_loan(&mut self, entry: &PortfolioLoan) {
         let Some(first_drawn_on) = entry.first_drawn_on else {
-            self.approved = self.approved.saturating_add(u64::from(entry.category != PortfolioState::Cancelled));
+            self.approved =
+                self.approved.saturating_add(u64::from(entry.category != PortfolioState::Cancelled));
             return;
         };
         let PortfolioLoan { drawn, principal, classification, provision, .. } = *entry;
@@ -214,7 +215,8 @@ impl Loans {
     /// Summarises a loan for the portfolio, from its record or, if it has no compact state, from its full
     /// state.
     fn portfolio_entry(&self, slot: LoanSlot, accounts: &Accounts) -> PortfolioLoan {
-        let is_first_time_borrower = Facts::from(*self.register.facts.get(to_usize(slot))).is_first_time_borrower;
+        let is_first_time_borrower =
+            Facts::from(*self.register.facts.get(to_usize(slot))).is_first_time_borrower;
         if let Some((compact, CompactSummary { status: classification, provision, is_closed })) =
             self.register.compact_summary(slot, self.today())
         {
@@ -266,12 +268,15 @@ impl Loans {
         served.filter_map(|slot| {
             let portfolio_entry = self.portfolio_entry(slot, accounts);
             portfolio_entry.first_drawn_on?;
-            let is_defaulted = portfolio_entry.category == PortfolioState::Open && portfolio_entry.classification.class.is_non_performing();
+            let is_defaulted = portfolio_entry.category == PortfolioState::Open
+                && portfolio_entry.classification.class.is_non_performing();
             Some(LoanOutcome {
                 decision: Facts::from(*self.register.facts.get(to_usize(slot))).decision,
                 is_first_time_borrower: portfolio_entry.is_first_time_borrower,
                 drawn: portfolio_entry.drawn,
-                defaulted: portfolio_entry.lost_principal.or(is_defaulted.then_some(portfolio_entry.principal)),
+                defaulted: portfolio_entry
+                    .lost_principal
+                    .or(is_defaulted.then_some(portfolio_entry.principal)),
             })
         })
     }
@@ -336,7 +341,8 @@ impl Loans {
     pub fn to_watch(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
         let mut found = Vec::new();
         for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away()) {
-            let PortfolioLoan { classification, lost_principal, category, .. } = self.portfolio_entry(slot, accounts);
+            let PortfolioLoan { classification, lost_principal, category, .. } =
+                self.portfolio_entry(slot, accounts);
             let is_open = category == PortfolioState::Open && lost_principal.is_none();
             if is_open && (classification.days_past_due > 0 || classification.class != Class::Normal) {
                 found.push((Reverse(classification.days_past_due), self.register.record(slot).id));

@@ -105,7 +105,8 @@ pub(super) fn earned(state: &LoanLifecycle<'_>, until: Day) -> Parts {
 }
 
 fn fees_deferred(state: &LoanLifecycle<'_>, until: Day) -> (Money, Money) {
-    state.rows
+    state
+        .rows
         .iter()
         .map(|row| row.fees_deferred(until))
         .fold((Money::ZERO, Money::ZERO), |sum, row| (sum.0 + row.0, sum.1 + row.1))
@@ -224,7 +225,12 @@ fn share_pro_rata_legacy(position: &mut Position, state: &LoanLifecycle<'_>, pro
 
 /// Transfers a sold loan's assets to the buyer, including interest accrued before the sale. The buyer also
 /// receives the income earned since.
-fn transfer_to_buyer(position: &mut Position, state: &LoanLifecycle<'_>, (billed, accrued): (Parts, Money), as_of: Day) {
+fn transfer_to_buyer(
+    position: &mut Position,
+    state: &LoanLifecycle<'_>,
+    (billed, accrued): (Parts, Money),
+    as_of: Day,
+) {
     for role in [Role::Principal, Role::InterestReceivable, Role::FeeReceivable, Role::PenaltyReceivable] {
         let amount = position[role];
         position[role] = Money::ZERO;

@@ -213,7 +213,8 @@ impl SpecifiedTerms {
     /// Returns the earliest behaviour version that supports all specified terms. A mixed-release cluster
     /// accepts only what its oldest replica can read.
     pub fn needs(&self) -> Behaviour {
-        let is_newer_day_count = matches!(self.day_count, Some(DayCount::BondBasis | DayCount::EurobondBasis));
+        let is_newer_day_count =
+            matches!(self.day_count, Some(DayCount::BondBasis | DayCount::EurobondBasis));
         if is_newer_day_count { Behaviour::SECOND } else { Behaviour::FIRST }
     }
 }
@@ -274,7 +275,11 @@ impl Product {
     ///
     /// # Errors
     /// Returns the same errors as [`Product::contract`].
-    pub fn contract_under(&self, loan_terms: &SpecifiedTerms, behaviour: Behaviour) -> Result<Contract, LoanStatus> {
+    pub fn contract_under(
+        &self,
+        loan_terms: &SpecifiedTerms,
+        behaviour: Behaviour,
+    ) -> Result<Contract, LoanStatus> {
         let product = &self.terms;
         let has_product_count = product.periods.is_some() || product.due_dates.is_some();
         let has_loan_count = loan_terms.periods.is_some() || loan_terms.due_dates.is_some();
@@ -298,7 +303,8 @@ impl Product {
             flat_base: merge_term(product.flat_base, loan_terms.flat_base)?.unwrap_or(FlatBase::Financed),
             grace: merge_term(product.grace, loan_terms.grace)?.unwrap_or_default(),
             disbursements: Vec::new(),
-            later_draws: merge_term(product.later_draws, loan_terms.later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
+            later_draws: merge_term(product.later_draws, loan_terms.later_draws)?
+                .unwrap_or(LaterDraws::RemainingTerm),
             fees: Vec::new(),
             // Evaluated last, so that a conflicting term is reported before a missing one.
             timing: self.timing(loan_terms)?,
@@ -352,4 +358,4 @@ fn merge_term<T: PartialEq>(product: Option<T>, loan_terms: Option<T>) -> Result
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{SpecifiedTerms as StatedTerms};
+pub use self::SpecifiedTerms as StatedTerms;

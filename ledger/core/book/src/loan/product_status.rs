@@ -75,7 +75,10 @@ impl Product {
     /// Returns the first validation error of the product on its own, if any.
     pub fn first_contradiction(&self) -> Option<ProductStatus> {
         let rules = self.identity_and_timing_rules().into_iter();
-        let rules = rules.chain(self.band_and_term_rules()).chain(self.classification_rules()).chain(self.funder_rules());
+        let rules = rules
+            .chain(self.band_and_term_rules())
+            .chain(self.classification_rules())
+            .chain(self.funder_rules());
         let mut rules = rules.chain(self.limit_and_fee_rules());
         rules.find(|(is_violated, _)| *is_violated).map(|(_, status)| status)
     }
@@ -193,7 +196,10 @@ impl Product {
                 holidays.is_some_and(|table| WEEKDAYS.iter().all(|(day, _)| table.weekend.contains(day))),
                 Status::WeekHasNoBusinessDay,
             ),
-            (is_share_invalid(self.subsidy.map(|subsidy| subsidy.share_max)), Status::SubsidyShareAboveHundred),
+            (
+                is_share_invalid(self.subsidy.map(|subsidy| subsidy.share_max)),
+                Status::SubsidyShareAboveHundred,
+            ),
             (
                 self.subsidy.is_some() && self.interest_on != InterestOn::Schedule,
                 Status::SubsidyNeedsPlannedInterest,

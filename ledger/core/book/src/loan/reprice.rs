@@ -3,7 +3,7 @@
 
 use super::accrual::{self, Exact};
 use super::contract::InterestOn;
-use super::lifecycle::{ScheduleStart, LoanLifecycle, from_terms, to_terms};
+use super::lifecycle::{LoanLifecycle, ScheduleStart, from_terms, to_terms};
 use super::money::Money;
 use super::owed::{self, BalanceIndex};
 use super::row::{Level, Row, RowKind};
@@ -77,7 +77,8 @@ impl LoanLifecycle<'_> {
 
     /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.
     fn begin_schedule(&mut self) {
-        self.later_schedules.push(ScheduleStart { instalments: self.instalments().count(), draws: self.draws.len() });
+        self.later_schedules
+            .push(ScheduleStart { instalments: self.instalments().count(), draws: self.draws.len() });
         self.terms.grace = self.contract.terms.grace;
         self.terms.timing = self.contract.terms.timing.clone();
         if let Timing::Regular { first_due_on, .. } = &mut self.terms.timing {
@@ -242,8 +243,9 @@ impl LoanLifecycle<'_> {
     pub(super) fn reprice(&mut self, first: usize, as_of: Option<Day>) {
         let indices: Vec<usize> = self.instalments().collect();
         let total = self.drawn() - self.non_instalment_principal();
-        let scheduled =
-            |state: &Self, index: &usize| state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled);
+        let scheduled = |state: &Self, index: &usize| {
+            state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled)
+        };
         let mut assigned: Money = indices.iter().take(first).map(|index| scheduled(self, index)).sum();
         let paid = |state: &Self, index: &usize| {
             state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled_paid)
@@ -274,7 +276,8 @@ impl LoanLifecycle<'_> {
                     < row.principal_scheduled() + row.due.interest
             })
         };
-        let remainder_index = indices.iter().skip(first).rev().find(is_open).or_else(|| indices.last()).copied();
+        let remainder_index =
+            indices.iter().skip(first).rev().find(is_open).or_else(|| indices.last()).copied();
         if let Some(row) = remainder_index.and_then(|index| self.rows.get_mut(index)) {
             row.due.principal += total - assigned;
         }
@@ -320,7 +323,11 @@ impl LoanLifecycle<'_> {
     pub(super) fn interest_exact(&self, index: usize, until: Day, as_of: Option<Day>) -> Exact {
         let Some(row) = self.rows.get(index) else { return Exact::default() };
         let intervals = self.intervals(row.from, until, as_of).into_iter();
-        self.interest_over(row, until, intervals.map(|(from, to)| (from, to, self.accruing_balance_on(from, as_of))))
+        self.interest_over(
+            row,
+            until,
+            intervals.map(|(from, to)| (from, to, self.accruing_balance_on(from, as_of))),
+        )
     }
 
     /// Returns an instalment's exact interest, given the balance owed in each interval.
@@ -410,7 +417,10 @@ impl LoanLifecycle<'_> {
             let overdue = row.outstanding().principal;
             if row.due_on < to && overdue.is_positive() {
                 let from = row.due_on.max(aged_to);
-                let intervals = [(from, ordinary_until, &excess_multiple), (from.max(ordinary_until), to, &full_multiple)];
+                let intervals = [
+                    (from, ordinary_until, &excess_multiple),
+                    (from.max(ordinary_until), to, &full_multiple),
+                ];
                 for (from, to, multiple) in intervals.into_iter().filter(|(from, to, _)| from < to) {
                     let factor = accrual::late_factor(self.contract, &rate, from, to);
                     row.late_exact += accrual::exact(overdue) * factor * multiple;

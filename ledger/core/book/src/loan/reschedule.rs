@@ -104,7 +104,8 @@ impl LoanLifecycle<'_> {
             let draws = state.draws.iter().skip(schedule_start.draws).filter(|draw| draw.on <= day);
             draws.map(|draw| from_terms(state.flat_base(draw.amount))).sum()
         };
-        let first_accruing = schedule_start.instalments.saturating_add(usize::from(self.terms.grace.interest_free));
+        let first_accruing =
+            schedule_start.instalments.saturating_add(usize::from(self.terms.grace.interest_free));
         let indices: Vec<usize> = self.instalments().skip(first.max(first_accruing)).collect();
         for index in indices {
             let Some(row) = self.rows.get(index) else { continue };
@@ -216,7 +217,8 @@ impl LoanLifecycle<'_> {
     /// the first due date unless some were shifted.
     fn anchor(&self, due_dates: &[Day], period: Period) -> Option<(usize, Day)> {
         let due_dates = || due_dates.iter().enumerate();
-        let mut anchors = due_dates().map(|(ordinal, day)| (ordinal, *day)).skip(self.schedule_start().instalments);
+        let mut anchors =
+            due_dates().map(|(ordinal, day)| (ordinal, *day)).skip(self.schedule_start().instalments);
         anchors.find(|(ordinal, anchor)| {
             due_dates().skip(*ordinal).zip(0..).all(|((_, due_on), count)| {
                 anchor.plus_periods(period, count).map(|day| self.rolled(day)) == Some(*due_on)
@@ -312,7 +314,8 @@ impl LoanLifecycle<'_> {
     /// day, even if a prepayment has covered the interest up to the due date; earlier behaviour versions
     /// reject that case.
     fn planned_from(&self, first: &Row) -> Day {
-        let day_before_due = first.due_on.plus_days(-1).filter(|_| self.contract.behaviour >= Behaviour::FIFTH);
+        let day_before_due =
+            first.due_on.plus_days(-1).filter(|_| self.contract.behaviour >= Behaviour::FIFTH);
         day_before_due.map_or(first.from, |day_before_due| first.from.min(day_before_due))
     }
 
@@ -323,7 +326,8 @@ impl LoanLifecycle<'_> {
         let as_of = self.as_of_for_plan();
         let rows = || indices.iter().filter_map(|index| Some((*index, self.rows.get(*index)?)));
         let is_unchanged = |(_, row): &(usize, &Row)| is_unchanged(row, new_level);
-        let unchanged_principal: Money = rows().filter(is_unchanged).map(|(_, row)| row.principal_scheduled()).sum();
+        let unchanged_principal: Money =
+            rows().filter(is_unchanged).map(|(_, row)| row.principal_scheduled()).sum();
         let carried = rows().next().map_or(Money::ZERO, |(_, row)| row.interest_carried);
         let mut owed = accrual::exact(principal - unchanged_principal + carried);
         for (index, row) in rows().take_while(is_unchanged) {

@@ -134,7 +134,8 @@ impl LoanLifecycle<'_> {
         let mut arrears = Parts { interest, ..Parts::ZERO };
         let uses_corrected_rules = self.contract.behaviour >= Behaviour::FIFTH;
         // Interest that prepaid instalments carried over to later ones is now either in the arrears or paid.
-        let has_carried = uses_corrected_rules && self.rows.iter().any(|row| row.interest_carried.is_positive());
+        let has_carried =
+            uses_corrected_rules && self.rows.iter().any(|row| row.interest_carried.is_positive());
         let mut credited = Money::ZERO;
         let unpaid: Vec<Option<Money>> =
             self.charges.iter().map(|charge| self.charge_unpaid(charge.event)).collect();

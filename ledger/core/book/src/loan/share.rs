@@ -99,7 +99,12 @@ impl SharedTotals {
 
 /// Reduces a loan's position to the bank's share, and assigns each funder its stake less the amount owed to
 /// it. Third-party compensation has already been billed.
-pub(super) fn share_with_funders(position: &mut Position, state: &LoanLifecycle<'_>, product: &Product, as_of: Day) {
+pub(super) fn share_with_funders(
+    position: &mut Position,
+    state: &LoanLifecycle<'_>,
+    product: &Product,
+    as_of: Day,
+) {
     let funders = &product.funders;
     let SharedTotals { collected, waived, written_off, unpaid, lost, recovered } =
         SharedTotals::of(state, as_of);
@@ -127,7 +132,10 @@ pub(super) fn share_with_funders(position: &mut Position, state: &LoanLifecycle<
     for index in 0..funders.len() {
         let Some(role) = Role::funder(index) else { continue };
         let funder_part = |parts: &[Money]| part(parts, index);
-        position[role] = funder_part(&stakes) + funder_part(&losses) - funder_part(&interest) - funder_part(&recoveries) - funder_part(&compensations);
+        position[role] = funder_part(&stakes) + funder_part(&losses)
+            - funder_part(&interest)
+            - funder_part(&recoveries)
+            - funder_part(&compensations);
         position[Role::Principal] -= funder_part(&stakes);
         position[Role::WrittenOff] -= funder_part(&losses) - funder_part(&compensations);
         position[Role::Recovery] += funder_part(&recoveries);

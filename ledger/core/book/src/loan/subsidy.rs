@@ -74,7 +74,8 @@ impl LoanLifecycle<'_> {
             if row.kind != RowKind::Prepayment {
                 let unpaid_interest =
                     row.due.interest - row.paid.interest - row.waived.interest - row.written_off.interest;
-                row.subsidised = part_of(row.due.interest, &fraction).min(remaining_cap).min(unpaid_interest).or_zero();
+                row.subsidised =
+                    part_of(row.due.interest, &fraction).min(remaining_cap).min(unpaid_interest).or_zero();
             }
             remaining_cap -= row.subsidised;
         }

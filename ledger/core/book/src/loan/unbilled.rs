@@ -74,7 +74,8 @@ impl Unbilled {
         for balance in self.balance.iter_mut().chain(&mut self.additional) {
             balance.sum = share(balance.sum, funders);
         }
-        self.recognised_early = share(recognised, funders) - share(recognised - self.recognised_early, funders);
+        self.recognised_early =
+            share(recognised, funders) - share(recognised - self.recognised_early, funders);
     }
 
     fn all(&self) -> impl Iterator<Item = &AccruingBalance> {
@@ -176,7 +177,8 @@ impl Accruals {
         let exact = self.exact_as_of(day);
         let magnitude = if exact < BigRational::zero() { -&exact } else { exact.clone() };
         let rounded = RoundingMode::HalfEven.round(&magnitude, fen_terms::Money::new(1));
-        let rounded = super::lifecycle::from_terms(rounded.expect("interest on bounded principal is bounded"));
+        let rounded =
+            super::lifecycle::from_terms(rounded.expect("interest on bounded principal is bounded"));
         if exact < BigRational::zero() { -rounded } else { rounded }
     }
 
@@ -185,7 +187,8 @@ impl Accruals {
         let mut exact = -accrual::exact(self.recognised_early);
         for (rate, line) in &self.lines {
             let per_tick = BigRational::new(BigInt::from(rate.numerator), BigInt::from(rate.denominator));
-            exact += (to_rational(line.sum) * to_rational(rate.clock.at(day)) - to_rational(line.ticks)) * per_tick;
+            exact += (to_rational(line.sum) * to_rational(rate.clock.at(day)) - to_rational(line.ticks))
+                * per_tick;
         }
         exact
     }
@@ -198,7 +201,8 @@ fn to_rational(number: impl Into<BigInt>) -> BigRational {
 impl LoanLifecycle<'_> {
     /// Returns the loan's unbilled accrual as of a day.
     pub(crate) fn unbilled(&self, product: &Product, as_of: Day) -> Unbilled {
-        let is_derecognised = self.written_off_on.is_some() || self.charged_off.is_some() || self.sold.is_some();
+        let is_derecognised =
+            self.written_off_on.is_some() || self.charged_off.is_some() || self.sold.is_some();
         let is_settled = self.is_settled_early || !self.outstanding().total().is_positive();
         if is_derecognised || is_settled || classify(self, product, as_of).is_non_accrual {
             return Unbilled::default();

@@ -202,7 +202,11 @@ fn write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<GivenUp> {
     // Receipts after a charge-off pay instalments; receipts after a write-off do not.
     let paid: Parts = current.rows.iter().map(|row| row.paid).sum();
     let since = current.charged_off.as_ref().map_or(Money::ZERO, |before| (paid - before.paid).total());
-    Some(GivenUp { on: first.0, parts: folded.owed_on_settlement(first.0), recovered: since + current.recovered })
+    Some(GivenUp {
+        on: first.0,
+        parts: folded.owed_on_settlement(first.0),
+        recovered: since + current.recovered,
+    })
 }
 
 /// Returns the loan's delinquency status. A written-off loan is reported as a loss, as of the write-off date.

@@ -171,7 +171,10 @@ impl Reader<'_> {
     }
 
     fn standing(&mut self) -> Option<StandingInstructions> {
-        let mut standing = StandingInstructions { started_through: BusinessDate::new(self.i32()?), ..StandingInstructions::default() };
+        let mut standing = StandingInstructions {
+            started_through: BusinessDate::new(self.i32()?),
+            ..StandingInstructions::default()
+        };
         for _ in 0..self.u32()? {
             let instruction = self.instruction()?;
             standing.by_name.insert(instruction.name.clone(), instruction);
@@ -298,7 +301,10 @@ impl Batches {
         }
         writer.u32(u32::try_from(self.by_key.len()).unwrap_or(u32::MAX));
         for entry in self.by_key.values() {
-            assert!(entry.file.message_id.len() <= TEXT_BYTES_MAX, "registered message ids are within the length limit");
+            assert!(
+                entry.file.message_id.len() <= TEXT_BYTES_MAX,
+                "registered message ids are within the length limit"
+            );
             writer.entry(entry);
         }
         if self.standing != StandingInstructions::default() {

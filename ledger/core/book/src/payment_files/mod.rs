@@ -16,7 +16,7 @@ mod standing;
 mod status;
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{StandingInstructions as Standing};
+pub use self::StandingInstructions as Standing;
 
 #[cfg(test)]
 mod tests;
@@ -263,14 +263,20 @@ impl Batches {
 
     /// Applies a command under a given behaviour version. Versions differ only in the status returned, and
     /// all accept the same commands.
-    pub(crate) fn apply_with_behaviour(&mut self, version: Behaviour, command: &BatchOrder, now: Timestamp) -> BatchReply {
+    pub(crate) fn apply_with_behaviour(
+        &mut self,
+        version: Behaviour,
+        command: &BatchOrder,
+        now: Timestamp,
+    ) -> BatchReply {
         let validate = self.validate(command, version);
         if validate.is_none() {
             self.commit(command, now);
         }
         let status = validate.unwrap_or(BatchStatus::Created);
         let entry = self.by_key.get(&command.key());
-        let original_timestamp = entry.filter(|_| status == BatchStatus::Exists).map(|entry| entry.submitted_at);
+        let original_timestamp =
+            entry.filter(|_| status == BatchStatus::Exists).map(|entry| entry.submitted_at);
         BatchReply {
             outcome: Outcome { timestamp: original_timestamp.unwrap_or(now), status },
             entry: entry.cloned().map(Box::new),
@@ -437,12 +443,16 @@ impl Batches {
 impl BatchEntry {
     /// Returns the invariant that the entry under `key` violates, if any.
     pub fn fault(&self, key: u128) -> Option<String> {
-        let (file, BatchProgress { position, taken: executed, refused: rejected, .. }) = (&self.file, self.progress);
+        let (file, BatchProgress { position, taken: executed, refused: rejected, .. }) =
+            (&self.file, self.progress);
         let outcomes = executed.saturating_add(rejected);
         let is_done = self.state == BatchState::Done;
         let was_approved = file.needs_release && self.state != BatchState::AwaitsRelease;
         let invariants = [
-            (file.key == key && key != 0 && !file.message_id.is_empty(), "its key or message id is inconsistent"),
+            (
+                file.key == key && key != 0 && !file.message_id.is_empty(),
+                "its key or message id is inconsistent",
+            ),
             (
                 outcomes <= position && position <= file.items,
                 "its outcomes exceed its processed items, or those exceed its item count",
@@ -460,7 +470,8 @@ impl BatchEntry {
             ),
         ];
         let violated = invariants.into_iter().find(|(holds, _)| !holds);
-        violated.map(|(_, rule)| format!("payment file '{}' of '{}': {rule}", file.message_id, file.initiator))
+        violated
+            .map(|(_, rule)| format!("payment file '{}' of '{}': {rule}", file.message_id, file.initiator))
     }
 }
 

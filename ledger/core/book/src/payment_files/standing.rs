@@ -133,7 +133,9 @@ impl StandingInstructions {
     /// Returns the selected instructions whose names sort after `name`, in name order.
     pub fn after(&self, name: &str, filter: Which) -> impl Iterator<Item = &Instruction> {
         let existing = self.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
-        existing.map(|(_, existing)| existing).filter(move |existing| filter == Which::All || existing.falls_on(self.started_through))
+        existing
+            .map(|(_, existing)| existing)
+            .filter(move |existing| filter == Which::All || existing.falls_on(self.started_through))
     }
 
     /// Returns all selected instructions.
@@ -194,7 +196,9 @@ impl StandingInstructions {
             BatchOrder::Withdraw { name, by } => {
                 let Some(existing) = self.by_name.get_mut(name) else { return true };
                 existing.cancelled_by.clone_from(by);
-                existing.last_on = Some(existing.last_on.map_or(self.started_through, |last| last.min(self.started_through)));
+                existing.last_on = Some(
+                    existing.last_on.map_or(self.started_through, |last| last.min(self.started_through)),
+                );
             }
             BatchOrder::Begin { day } => self.started_through = *day,
             BatchOrder::Enter(_)
@@ -256,7 +260,10 @@ mod tests {
         let mut apply = |command: BatchOrder| batches.take(&command, Timestamp::new(9)).outcome.status;
         let create = |instruction: Instruction| BatchOrder::Instruct(Box::new(instruction));
         let withdraw = |by: &str| BatchOrder::Withdraw { name: "RENT".into(), by: by.into() };
-        assert_eq!(apply(create(Instruction { name: String::new(), ..rent() })), BatchStatus::KeyMustNotBeZero);
+        assert_eq!(
+            apply(create(Instruction { name: String::new(), ..rent() })),
+            BatchStatus::KeyMustNotBeZero
+        );
         assert_eq!(apply(create(Instruction { amount: None, ..rent() })), BatchStatus::InstructionIncomplete);
         assert_eq!(apply(create(Instruction { loan_id: 7, ..rent() })), BatchStatus::InstructionIncomplete);
         assert_eq!(apply(withdraw("bo")), BatchStatus::NotFound);

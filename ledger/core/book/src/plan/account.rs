@@ -91,7 +91,8 @@ impl View<'_> {
         let transfer = opening.transfer(request.account);
         let (timestamp, chain, initiator) = (request.timestamp, Timestamp::ZERO, Originator::Client);
         let transfer_request = TransferRequest { transfer: &transfer, timestamp, chain, initiator };
-        let existing = self.record(transfer.id).map(|existing| self.transfer_exists(transfer_request, existing).status);
+        let existing =
+            self.record(transfer.id).map(|existing| self.transfer_exists(transfer_request, existing).status);
         let was_posted = existing == Some(CreateTransferStatus::Exists) && !opening.has_two_sides();
         (!was_posted).then_some(Status::ExistsWithDifferentOpeningBalance)
     }
@@ -111,7 +112,11 @@ fn first_invalid_field(account: &Account) -> Option<Status> {
 
 /// Returns the first field in which a repeated request differs from the existing account, or `exists` with
 /// the original timestamp. `internal_flags` are set by the book, never by clients.
-fn account_exists(request: AccountRequest<'_>, existing: &Account, internal_flags: AccountFlags) -> AccountRejected {
+fn account_exists(
+    request: AccountRequest<'_>,
+    existing: &Account,
+    internal_flags: AccountFlags,
+) -> AccountRejected {
     let account = request.account;
     let existing_flags = existing.flags.without(internal_flags);
     let rules = [

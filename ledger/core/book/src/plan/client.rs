@@ -12,7 +12,7 @@
 //! debtor's shard knows who holds the parts of a claim, so a sale is detected only if that shard posts
 //! something.
 
-use super::{Effect, Spending, TransferRequest, TransferPlan, TransferRejected, View};
+use super::{Effect, Spending, TransferPlan, TransferRejected, TransferRequest, View};
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_id};
 use crate::behaviour::Behaviour;
@@ -118,8 +118,11 @@ impl View<'_> {
         let after = (index..events.len()).take(LEG_DISTANCE_MAX).take_while(|at| is_linked(*at)).count();
         let chain_events = events.get(first..).unwrap_or_default();
         let count = index.saturating_sub(first).saturating_add(after).saturating_add(1);
-        let mut legs: Vec<&Transfer> =
-            chain_events.iter().take(count).filter_map(|reversal| self.reversed_leg(reversal, exchange)).collect();
+        let mut legs: Vec<&Transfer> = chain_events
+            .iter()
+            .take(count)
+            .filter_map(|reversal| self.reversed_leg(reversal, exchange))
+            .collect();
         legs.sort_by_key(|leg| leg.timestamp);
         let (Some(first_leg), Some(last_leg)) = (legs.first(), legs.last()) else { return false };
         // A ledger rebuilt from an export has the legs without their links.

@@ -1,7 +1,7 @@
 //! Planning that is specific to cross-shard payments. The payee's shard decides, and the payer's shard
 //! applies that decision. See [`clearing`](crate::clearing).
 
-use super::{Effect, Spending, TransferRequest, TransferPlan, TransferRejected};
+use super::{Effect, Spending, TransferPlan, TransferRejected, TransferRequest};
 use crate::plan::View;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -16,7 +16,10 @@ impl View<'_> {
 
     /// Posts or voids a payment that is reserved on this shard. The other shard relies on the result, so no
     /// account state can cause a rejection.
-    pub(super) fn plan_decision(&self, request: TransferRequest<'_>) -> Result<TransferPlan, TransferRejected> {
+    pub(super) fn plan_decision(
+        &self,
+        request: TransferRequest<'_>,
+    ) -> Result<TransferPlan, TransferRejected> {
         let transfer = request.transfer;
         let Some(pending) = self.book.pendings.get_unrecorded(transfer.id) else {
             return request.reject_with(Status::PendingTransferNotFound);
@@ -30,7 +33,10 @@ impl View<'_> {
             (Transfer { amount: transfer.amount, ..base_record }, Effect::Settle { reserved })
         } else {
             let flags = TransferFlags::NONE;
-            (Transfer { user_data_32: transfer.user_data_32, ..base_record }, Effect::Release { reserved, flags })
+            (
+                Transfer { user_data_32: transfer.user_data_32, ..base_record },
+                Effect::Release { reserved, flags },
+            )
         };
         let (debit, credit) = (pending.debit, pending.credit);
         Ok(TransferPlan { record, debit, credit, chain: request.timestamp, effect, spending: Spending::Own })

@@ -14,7 +14,13 @@ impl View<'_> {
     /// Returns the reason why a customer may not make a payment, if there is one.
     #[cold]
     pub(crate) fn payer_rejection(&self, payment: &PaymentCheck<'_>) -> Option<CreateTransferStatus> {
-        let PaymentCheck { payer: (_, debit), payee: (payee, _), amount, today, repays_own_debt: owes_as_before } = *payment;
+        let PaymentCheck {
+            payer: (_, debit),
+            payee: (payee, _),
+            amount,
+            today,
+            repays_own_debt: owes_as_before,
+        } = *payment;
         let entry = self.customer_of(debit.id)?;
         let record = &entry.record;
         if record.state != CustomerState::Active {
@@ -29,8 +35,9 @@ impl View<'_> {
         });
         let additional = planned.fold(amount.get(), u128::saturating_add);
         let (spent_today, spent_this_year) = entry.spent_on(today);
-        let exceeds =
-            |limit: Option<Amount>, sum: u128| limit.is_some_and(|limit| sum.saturating_add(additional) > limit.get());
+        let exceeds = |limit: Option<Amount>, sum: u128| {
+            limit.is_some_and(|limit| sum.saturating_add(additional) > limit.get())
+        };
         if exceeds(record.day_max, spent_today) {
             return Some(CreateTransferStatus::ExceedsCustomerDayMax);
         }
@@ -62,12 +69,17 @@ impl View<'_> {
         if customer(debit.id) == customer(credit.id) {
             return None;
         }
-        let holdings =
-            entry.accounts.iter().map(|slot| self.account(*slot)).filter(|holdings| holdings.ledger == credit.ledger);
+        let holdings = entry
+            .accounts
+            .iter()
+            .map(|slot| self.account(*slot))
+            .filter(|holdings| holdings.ledger == credit.ledger);
         // Pending credits count towards the customer's balance.
         let counts_reserved = self.book.behaviour() >= Behaviour::FIFTH;
-        let pending_credits = |account: &Account| if counts_reserved { signed(account.credits_pending) } else { 0 };
-        let holdings = holdings.map(|account| available_balance(account).saturating_add(pending_credits(account)));
+        let pending_credits =
+            |account: &Account| if counts_reserved { signed(account.credits_pending) } else { 0 };
+        let holdings =
+            holdings.map(|account| available_balance(account).saturating_add(pending_credits(account)));
         let holdings = holdings.fold(signed(amount), i128::saturating_add);
         (holdings > signed(limit)).then_some(CreateTransferStatus::ExceedsCustomerBalanceMax)
     }

@@ -2,7 +2,7 @@
 //! differs.
 
 use super::resolution::resolved_amount;
-use super::{TransferRequest, TransferRejected, reject};
+use super::{TransferRejected, TransferRequest, reject};
 use crate::clearing::as_submitted;
 use crate::outcome::Outcome;
 use crate::plan::View;
@@ -11,13 +11,18 @@ use crate::transfer::{Transfer, TransferFlags};
 
 impl View<'_> {
     #[cold]
-    pub(super) fn transfer_exists(&self, request: TransferRequest<'_>, existing: &Transfer) -> TransferRejected {
+    pub(super) fn transfer_exists(
+        &self,
+        request: TransferRequest<'_>,
+        existing: &Transfer,
+    ) -> TransferRejected {
         if existing.flags.contains(TransferFlags::BURNED) {
             return reject(previous_failure_status(request, existing), request.timestamp);
         }
         let (requested, recorded) = (as_submitted(request.transfer), as_submitted(existing));
         let pending_id = request.transfer.pending_id;
-        let reserved = || self.reserved_record(pending_id).expect("a posted or voided pending transfer has a record");
+        let reserved =
+            || self.reserved_record(pending_id).expect("a posted or voided pending transfer has a record");
         let mismatch = difference(&requested, &recorded, reserved);
         match mismatch {
             Some(status) => reject(status, request.timestamp),

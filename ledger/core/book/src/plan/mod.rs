@@ -3,8 +3,8 @@
 
 mod account;
 mod client;
-mod customer;
 mod cross_shard;
+mod customer;
 mod exists;
 pub(crate) mod loan;
 mod purpose;

@@ -1,6 +1,6 @@
 //! Validation rules for posting or voiding a pending transfer, in the order in which they are checked.
 
-use super::{Effect, Spending, TransferRequest, TransferPlan, TransferRejected};
+use super::{Effect, Spending, TransferPlan, TransferRejected, TransferRequest};
 use crate::account::AccountFlags;
 use crate::clearing::is_clearing;
 use crate::pendings::Pending;
@@ -10,7 +10,10 @@ use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
 impl View<'_> {
-    pub(super) fn plan_resolution(&self, request: TransferRequest<'_>) -> Result<TransferPlan, TransferRejected> {
+    pub(super) fn plan_resolution(
+        &self,
+        request: TransferRequest<'_>,
+    ) -> Result<TransferPlan, TransferRejected> {
         if let Some(status) = first_invalid_field(request.transfer) {
             return request.reject_with(status);
         }
@@ -41,7 +44,8 @@ impl View<'_> {
         }
         let timestamp = self.resolution_timestamp(request)?;
         self.check_open(request, pending)?;
-        let spending = if self.carries_over(request) { Spending::Exempt(Timestamp::ZERO) } else { Spending::Own };
+        let spending =
+            if self.carries_over(request) { Spending::Exempt(Timestamp::ZERO) } else { Spending::Own };
         Ok(TransferPlan { spending, ..resolution_plan(request, pending, amount, timestamp) })
     }
 

@@ -1,6 +1,6 @@
 //! Classifies a transfer for spending rules and limits, and computes its effect on the amounts spent.
 
-use super::{Effect, TransferRequest, TransferPlan, View};
+use super::{Effect, TransferPlan, TransferRequest, View};
 use crate::bank_ids::{Originator, is_bank_id};
 use crate::behaviour::Behaviour;
 use crate::book::Book;
@@ -77,7 +77,8 @@ impl View<'_> {
         let Some(payment) = payment else { return Ok(Spending::Own) };
         let (to_clearing, from_clearing) =
             (is_clearing(transfer.credit_account_id), is_clearing(transfer.debit_account_id));
-        if !from_clearing && previous_attempt_id(transfer).is_some_and(|id| !self.is_permanently_rejected(id)) {
+        if !from_clearing && previous_attempt_id(transfer).is_some_and(|id| !self.is_permanently_rejected(id))
+        {
             return Ok(Spending::Own);
         }
         // A payment is stored under its own id only on the payer's shard.
@@ -128,7 +129,10 @@ impl View<'_> {
     /// original payer's shard checks this.
     pub(super) fn reverses_nothing(&self, reversal: &Transfer, payment: TransferId) -> bool {
         !is_clearing(reversal.credit_account_id)
-            && self.completed_payment(payment).or_else(|| self.completed_payment(step_id(payment, Step::Leg))).is_none()
+            && self
+                .completed_payment(payment)
+                .or_else(|| self.completed_payment(step_id(payment, Step::Leg)))
+                .is_none()
     }
 
     /// Returns the payment with this id if it moved money. A reservation qualifies if it carried a payment to
@@ -141,7 +145,8 @@ impl View<'_> {
         let mut amount = record.amount;
         let mut at = PaidAt { counted: record.timestamp, posted: record.timestamp };
         if record.flags.contains(TransferFlags::PENDING) {
-            let resolving = self.resolution(id).filter(|resolving| resolving.id == step_id(id, Step::Settle))?;
+            let resolving =
+                self.resolution(id).filter(|resolving| resolving.id == step_id(id, Step::Settle))?;
             if !resolving.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
                 return None;
             }
@@ -184,12 +189,15 @@ impl Book {
         let mut counted_at = reserved.map_or(Timestamp::ZERO, |reserved| self.counted_at(reserved));
         match (plan.spending, plan.effect) {
             (Spending::Reversal(at), Effect::Post) => {
-                (account, slot, counterparty) = (record.credit_account_id, plan.credit, record.debit_account_id);
+                (account, slot, counterparty) =
+                    (record.credit_account_id, plan.credit, record.debit_account_id);
                 (refunded, is_final, counted_at) = (amount, true, at.counted);
             }
             (Spending::Own, Effect::Post | Effect::Reserve(_)) => pays = Some(amount),
             (Spending::Own, Effect::Settle { reserved }) => refunded = reserved.get().saturating_sub(amount),
-            (Spending::Own, Effect::Release { reserved, .. }) => (refunded, is_final) = (reserved.get(), true),
+            (Spending::Own, Effect::Release { reserved, .. }) => {
+                (refunded, is_final) = (reserved.get(), true)
+            }
             (Spending::Exempt(_) | Spending::Reversal(_), _) => return None,
         }
         Some(SpendingChange {

@@ -43,9 +43,13 @@ struct Sides<'a> {
 }
 
 impl View<'_> {
-    pub(crate) fn plan_transfer(&self, request: TransferRequest<'_>) -> Result<TransferPlan, TransferRejected> {
+    pub(crate) fn plan_transfer(
+        &self,
+        request: TransferRequest<'_>,
+    ) -> Result<TransferPlan, TransferRejected> {
         let transfer = request.transfer;
-        let resolution_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+        let resolution_flags =
+            TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
         if transfer.flags.has_unknown() {
             if !self.is_cross_shard_step(transfer) {
                 return request.reject_with(Status::ReservedFlag);
@@ -113,7 +117,8 @@ impl View<'_> {
         }
         let is_reservation = request.has(TransferFlags::PENDING);
         let is_control_account = |account| {
-            request.initiator == Originator::Client && self.book.loans.is_closed_to_clients(account, is_reservation)
+            request.initiator == Originator::Client
+                && self.book.loans.is_closed_to_clients(account, is_reservation)
         };
         if is_control_account(transfer.debit_account_id) {
             return request.reject_with(Status::DebitAccountIsAControlAccount);
@@ -126,7 +131,11 @@ impl View<'_> {
 
     /// Returns the timestamp for the record.
     #[inline]
-    fn transfer_timestamp(&self, request: TransferRequest<'_>, sides: Sides<'_>) -> Result<Timestamp, TransferRejected> {
+    fn transfer_timestamp(
+        &self,
+        request: TransferRequest<'_>,
+        sides: Sides<'_>,
+    ) -> Result<Timestamp, TransferRejected> {
         if !request.has(TransferFlags::IMPORTED) {
             return Ok(request.timestamp);
         }
@@ -172,7 +181,9 @@ impl View<'_> {
         }
         // Control accounts must retain headroom for everything that loans will ever post to them.
         let exceeds_control_max = |account: &Account| {
-            amount.get() > MONEY_MAX && request.initiator == Originator::Client && self.book.loans.controls(account.id)
+            amount.get() > MONEY_MAX
+                && request.initiator == Originator::Client
+                && self.book.loans.controls(account.id)
         };
         if !fits(debit.debits_posted) || exceeds_control_max(debit) {
             return request.reject_with(Status::OverflowsDebitsPosted);
@@ -232,8 +243,12 @@ impl View<'_> {
             return request.reject_with(status);
         }
         if debit.flags.contains(AccountFlags::AGREED)
-            && let Some(status) =
-                self.transfer_violation((sides.debit_slot, debit), credit, request.transfer, (amount, timestamp))
+            && let Some(status) = self.transfer_violation(
+                (sides.debit_slot, debit),
+                credit,
+                request.transfer,
+                (amount, timestamp),
+            )
         {
             return request.reject_with(status);
         }
@@ -285,7 +300,8 @@ fn first_closed(sides: Sides<'_>) -> Option<Status> {
     sides.credit.flags.contains(AccountFlags::CLOSED).then_some(Status::CreditAccountAlreadyClosed)
 }
 
-const SUM_FITS: &str = "pending plus posted cannot overflow: overflows_debits and overflows_credits are rejected";
+const SUM_FITS: &str =
+    "pending plus posted cannot overflow: overflows_debits and overflows_credits are rejected";
 
 fn debits(account: &Account) -> Amount {
     account.debits_posted.checked_add(account.debits_pending).expect(SUM_FITS)

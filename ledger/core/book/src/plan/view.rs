@@ -73,7 +73,10 @@ impl Overlay {
         let reserved = self.pendings.get(&pending_id).or_else(|| book.pendings.get(pending_id));
         let Some(change) = book.spending_change(plan, reserved) else { return };
         if let Some(account_restrictions) = book.purposes.get(change.slot) {
-            self.restrictions.entry(change.slot).or_insert_with(|| account_restrictions.clone()).record(&change);
+            self.restrictions
+                .entry(change.slot)
+                .or_insert_with(|| account_restrictions.clone())
+                .record(&change);
         }
         if change.is_to_others
             && let Some(existing) = book.purposes.customers.whose(change.account)
@@ -225,7 +228,9 @@ impl<'a> View<'a> {
         let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));
         let resolved =
             in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolution(id));
-        PendingState::Resolved(resolved.expect("a pending transfer is either open or has a resolution record"))
+        PendingState::Resolved(
+            resolved.expect("a pending transfer is either open or has a resolution record"),
+        )
     }
 
     /// Returns the post, void or expiry that resolved a pending transfer.

@@ -15,7 +15,8 @@ impl Book {
     /// Reserves the funds of an outgoing payment.
     pub(super) fn reserve_outgoing(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
-        let is_customer_initiated = !matches!(plan.spending, Spending::Reversal(_) | Spending::Exempt(Timestamp::ZERO));
+        let is_customer_initiated =
+            !matches!(plan.spending, Spending::Reversal(_) | Spending::Exempt(Timestamp::ZERO));
         if !is_customer_initiated && self.behaviour() >= Behaviour::FIFTH {
             self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
             if let Spending::Reversal(paid_at) = plan.spending

@@ -99,8 +99,9 @@ impl Book {
     /// the next charge.
     fn uncount_payment(&mut self, plan: &TransferPlan, payer: Option<u32>, paid_at: Timestamp) {
         let [payee_id, payer_id] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
-        let is_counted =
-            |index: &u32| customer(payee_id) != customer(payer_id) && self.deposits.charges_for_payments(*index);
+        let is_counted = |index: &u32| {
+            customer(payee_id) != customer(payer_id) && self.deposits.charges_for_payments(*index)
+        };
         if let Some(index) = payer.filter(is_counted).filter(|_| !paid_at.is_zero()) {
             let (paid_on, today) = (self.spending_day(paid_at), self.loans.today());
             self.deposits.uncount_payment(index, paid_on, today);

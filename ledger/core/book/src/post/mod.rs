@@ -1,7 +1,7 @@
 //! Posting: writes what a plan specifies. Nothing here can fail or reject.
 
-mod deposits;
 mod cross_shard;
+mod deposits;
 mod spending;
 
 use crate::account::AccountFlags;
@@ -22,7 +22,9 @@ impl Book {
     /// Opens the planned account.
     pub(crate) fn open(&mut self, plan: &AccountPlan) {
         let slot = self.accounts.open(plan.account);
-        if !self.purposes.customers.is_empty() && self.purposes.customers.register_account(plan.account.id, slot) {
+        if !self.purposes.customers.is_empty()
+            && self.purposes.customers.register_account(plan.account.id, slot)
+        {
             let account = self.accounts.get_mut(slot);
             account.flags = account.flags.with(AccountFlags::AGREED);
         }

@@ -30,7 +30,8 @@ impl Book {
     /// record counts, regardless of its currency and originator.
     fn record_spending_before_v5(&mut self, plan: &TransferPlan) {
         let days = &self.loans.days;
-        let day_of = |timestamp: Timestamp| Day::from_number(days.day_of(timestamp).get()).unwrap_or(Day::MAX);
+        let day_of =
+            |timestamp: Timestamp| Day::from_number(days.day_of(timestamp).get()).unwrap_or(Day::MAX);
         let today = day_of(plan.record.timestamp);
         let reserved_on =
             self.pendings.get(plan.record.pending_id).map(|pending| day_of(pending.transfer.timestamp));
@@ -54,7 +55,8 @@ impl Book {
             restrictions.spent = restrictions.spent.saturating_add(increase).saturating_sub(decrease);
             if increase > 0 {
                 restrictions.spent_today = restrictions.spent_on(today).saturating_add(increase);
-                (restrictions.day, restrictions.payments) = (Some(today), restrictions.payments.saturating_add(1));
+                (restrictions.day, restrictions.payments) =
+                    (Some(today), restrictions.payments.saturating_add(1));
             } else if reserved_on == restrictions.day {
                 restrictions.spent_today = restrictions.spent_today.saturating_sub(decrease);
             }

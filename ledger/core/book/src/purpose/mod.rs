@@ -46,4 +46,4 @@ pub enum PaymentStep {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{RemotePayee as PayeeElsewhere};
+pub use self::RemotePayee as PayeeElsewhere;

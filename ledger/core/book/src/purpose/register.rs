@@ -132,7 +132,11 @@ impl Purposes {
     }
 
     /// Updates an account's restrictions and returns whether any remain.
-    pub(crate) fn change(&mut self, slot: AccountSlot, change: impl FnOnce(&mut AccountRestrictions)) -> bool {
+    pub(crate) fn change(
+        &mut self,
+        slot: AccountSlot,
+        change: impl FnOnce(&mut AccountRestrictions),
+    ) -> bool {
         let restrictions = self.by_account.entry(slot).or_default();
         if let Some(end) = remainder_date(restrictions) {
             self.remainder_dates.remove(&(end, slot));
@@ -161,7 +165,8 @@ impl Purposes {
     /// Serialises the state. The result is empty for a book without rules and holds.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut writer = Writer::default();
-        let has_none = self.by_account.is_empty() && self.customers.is_empty() && self.closed_through.is_none();
+        let has_none =
+            self.by_account.is_empty() && self.customers.is_empty() && self.closed_through.is_none();
         if has_none && self.spending_timestamps.is_empty() && self.remainders.is_empty() {
             return writer.bytes;
         }
@@ -195,8 +200,12 @@ impl Purposes {
     /// Writes the state that later releases added. Writes nothing if there is none, which matches the first
     /// releases' format.
     fn write_extension(&self, writer: &mut Writer) {
-        let has_rules_since = self.by_account.values().any(|restrictions| restrictions.since != Timestamp::ZERO);
-        if self.spending_timestamps.is_empty() && self.remainders.is_empty() && !has_rules_since && !self.customers.has_extensions()
+        let has_rules_since =
+            self.by_account.values().any(|restrictions| restrictions.since != Timestamp::ZERO);
+        if self.spending_timestamps.is_empty()
+            && self.remainders.is_empty()
+            && !has_rules_since
+            && !self.customers.has_extensions()
         {
             return;
         }
@@ -296,4 +305,4 @@ fn restrictions(reader: &mut Reader<'_>) -> Option<AccountRestrictions> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{AccountRestrictions as Standing};
+pub use self::AccountRestrictions as Standing;

@@ -44,6 +44,8 @@ impl SpendingRule {
     /// Returns whether the rule allows paying this account, or an account with this code.
     pub(crate) fn allows(&self, payee: AccountId, code: Option<Code>) -> bool {
         let allows_any_payee = self.payees.is_empty() && self.payee_codes.is_empty();
-        allows_any_payee || self.payees.contains(&payee) || code.is_some_and(|code| self.payee_codes.contains(&code))
+        allows_any_payee
+            || self.payees.contains(&payee)
+            || code.is_some_and(|code| self.payee_codes.contains(&code))
     }
 }

@@ -6,7 +6,7 @@ use crate::deposit::product::{DepositProduct, OverdrawnDays};
 use crate::deposit::register::{Deposits, NEVER, balance, day};
 use crate::deposit::view::DepositView;
 use crate::quantity::{AccountId, BusinessDate, TransferId};
-use fen_deposits::{Deposit, DepositTerms, RunningDeposit, Term, PostingKind};
+use fen_deposits::{Deposit, DepositTerms, PostingKind, RunningDeposit, Term};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -28,8 +28,10 @@ impl Book {
         let agreed_product = self.deposits.version(record.version);
         // Savings follow their product's newest version, so accrued interest is calculated as it will be
         // posted.
-        let newest =
-            self.deposits.product(agreed_product.id).filter(|_| agreed_product.terms.term.is_none() && record.is_open());
+        let newest = self
+            .deposits
+            .product(agreed_product.id)
+            .filter(|_| agreed_product.terms.term.is_none() && record.is_open());
         let (version, product) = newest.unwrap_or((record.version, agreed_product));
         let (opened_on, from, today) = (day(record.opened_on), day(record.from), self.loans.today());
         let balances = self.deposit_balances(index);
@@ -69,7 +71,8 @@ impl Book {
         let history = self.term_deposit_history(index, today);
         let terms = DepositTerms { term: Some(Term::MaturesOn(matures_on)), ..history.terms.clone() };
         let lines = self.term_interest(&Deposit { terms, ..history }).unwrap_or_default();
-        let lines = lines.iter().filter(|line| matches!(line.what, PostingKind::Interest | PostingKind::TakenBack));
+        let lines =
+            lines.iter().filter(|line| matches!(line.what, PostingKind::Interest | PostingKind::TakenBack));
         let earned = lines.fold(0_i128, |sum, line| sum.saturating_add(line.signed()));
         earned.saturating_sub(self.deposits.record(index).interest)
     }
@@ -107,8 +110,8 @@ impl Book {
     /// Returns a deposit's interest-earning balance before its last change, and now.
     pub(crate) fn last_balances(&self, index: u32) -> (i128, i128) {
         let record = self.deposits.record(index);
-        let current =
-            balance(self.accounts.get(record.account)).saturating_sub(self.deposits.non_earning_balance(index));
+        let current = balance(self.accounts.get(record.account))
+            .saturating_sub(self.deposits.non_earning_balance(index));
         (self.deposits.last_closing(index), current)
     }
 

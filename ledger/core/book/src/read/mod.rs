@@ -203,7 +203,12 @@ impl Book {
         })
     }
 
-    fn collect_tail(&self, reversed: bool, limit: u32, predicate: impl Fn(&Transfer) -> bool) -> Vec<Transfer> {
+    fn collect_tail(
+        &self,
+        reversed: bool,
+        limit: u32,
+        predicate: impl Fn(&Transfer) -> bool,
+    ) -> Vec<Transfer> {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         if reversed {
             let newest_first = self.tail.chunks().rev().flat_map(|chunk| chunk.records.iter().rev());
@@ -285,13 +290,15 @@ impl Book {
             if chunk.first() < number {
                 // Whether or not the walk stops early, `before` ends up with the balances after the last
                 // earlier entry.
-                let _flow = (AccountWalk { chunk, slot }).for_each_entry(&mut |record_number, _: &Transfer, balances| {
-                    if record_number >= number {
-                        return ControlFlow::Break(());
-                    }
-                    before = balances;
-                    ControlFlow::Continue(())
-                });
+                let _flow = (AccountWalk { chunk, slot }).for_each_entry(
+                    &mut |record_number, _: &Transfer, balances| {
+                        if record_number >= number {
+                            return ControlFlow::Break(());
+                        }
+                        before = balances;
+                        ControlFlow::Continue(())
+                    },
+                );
             }
             return Some(before);
         }
@@ -310,9 +317,11 @@ impl Book {
             let mut balances_by_slot: BTreeMap<AccountSlot, Balances> =
                 chunk.touches.iter().map(|touch| (touch.slot, touch.opening)).collect();
             let mut part_posts = chunk.part_posts.iter().peekable();
-            for (position, (record, slots)) in chunk.records.iter().zip(&chunk.slots).enumerate().take(preceding)
+            for (position, (record, slots)) in
+                chunk.records.iter().zip(&chunk.slots).enumerate().take(preceding)
             {
-                let part = part_posts.next_if(|part| slot_to_index(AccountSlot::new(part.position)) == position);
+                let part =
+                    part_posts.next_if(|part| slot_to_index(AccountSlot::new(part.position)) == position);
                 let released = part.map_or(record.amount, |part| part.pending_amount);
                 for (index, slot) in slots.iter().enumerate() {
                     if let Some(balances) = balances_by_slot.get_mut(slot) {
@@ -375,7 +384,10 @@ fn post(balances: &mut Balances, side: AccountSide, record: &Transfer, released:
 
 /// The inverse of [`post`].
 fn unpost(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
-    assert!(Movement::of(record.flags, record.amount, released).take_back(balances, side), "{REPLAY_INVARIANT}");
+    assert!(
+        Movement::of(record.flags, record.amount, released).take_back(balances, side),
+        "{REPLAY_INVARIANT}"
+    );
 }
 
 /// A walk over one account's entries in one chunk.
@@ -440,4 +452,4 @@ impl AccountWalk<'_> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{TimestampRange as StampRange};
+pub use self::TimestampRange as StampRange;

@@ -7,7 +7,7 @@ use crate::purpose::REST_CODE;
 use crate::purpose::register::RemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day};
-use crate::receivables::tables::{Hand, Assignment};
+use crate::receivables::tables::{Assignment, Hand};
 use crate::receivables::view::{Holding, ReceivableView, to_view};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
 use crate::transfer::{Transfer, TransferFlags};

@@ -15,7 +15,7 @@
 //! shard from the debtor's earns nothing here.
 
 use super::register::Receivables;
-use super::tables::{FAILED, Hand, Assignment, BOUGHT_BY_BANK, IN_FLIGHT};
+use super::tables::{Assignment, BOUGHT_BY_BANK, FAILED, Hand, IN_FLIGHT};
 use crate::codec::{Reader, Writer};
 use crate::quantity::AccountId;
 use num_bigint::BigInt;
@@ -147,7 +147,9 @@ impl Receivables {
             let gain = match (assignment.kind(), side) {
                 // Recognise the rest of the discount, plus any excess of the price over the amount, or less
                 // any shortfall.
-                (Some(Hand::Sold | Hand::Paid | Hand::Returned), 0) => released_discount.saturating_add(price_excess),
+                (Some(Hand::Sold | Hand::Paid | Hand::Returned), 0) => {
+                    released_discount.saturating_add(price_excess)
+                }
                 (Some(Hand::Passed), 0) => released_discount,
                 // The party liable under recourse also pays the part's penalty interest.
                 (Some(Hand::Returned), _) => price_excess.saturating_neg(),

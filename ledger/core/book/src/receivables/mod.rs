@@ -16,14 +16,14 @@
 //! **Limits.** A claim has at most [`PARTS_MAX`] parts at a time, totalling at most [`AMOUNT_MAX`] minor
 //! units. No part can be assigned after the due date.
 
+mod back_links;
 mod codec;
 pub(crate) mod discounts;
 pub mod order;
-mod back_links;
 pub mod register;
+mod sale_reversal;
 pub mod status;
 pub(crate) mod tables;
-mod sale_reversal;
 pub mod view;
 
 use crate::bank_ids::ONES;

@@ -105,7 +105,9 @@ impl ReceivableAction {
     pub fn holders(&self) -> Vec<AccountId> {
         match self {
             Self::Confirm { supplier, .. } => vec![*supplier],
-            Self::Pass(assignment) | Self::Sell { passing: assignment, .. } => vec![assignment.from, assignment.to],
+            Self::Pass(assignment) | Self::Sell { passing: assignment, .. } => {
+                vec![assignment.from, assignment.to]
+            }
             Self::Settle { .. } => Vec::new(),
         }
     }
@@ -121,4 +123,4 @@ impl ReceivableAction {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{ReceivableAction as ReceivableAct};
+pub use self::ReceivableAction as ReceivableAct;

@@ -4,10 +4,11 @@
 //! parts of a claim have the same holder, guarantors and state. Every index is derived from the tables, so a
 //! checkpoint holds only the tables.
 
-use super::discounts::EarnedDiscounts;
 use super::back_links::BackLinks;
+use super::discounts::EarnedDiscounts;
 use super::tables::{
-    Guarantor, Guarantors, Claim, Claims, FAILED, Assignment, Assignments, BOUGHT_BY_BANK, NEVER, Part, Parts, IN_FLIGHT,
+    Assignment, Assignments, BOUGHT_BY_BANK, Claim, Claims, FAILED, Guarantor, Guarantors, IN_FLIGHT, NEVER,
+    Part, Parts,
 };
 use crate::codec::{Reader, Writer};
 use crate::pages::PageCopy;
@@ -96,7 +97,8 @@ impl Receivables {
     /// Returns the guarantors of a part, in order of recourse.
     pub(crate) fn guarantors_of(&self, guarantor: u32) -> impl Iterator<Item = AccountId> + '_ {
         let of = |number: u32| number.checked_sub(1).map(|position| self.guarantors.get(to_usize(position)));
-        core::iter::successors(of(guarantor), move |guarantor| of(guarantor.previous)).map(|guarantor| guarantor.account)
+        core::iter::successors(of(guarantor), move |guarantor| of(guarantor.previous))
+            .map(|guarantor| guarantor.account)
     }
 
     /// Returns the link to the guarantor that precedes the given one.
@@ -118,8 +120,8 @@ impl Receivables {
         if let Some(existing) = self.guarantor_indices.get(&(account, before)) {
             return *existing;
         }
-        let number =
-            to_u32(self.guarantors.push(Guarantor { account, previous: before, reserved: [0; 3] })).saturating_add(1);
+        let number = to_u32(self.guarantors.push(Guarantor { account, previous: before, reserved: [0; 3] }))
+            .saturating_add(1);
         self.guarantor_indices.insert((account, before), number);
         number
     }
@@ -215,8 +217,11 @@ impl Receivables {
 
     /// Returns the amount of a claim that an account holds, excluding reserved parts.
     pub(crate) fn held_by(&self, index: u32, holder: AccountId) -> u128 {
-        let holder_parts = self.part_indices(index, holder).iter().map(|position| self.parts.get(to_usize(*position)));
-        holder_parts.filter(|part| part.reserved_for == 0).fold(0, |sum, part| sum.saturating_add(part.amount))
+        let holder_parts =
+            self.part_indices(index, holder).iter().map(|position| self.parts.get(to_usize(*position)));
+        holder_parts
+            .filter(|part| part.reserved_for == 0)
+            .fold(0, |sum, part| sum.saturating_add(part.amount))
     }
 
     /// Returns the indices of an account's parts of a claim, oldest first.
@@ -229,8 +234,8 @@ impl Receivables {
         let (mut remaining, mut taken) = (amount, Vec::new());
         for position in self.part_indices(index, filter.holder).to_vec() {
             let part = *self.parts.get(to_usize(position));
-            let is_match =
-                part.reserved_for == filter.reserved_for && filter.guarantor.is_none_or(|guarantor| part.guarantor == guarantor);
+            let is_match = part.reserved_for == filter.reserved_for
+                && filter.guarantor.is_none_or(|guarantor| part.guarantor == guarantor);
             let portion = if is_match { part.amount.min(remaining) } else { 0 };
             if portion == 0 {
                 continue;
@@ -268,9 +273,17 @@ impl Receivables {
     }
 
     /// Adds a part of a claim to a holder. `reserved_for` is the assignment for which the part is reserved.
-    pub(crate) fn add_part(&mut self, index: u32, (holder, guarantor, reserved_for): (AccountId, u32, u32), amount: u128) {
+    pub(crate) fn add_part(
+        &mut self,
+        index: u32,
+        (holder, guarantor, reserved_for): (AccountId, u32, u32),
+        amount: u128,
+    ) {
         let is_same = |part: &Part| (part.guarantor, part.reserved_for) == (guarantor, reserved_for);
-        let existing = self.part_indices(index, holder).iter().find(|position| is_same(self.parts.get(to_usize(**position))));
+        let existing = self
+            .part_indices(index, holder)
+            .iter()
+            .find(|position| is_same(self.parts.get(to_usize(**position))));
         if let Some(position) = existing.copied() {
             let part = self.parts.get_mut(to_usize(position));
             part.amount = part.amount.saturating_add(amount);
@@ -357,7 +370,9 @@ impl Receivables {
         let remaining = |pages: &Vec<TablePage>| pages_max.saturating_sub(pages.len());
         pages.extend(self.claims.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Claims)));
         pages.extend(self.parts.take_frozen(remaining(pages)).into_iter().map(to_page(Table::ClaimParts)));
-        pages.extend(self.assignments.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Handovers)));
+        pages.extend(
+            self.assignments.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Handovers)),
+        );
         pages.extend(self.guarantors.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Backers)));
     }
 
@@ -373,7 +388,8 @@ impl Receivables {
         let mut writer = Writer::default();
         if !self.claims.is_empty() {
             let lengths =
-                [self.claims.len(), self.parts.len(), self.assignments.len(), self.guarantors.len()].map(to_u32);
+                [self.claims.len(), self.parts.len(), self.assignments.len(), self.guarantors.len()]
+                    .map(to_u32);
             lengths.into_iter().chain([self.free]).for_each(|number| writer.u32(number));
             if !self.discounts.is_empty() {
                 writer.discounts(&self.discounts);
@@ -387,7 +403,8 @@ impl Receivables {
     /// # Errors
     /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(tables: ReceivableTables) -> Result<Self, String> {
-        Self::read(tables).ok_or_else(|| "the receivables in the checkpoint are corrupt or inconsistent".to_owned())
+        Self::read(tables)
+            .ok_or_else(|| "the receivables in the checkpoint are corrupt or inconsistent".to_owned())
     }
 
     fn read(tables: ReceivableTables) -> Option<Self> {
@@ -423,7 +440,9 @@ impl Receivables {
         }
         for position in 0..guarantors {
             let guarantor = *receivables.guarantors.get(to_usize(position));
-            receivables.guarantor_indices.insert((guarantor.account, guarantor.previous), position.saturating_add(1));
+            receivables
+                .guarantor_indices
+                .insert((guarantor.account, guarantor.previous), position.saturating_add(1));
         }
         Some(receivables)
     }
@@ -431,7 +450,9 @@ impl Receivables {
     /// Returns whether every link points to an existing record and no list has a cycle.
     fn has_valid_links(&self, [claims, parts, assignments, guarantors, free]: [u32; 5]) -> bool {
         let claims_valid = self.claims.iter().all(|claim| {
-            claim.first_part <= parts && claim.first_assignment <= assignments && claim.last_assignment <= assignments
+            claim.first_part <= parts
+                && claim.first_assignment <= assignments
+                && claim.last_assignment <= assignments
         });
         let assignments_valid = (0..assignments).all(|index| {
             let assignment = self.assignment(index);
@@ -439,12 +460,17 @@ impl Receivables {
                 && assignment.next <= assignments
                 && (assignment.next == 0 || assignment.next > index.saturating_add(1))
         });
-        let guarantors_valid = (0..guarantors).all(|index| self.guarantors.get(to_usize(index)).previous <= index);
-        let parts_valid = self
-            .parts
-            .iter()
-            .all(|part| part.next <= parts && part.guarantor <= guarantors && part.reserved_for <= assignments);
-        claims_valid && assignments_valid && guarantors_valid && parts_valid && free <= parts && self.lists_terminate(parts)
+        let guarantors_valid =
+            (0..guarantors).all(|index| self.guarantors.get(to_usize(index)).previous <= index);
+        let parts_valid = self.parts.iter().all(|part| {
+            part.next <= parts && part.guarantor <= guarantors && part.reserved_for <= assignments
+        });
+        claims_valid
+            && assignments_valid
+            && guarantors_valid
+            && parts_valid
+            && free <= parts
+            && self.lists_terminate(parts)
     }
 
     /// Returns whether the claims' lists together contain no more parts than exist.
@@ -505,12 +531,17 @@ mod tests {
             let held = receivables.held_by(index, from);
             let amount = u128::from(random(400)).min(held);
             let guarantor = if random(2) == 0 { receivables.intern_guarantor(from, 0) } else { 0 };
-            for (_, portion) in receivables.take(index, PartFilter { holder: from, guarantor: None, reserved_for: 0 }, amount) {
+            for (_, portion) in
+                receivables.take(index, PartFilter { holder: from, guarantor: None, reserved_for: 0 }, amount)
+            {
                 receivables.add_part(index, (to, guarantor, 0), portion);
             }
             for holder in holders {
                 let holder_parts = receivables.parts_of(index).filter(|part| part.holder == holder);
-                assert_eq!(receivables.held_by(index, holder), holder_parts.map(|part| part.amount).sum::<u128>());
+                assert_eq!(
+                    receivables.held_by(index, holder),
+                    holder_parts.map(|part| part.amount).sum::<u128>()
+                );
             }
         }
         assert_eq!(receivables.faults(), Vec::<String>::new());

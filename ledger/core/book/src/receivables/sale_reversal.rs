@@ -3,7 +3,7 @@
 
 use super::order::Passing;
 use super::register::Receivables;
-use super::tables::{FAILED, Hand, Assignment, IN_FLIGHT};
+use super::tables::{Assignment, FAILED, Hand, IN_FLIGHT};
 use crate::quantity::{Amount, TransferId};
 use crate::reversal::attempts_before;
 

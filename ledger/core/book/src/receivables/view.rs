@@ -2,7 +2,7 @@
 
 use super::order::LateTerms;
 use super::register::day;
-use super::tables::{FAILED, Hand, Assignment, IN_FLIGHT, WITH_RECOURSE};
+use super::tables::{Assignment, FAILED, Hand, IN_FLIGHT, WITH_RECOURSE};
 use crate::loan::classes::Class;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use fen_terms::Day;
@@ -93,4 +93,4 @@ pub(crate) fn to_view(assignment: &Assignment) -> AssignmentView {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{AssignmentView as HandoverView};
+pub use self::AssignmentView as HandoverView;

@@ -98,7 +98,8 @@ impl Disk {
         let Some(in_progress) = &mut self.in_progress else {
             let frozen = book.freeze();
             let log_from = self.log.len();
-            self.in_progress = Some(PartialCheckpoint { header: frozen.header, pages: frozen.pages, log_from });
+            self.in_progress =
+                Some(PartialCheckpoint { header: frozen.header, pages: frozen.pages, log_from });
             return;
         };
         in_progress.pages.extend(book.take_frozen(pages_max));
@@ -121,7 +122,8 @@ impl Disk {
     pub(crate) fn recover(&mut self, sealed: &mut Sealed) -> Book {
         self.in_progress = None;
         sealed.truncate(self.checkpoint.header.chunk);
-        let mut restore = Restore::of(&self.checkpoint.header).expect("the checkpoint is from the same release");
+        let mut restore =
+            Restore::of(&self.checkpoint.header).expect("the checkpoint is from the same release");
         for ((table, page), bytes) in &self.checkpoint.pages {
             restore.page(*table, *page, bytes).expect("a checkpointed page can be restored");
         }

@@ -5,8 +5,8 @@
 //! them isolated.
 
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Book, Code, Command, LedgerCode, Prefetch, Timestamp,
-    TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, AccountId, Amount, Book, Code, Command, LedgerCode, Prefetch, TimeoutSeconds,
+    Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_model::Model;
 
@@ -36,8 +36,8 @@ enum Size {
     Max,
 }
 
-use Action::{Chain, Close, Fill, Pay, Reserve, ReserveWithTimeout, Post, Retry, Sweep, Void, Wait};
-use Size::{Max, Zero, One};
+use Action::{Chain, Close, Fill, Pay, Post, Reserve, ReserveWithTimeout, Retry, Sweep, Void, Wait};
+use Size::{Max, One, Zero};
 
 const SMALL_ALPHABET: &[Action] = &[
     Pay(1, 0, One),
@@ -207,7 +207,10 @@ impl Harness {
         self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.stamp_count()).unwrap());
         let book_result = self.book.apply(command, self.clock, &Prefetch::nothing());
         let model_result = scenario.model.apply(command, self.clock);
-        assert_eq!(book_result, model_result, "book (left) and model returned different replies to {command:?}");
+        assert_eq!(
+            book_result, model_result,
+            "book (left) and model returned different replies to {command:?}"
+        );
     }
 
     /// Runs one sequence, comparing book and model after every command.
@@ -240,7 +243,11 @@ impl Harness {
                 scenario.last = events;
             }
             for (id, model_result) in ids.iter().zip(scenario.model.lookup_accounts(&ids)) {
-                assert_eq!(self.book.account(*id), model_result, "book (left) and model differ in account {id}");
+                assert_eq!(
+                    self.book.account(*id),
+                    model_result,
+                    "book (left) and model differ in account {id}"
+                );
             }
         }
         self.evict_oldest_chunk();
@@ -262,7 +269,9 @@ impl Harness {
             let guard = SequenceGuard(&actions);
             self.run(&actions);
             drop(guard);
-            let Some(next) = indexes.iter().rposition(|position| position + 1 < alphabet.len()) else { return };
+            let Some(next) = indexes.iter().rposition(|position| position + 1 < alphabet.len()) else {
+                return;
+            };
             indexes[next] += 1;
             indexes[next + 1..].fill(0);
         }

@@ -8,10 +8,10 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod crash;
+mod exhaustive;
 mod pair;
 mod products;
 mod random;
 mod sealed;
-mod exhaustive;
 
 pub(crate) use random::Rng;

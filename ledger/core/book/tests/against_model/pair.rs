@@ -89,7 +89,10 @@ impl Pair {
         let prefetch = self.sealed.prefetch(command);
         let book_result = self.book.apply(command, self.clock, &prefetch);
         let model_result = self.model.apply(command, self.clock);
-        assert_eq!(book_result, model_result, "book (left) and model returned different replies to {command:?}");
+        assert_eq!(
+            book_result, model_result,
+            "book (left) and model returned different replies to {command:?}"
+        );
         self.disk.append(command, self.clock, &book_result);
         book_result
     }
@@ -124,7 +127,10 @@ impl Pair {
             assert_eq!(self.book.account(*id), model_result, "book (left) and model differ in account {id}");
             let book_result = self.book.position(*id).map(|position| (position.limit, position.pendings));
             let model_result = model_result.map(|_| (self.model.limit_of(*id), self.model.pendings_of(*id)));
-            assert_eq!(book_result, model_result, "book (left) and model differ in the reservations of account {id}");
+            assert_eq!(
+                book_result, model_result,
+                "book (left) and model differ in the reservations of account {id}"
+            );
         }
     }
 
@@ -139,7 +145,11 @@ impl Pair {
 
     pub(crate) fn compare_account_queries(&self, filter: &QueryFilter) {
         let book_result = self.book.query_accounts(filter);
-        assert_eq!(book_result, self.model.query_accounts(filter), "book (left) and model differ in {filter:?}");
+        assert_eq!(
+            book_result,
+            self.model.query_accounts(filter),
+            "book (left) and model differ in {filter:?}"
+        );
     }
 
     /// Asserts that the book returns the newest part of the model's results, or all of them if nothing is
@@ -159,7 +169,13 @@ impl Pair {
             .is_some_and(|account| account.flags.contains(AccountFlags::HISTORY));
         if history {
             let model_result = self.model.account_balances(filter);
-            self.assert_agree(&book_result, &model_result, filter.reversed, filter.limit, &format!("balances, {filter:?}"));
+            self.assert_agree(
+                &book_result,
+                &model_result,
+                filter.reversed,
+                filter.limit,
+                &format!("balances, {filter:?}"),
+            );
         }
     }
 
@@ -174,9 +190,15 @@ impl Pair {
         if self.sealed.chunks.is_empty() {
             assert_eq!(book_result, model_result, "book (left) and model differ in {context}");
         } else if reversed {
-            assert!(model_result.starts_with(book_result), "{context}: book {book_result:?}, model {model_result:?}");
+            assert!(
+                model_result.starts_with(book_result),
+                "{context}: book {book_result:?}, model {model_result:?}"
+            );
         } else if limit == u32::MAX {
-            assert!(model_result.ends_with(book_result), "{context}: book {book_result:?}, model {model_result:?}");
+            assert!(
+                model_result.ends_with(book_result),
+                "{context}: book {book_result:?}, model {model_result:?}"
+            );
         }
     }
 

@@ -2,11 +2,11 @@
 //! boundaries, and imports at and around used timestamps.
 
 use super::pair::Pair;
-use super::products::{BANK_SENTINEL, BANK_RESERVED_ID, widen_id};
+use super::products::{BANK_RESERVED_ID, BANK_SENTINEL, widen_id};
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, Code,
-    Command, CreateTransferStatus, LedgerCode, LimitChange, Outcome, QueryFilter, Reply, Timestamp,
-    TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    Command, CreateTransferStatus, LedgerCode, LimitChange, Outcome, QueryFilter, Reply, TimeoutSeconds,
+    Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
 
@@ -182,7 +182,14 @@ impl Scenario {
 
     fn account_id(&mut self) -> u64 {
         if self.rng.once_in(60) {
-            return self.rng.choose(&[0, ACCOUNTS + 1, BANK_SENTINEL, BANK_SENTINEL, BANK_SENTINEL, u64::MAX]);
+            return self.rng.choose(&[
+                0,
+                ACCOUNTS + 1,
+                BANK_SENTINEL,
+                BANK_SENTINEL,
+                BANK_SENTINEL,
+                u64::MAX,
+            ]);
         }
         let last = if self.rng.once_in(20) { ACCOUNTS } else { ACCOUNTS - 1 };
         1 + self.rng.below(last)
@@ -216,8 +223,10 @@ impl Scenario {
         };
         let shift = self.rng.choose(&[0, 1, 1, 2, 3, 4, 5, 100]);
         let later = near < self.pair.clock && !self.rng.once_in(5);
-        let timestamp = if later { near.get().saturating_add(shift) } else { near.get().saturating_sub(shift) };
-        let timestamp = Timestamp::new(if self.rng.once_in(50) { self.rng.choose(&[0, u64::MAX]) } else { timestamp });
+        let timestamp =
+            if later { near.get().saturating_add(shift) } else { near.get().saturating_sub(shift) };
+        let timestamp =
+            Timestamp::new(if self.rng.once_in(50) { self.rng.choose(&[0, u64::MAX]) } else { timestamp });
         if timestamp.is_in_range() {
             self.timestamps.push(timestamp);
         }
@@ -292,8 +301,9 @@ impl Scenario {
         };
         let events: Vec<AccountOpening> = (0..count).map(event).collect();
         self.pair.apply(&Command::OpenAccounts(&events));
-        self.timestamps
-            .extend(events.iter().map(|event| event.account.timestamp).filter(|timestamp| timestamp.is_in_range()));
+        self.timestamps.extend(
+            events.iter().map(|event| event.account.timestamp).filter(|timestamp| timestamp.is_in_range()),
+        );
     }
 
     fn set_limits(&mut self) {
@@ -433,7 +443,9 @@ impl Scenario {
                 let recent = self.pendings.len().saturating_sub(4);
                 self.rng.choose(&self.pendings[recent..])
             }
-            _ if ends || self.rng.once_in(80) => self.rng.choose(&[self.first_id + 3, self.first_id, u64::MAX]),
+            _ if ends || self.rng.once_in(80) => {
+                self.rng.choose(&[self.first_id + 3, self.first_id, u64::MAX])
+            }
             _ => 0,
         };
         let large = Amount::MAX.get();
@@ -564,8 +576,9 @@ impl Drop for SeedGuard {
 
 /// Returns the seeds to run: `count` by default, `FEN_SEEDS` if set, or only `FEN_SEED` if that is set.
 pub(crate) fn seeds(count: u64) -> std::ops::Range<u64> {
-    let from_env =
-        |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a seed must be a number"));
+    let from_env = |name: &str| {
+        std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a seed must be a number"))
+    };
     let all = 0..from_env("FEN_SEEDS").unwrap_or(count);
     let seeds = from_env("FEN_SEED").map_or(all, |seed| seed..seed + 1);
     println!("seeds {seeds:?}");

@@ -1,6 +1,6 @@
 //! Random commands while the journal's chunks fill up, are evicted and are prefetched.
 
-use super::random::{SeedGuard, Scenario, seeds};
+use super::random::{Scenario, SeedGuard, seeds};
 use fen_book::{
     AccountId, CHUNK_RECORDS, Code, Command, CreateTransferStatus, EVENTS_MAX, LedgerCode, Outcome, Reply,
     Timestamp, Transfer, TransferId,

@@ -67,7 +67,11 @@ fn closed_control_account_does_not_block_day_end() {
         let reopening = Transfer { id: TransferId::new(901), pending_id, flags, ..Transfer::default() };
         assert_eq!(bank.send(reopening), "created");
         bank.advance_to(day("2026-01-07"));
-        assert_eq!(bank.balance(payable), 600, "interest accrued in the meantime is posted with the next day");
+        assert_eq!(
+            bank.balance(payable),
+            600,
+            "interest accrued in the meantime is posted with the next day"
+        );
     }
 }
 

@@ -41,17 +41,17 @@ fn certificate_pays_at_maturity_and_less_on_early_withdrawal() {
     let payable = deposit_control_account(5, DepositRole::InterestPayable);
     assert_eq!(partly_withdrawn.balance(payable), 6_600, "as if the withdrawn part had never been deposited");
     partly_withdrawn.advance_to(day("2029-01-02"));
-    assert_eq!((partly_withdrawn.earned().0, partly_withdrawn.balance(payable)), (0, 66), "it renews with 666,160");
+    assert_eq!(
+        (partly_withdrawn.earned().0, partly_withdrawn.balance(payable)),
+        (0, 66),
+        "it renews with 666,160"
+    );
 
     let mut held_to_maturity = start_bank();
     held_to_maturity.advance_to(day("2029-01-02"));
     assert_eq!(held_to_maturity.balance(SAVINGS), 1_000_000 + 109_600, "1,096 days");
     let view = held_to_maturity.book.deposit(SAVINGS).unwrap();
-    assert_eq!(
-        (view.opened_on, view.matures_on),
-        (day("2029-01-01"), Some(day("2032-01-01"))),
-        "it renews"
-    );
+    assert_eq!((view.opened_on, view.matures_on), (day("2029-01-01"), Some(day("2032-01-01"))), "it renews");
     assert_eq!(view.earning, 1_109_600);
 }
 
@@ -81,7 +81,11 @@ fn paid_certificate_interest_can_be_withdrawn_any_time() {
         bank.pay(-30_000);
         bank.pay(-6_500);
         bank.advance_to(day("2027-01-02"));
-        assert_eq!((bank.earned().0, bank.balance(SAVINGS)), (73_000, 1_036_500), "the principal is untouched");
+        assert_eq!(
+            (bank.earned().0, bank.balance(SAVINGS)),
+            (73_000, 1_036_500),
+            "the principal is untouched"
+        );
         bank.pay(-136_500);
         bank.advance_to(day("2028-01-02"));
         assert_eq!(bank.earned().0, expected_total);

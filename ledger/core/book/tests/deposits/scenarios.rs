@@ -193,7 +193,12 @@ fn posted_before(terms: &DepositTerms, log: &MovementLog, through: Day) -> i128 
 
 /// Runs a scenario with value date changes and then closes the account. Each correction is either specified,
 /// as `fen deposit value` does, or left to the book. Returns the actual and expected balances.
-fn run_value_date_scenario(terms: &DepositTerms, actions: &[(Day, Action)], closed_on: Day, is_specified: bool) -> (i128, i128) {
+fn run_value_date_scenario(
+    terms: &DepositTerms,
+    actions: &[(Day, Action)],
+    closed_on: Day,
+    is_specified: bool,
+) -> (i128, i128) {
     let mut bank = Bank::new();
     assert_eq!(bank.put(terms), Status::Created);
     assert_eq!(bank.open(opened_on(), false), Status::Created);
@@ -246,7 +251,10 @@ fn run_value_date_scenario(terms: &DepositTerms, actions: &[(Day, Action)], clos
     }
     bank.advance_to(closed_on);
     assert_eq!(bank.close(), Status::Created);
-    (bank.balance(SAVINGS), lifetime_balance_with_reversals(terms, (&log.movements, &log.reversals()), closed_on))
+    (
+        bank.balance(SAVINGS),
+        lifetime_balance_with_reversals(terms, (&log.movements, &log.reversals()), closed_on),
+    )
 }
 
 fn by_day(first: i128, moves: &[(i64, i128)]) -> Vec<(Day, i128)> {

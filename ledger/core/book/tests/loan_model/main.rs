@@ -18,7 +18,7 @@ use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::{Amortisation, Day, DayCount, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
-use model::{ModelTerms, ModelEvent, Shape, ModelEventKind};
+use model::{ModelEvent, ModelEventKind, ModelTerms, Shape};
 use proptest::prelude::*;
 use world::{ANNA, CNY, MICROLOAN, World};
 
@@ -108,7 +108,11 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
             ..SpecifiedTerms::default()
         },
         allocation: Allocation::new(&order, direction).unwrap(),
-        in_advance: if model_terms.last_first { InAdvance::LastInstalments } else { InAdvance::NextInstalments },
+        in_advance: if model_terms.last_first {
+            InAdvance::LastInstalments
+        } else {
+            InAdvance::NextInstalments
+        },
         penalty_multiple: Percent::new(u64::from(model_terms.late_tenths), 10),
         funders,
         ..Product::default()
@@ -136,7 +140,10 @@ impl Scenario {
             ..Opening::default()
         };
         let today = model_terms.drawn_on;
-        assert_eq!(world.apply_action(&today.to_string(), LoanAction::Disburse(Box::new(opening))), LoanStatus::Created);
+        assert_eq!(
+            world.apply_action(&today.to_string(), LoanAction::Disburse(Box::new(opening))),
+            LoanStatus::Created
+        );
         Self { world, model_terms, events: Vec::new(), ids: Vec::new(), today }
     }
 
@@ -159,7 +166,8 @@ impl Scenario {
                 let on = self.today.plus_days(-i64::from(*days_back)).unwrap().max(self.model_terms.drawn_on);
                 let amount = (self.model_terms.principal * i128::from(*share) / 1_000).max(1);
                 let requested = Amount::new(u128::try_from(amount).unwrap());
-                let act = LoanAction::Repay { account_id: AccountId::ZERO, amount: requested, in_advance: None };
+                let act =
+                    LoanAction::Repay { account_id: AccountId::ZERO, amount: requested, in_advance: None };
                 self.act(on, act, Some(ModelEventKind::Repay { amount }));
             }
             Step::Charge { is_fee, amount, due_in } => {
@@ -214,7 +222,10 @@ impl Scenario {
             .filter(|row| row.kind == RowKind::Instalment)
             .map(|row| row.due.principal.get())
             .sum();
-        assert_eq!(lent, self.model_terms.principal, "the principal of all instalments sums to the loan amount");
+        assert_eq!(
+            lent, self.model_terms.principal,
+            "the principal of all instalments sums to the loan amount"
+        );
     }
 }
 

@@ -83,7 +83,8 @@ impl Bank {
         }
         if self.rng.once_in(3) {
             let matures_on = self.day().plus_days(60).unwrap();
-            terms.term = Some(self.rng.choose(&[Term::Months(1), Term::Months(3), Term::MaturesOn(matures_on)]));
+            terms.term =
+                Some(self.rng.choose(&[Term::Months(1), Term::Months(3), Term::MaturesOn(matures_on)]));
             let early = Early {
                 way: self.rng.choose(EarlyWay::ALL),
                 annual_rate: None,
@@ -92,7 +93,8 @@ impl Bank {
                 part: None,
             };
             terms.early = self.rng.once_in(2).then_some(early);
-            let after = AfterMaturity { annual_rate: self.annual_rate(), on: self.rng.choose(MaturedOn::ALL) };
+            let after =
+                AfterMaturity { annual_rate: self.annual_rate(), on: self.rng.choose(MaturedOn::ALL) };
             terms.after_maturity = self.rng.once_in(2).then_some(after);
         }
     }
@@ -258,7 +260,11 @@ impl Bank {
         let mut operations = Vec::new();
         for _ in 0..count {
             let effective_on = if self.rng.once_in(6) { self.date() } else { BusinessDate::default() };
-            operations.push(AgreementOrder { account_id: self.account(), effective_on, act: self.agreement() });
+            operations.push(AgreementOrder {
+                account_id: self.account(),
+                effective_on,
+                act: self.agreement(),
+            });
         }
         AgreementCommand::Orders(operations)
     }

@@ -35,7 +35,8 @@ impl Bank {
     }
 
     fn period(&mut self) -> Period {
-        let unit = self.rng.choose(&[PeriodUnit::Month, PeriodUnit::Month, PeriodUnit::Week, PeriodUnit::Day]);
+        let unit =
+            self.rng.choose(&[PeriodUnit::Month, PeriodUnit::Month, PeriodUnit::Week, PeriodUnit::Day]);
         Period { unit, every: self.rng.choose(&[1, 1, 2, 10]) }
     }
 
@@ -76,7 +77,8 @@ impl Bank {
         Fees {
             disbursement: self.maybe(4, rule),
             instalment: self.maybe(4, rule),
-            late: self.maybe(4, |bank| LateFee { rule: rule(bank), after_days: bank.rng.choose(&[0, 3, 40]) }),
+            late: self
+                .maybe(4, |bank| LateFee { rule: rule(bank), after_days: bank.rng.choose(&[0, 3, 40]) }),
         }
     }
 
@@ -211,7 +213,8 @@ impl Bank {
     }
 
     pub(super) fn loan_order(&mut self, loan_action: LoanAction) -> LoanOrder {
-        let omits_loan_id = matches!(loan_action, LoanAction::Reverse { .. } | LoanAction::Waive { forgive: None, .. });
+        let omits_loan_id =
+            matches!(loan_action, LoanAction::Reverse { .. } | LoanAction::Waive { forgive: None, .. });
         let loan_id = if omits_loan_id && !self.rng.once_in(9) { 0 } else { self.rng.choose(&LOANS) };
         LoanOrder { id: self.id(), loan_id, effective_on: self.date(), act: loan_action }
     }
@@ -228,7 +231,9 @@ impl Bank {
         let command = LoanCommand::Orders(orders);
         self.trace(&command);
         let reply = self.apply(&Command::Loans(&command.encode()));
-        let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { panic!("expected a reply to the loan commands") };
+        let Reply::Loans(LoanReply::Orders(outcomes)) = reply else {
+            panic!("expected a reply to the loan commands")
+        };
         let accepted = ids.iter().zip(outcomes).filter(|(_, outcome)| outcome.status == LoanStatus::Created);
         self.events.extend(accepted.map(|(id, _)| *id));
     }

@@ -17,7 +17,7 @@ use crate::against_model::Rng;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode,
-    LimitChange, Prefetch, Reply, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    LimitChange, Prefetch, Reply, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_terms::Day;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -97,7 +97,8 @@ impl Bank {
             code: Code::new(1),
             ..Transfer::default()
         };
-        let transfers: Vec<Transfer> = (901..).zip(ACCOUNTS[1..6].iter().copied()).map(funding_transfer).collect();
+        let transfers: Vec<Transfer> =
+            (901..).zip(ACCOUNTS[1..6].iter().copied()).map(funding_transfer).collect();
         self.apply(&Command::CreateTransfers(&transfers));
     }
 
@@ -145,7 +146,11 @@ impl Bank {
     fn amount(&mut self) -> Amount {
         let random = u128::from(1 + self.rng.below(200_000));
         let large = 1_000_000_000_000_000_000;
-        Amount::new(self.rng.choose(&[random, random, random, random, random, random, 1, 7, 100, 5_000, 100_000, 0, large]))
+        Amount::new(
+            self.rng.choose(&[
+                random, random, random, random, random, random, 1, 7, 100, 5_000, 100_000, 0, large,
+            ]),
+        )
     }
 
     /// Returns the business date or an earlier one, and rarely a later one.

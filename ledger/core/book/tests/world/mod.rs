@@ -79,14 +79,22 @@ impl World {
         let cash = Account { id: CASH, ledger: CNY, code: Code::new(1), ..Account::default() };
         let accounts: Vec<Account> = accounts.into_iter().chain([cash]).collect();
         world.clock += 3;
-        world.book.apply(&Command::CreateAccounts(&accounts), Timestamp::new(world.clock), &Prefetch::nothing());
+        world.book.apply(
+            &Command::CreateAccounts(&accounts),
+            Timestamp::new(world.clock),
+            &Prefetch::nothing(),
+        );
         assert_eq!(world.put(product), ProductStatus::Created);
         world
     }
 
     pub(crate) fn run(&mut self, command: &LoanCommand) -> LoanReply {
         let body = command.encode();
-        assert_eq!(LoanCommand::decode(&body).as_ref(), Ok(command), "commands must round-trip through their encoding");
+        assert_eq!(
+            LoanCommand::decode(&body).as_ref(),
+            Ok(command),
+            "commands must round-trip through their encoding"
+        );
         let command = Command::Loans(&body);
         self.clock += u64::try_from(command.stamp_count()).unwrap();
         let Reply::Loans(reply) = self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::nothing())
@@ -96,14 +104,19 @@ impl World {
         assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new());
         self.pages.checkpoint(&mut self.book, 1);
         let restored = self.pages.restore();
-        assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint must contain the complete loan state");
+        assert_eq!(
+            loan_state_bytes(&restored),
+            loan_state_bytes(&self.book),
+            "a checkpoint must contain the complete loan state"
+        );
         assert_eq!(restored.loans().audit(restored.accounts()), Vec::<String>::new());
         reply
     }
 
     /// Applies an agreement action to Anna's account.
     pub(crate) fn apply_agreement(&mut self, apply_action: AgreementAction) {
-        let submit = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: apply_action };
+        let submit =
+            AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: apply_action };
         let body = AgreementCommand::Orders(vec![submit]).encode();
         let command = Command::Agreements(&body);
         self.clock += u64::try_from(command.stamp_count()).unwrap();
@@ -123,7 +136,9 @@ impl World {
 
     pub(crate) fn submit(&mut self, submit: LoanOrder) -> LoanStatus {
         let reply = self.run(&LoanCommand::Orders(vec![submit]));
-        let LoanReply::Orders(outcomes) = reply else { panic!("expected a reply to loan operations, got {reply:?}") };
+        let LoanReply::Orders(outcomes) = reply else {
+            panic!("expected a reply to loan operations, got {reply:?}")
+        };
         outcomes[0].status
     }
 
@@ -165,7 +180,11 @@ impl World {
         };
         self.clock += 1;
         let command = [transfer];
-        self.book.apply(&Command::CreateTransfers(&command), Timestamp::new(self.clock), &Prefetch::nothing());
+        self.book.apply(
+            &Command::CreateTransfers(&command),
+            Timestamp::new(self.clock),
+            &Prefetch::nothing(),
+        );
     }
 
     /// Returns the loan as a lookup reports it.

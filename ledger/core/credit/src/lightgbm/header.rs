@@ -71,16 +71,17 @@ impl<'t> LightGbmHeader<'t> {
         let mut features = Vec::with_capacity(count);
         for (name, info) in entries(names.text).zip(entries(infos.text)) {
             if !seen.insert(name) {
-                return Err(FileError::at(
-                    names.number,
-                    "feature_names",
-                    format!("'{name}' appears twice"),
-                ));
+                return Err(FileError::at(names.number, "feature_names", format!("'{name}' appears twice")));
             }
             let range = range(info);
             let is_code = !info.starts_with('[') && info != "none";
             let kind = if is_code { FeatureKind::Code } else { FeatureKind::Number };
-            features.push(Feature { name: name.to_owned(), kind, training_range: range, may_be_missing: true });
+            features.push(Feature {
+                name: name.to_owned(),
+                kind,
+                training_range: range,
+                may_be_missing: true,
+            });
         }
         Ok(features)
     }

@@ -107,7 +107,8 @@ impl<'t> NamedFields<'t> {
             .collect();
         let items = items?;
         if items.len() != count {
-            let message = format!("has {} values, not {count}; the file is truncated or modified", items.len());
+            let message =
+                format!("has {} values, not {count}; the file is truncated or modified", items.len());
             return Err(FileError::at(line.number, name, message));
         }
         Ok(items)
@@ -115,5 +116,9 @@ impl<'t> NamedFields<'t> {
 }
 
 fn invalid_number(line: NumberedLine, name: &str, text: &str) -> FileError {
-    FileError::at(line.number, name, format!("'{}' is not a valid number for this field", super::excerpt(text)))
+    FileError::at(
+        line.number,
+        name,
+        format!("'{}' is not a valid number for this field", super::excerpt(text)),
+    )
 }

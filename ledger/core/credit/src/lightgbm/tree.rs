@@ -136,8 +136,9 @@ impl Splits {
                         resolve_children[side].push(index);
                     }
                     (_, _) => {
-                        let message =
-                            format!("'{child}' at split {split} does not form a valid tree; the file was modified");
+                        let message = format!(
+                            "'{child}' at split {split} does not form a valid tree; the file was modified"
+                        );
                         return Err(FileError::at(line, name, message));
                     }
                 }

@@ -2,7 +2,7 @@
 
 #![allow(dead_code, reason = "each test file uses only some of the helpers")]
 
-use fen_credit::{FeatureReader, FeatureInput, Model, Schema, Scorer, Scratch};
+use fen_credit::{FeatureInput, FeatureReader, Model, Schema, Scorer, Scratch};
 use std::path::PathBuf;
 
 /// The features of the models that have named categories.

@@ -152,7 +152,8 @@ pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, PostingKind, i128)> {
 impl Model<'_> {
     fn on_deposit(&self, day: Day) -> Fraction {
         let movements = self.deposit.movements.iter().filter(|movement| movement.on <= day);
-        let withdrawn_interest = self.withdrawn_interest.iter().filter(|(on, _)| *on <= day).map(|(_, amount)| amount);
+        let withdrawn_interest =
+            self.withdrawn_interest.iter().filter(|(on, _)| *on <= day).map(|(_, amount)| amount);
         integer(movements.map(|movement| movement.amount).sum()) + withdrawn_interest.sum::<Fraction>()
     }
 
@@ -165,7 +166,8 @@ impl Model<'_> {
         let day_movements = self.deposit.movements.iter().filter(|movement| movement.on == day);
         let moved: i128 = day_movements.map(|movement| movement.amount).sum();
         let withdrawn = integer(moved.min(0).abs());
-        let available: Fraction = self.non_compounding.iter().filter(|(on, _)| *on < day).map(|(_, amount)| amount).sum();
+        let available: Fraction =
+            self.non_compounding.iter().filter(|(on, _)| *on < day).map(|(_, amount)| amount).sum();
         let withdrawn_interest = available.max(zero()).min(withdrawn);
         self.non_compounding.push((day, -withdrawn_interest.clone()));
         self.withdrawn_interest.push((day, withdrawn_interest));
@@ -247,8 +249,8 @@ impl Model<'_> {
             return zero();
         }
         let days = (day_before.number()..last.number()).map(|number| Day::from_number(number).unwrap());
-        let withdrawals = days
-            .map(|day| (self.on_deposit(day) - self.on_deposit(day.plus_days(1).unwrap())).max(zero()));
+        let withdrawals =
+            days.map(|day| (self.on_deposit(day) - self.on_deposit(day.plus_days(1).unwrap())).max(zero()));
         self.on_deposit(day_before) - withdrawals.sum::<Fraction>()
     }
 

@@ -98,7 +98,8 @@ impl Walk<'_> {
             self.regular.min(self.owed)
         };
         self.owed = self.owed.checked_sub(principal_part)?;
-        let row = row_of(u32::from(self.rows_returned), (self.from, due), principal_part, interest, self.owed)?;
+        let row =
+            row_of(u32::from(self.rows_returned), (self.from, due), principal_part, interest, self.owed)?;
         self.from = due;
         Some(row)
     }

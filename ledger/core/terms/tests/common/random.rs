@@ -13,8 +13,9 @@ fn amount() -> impl Strategy<Value = Money> {
 
 pub fn rate() -> impl Strategy<Value = Rate> {
     let annual = prop_oneof![Just((0, 1)), (0_u64..360_000, Just(10_000)), (0_u64..100_000, 1_u64..10_000)];
-    let annual =
-        annual.prop_map(|(numerator, denominator)| Rate::annual(Percent::new(numerator, denominator).unwrap_or(Percent::ZERO)));
+    let annual = annual.prop_map(|(numerator, denominator)| {
+        Rate::annual(Percent::new(numerator, denominator).unwrap_or(Percent::ZERO))
+    });
     let daily = (0_u64..2_000).prop_map(|numerator| Rate::daily(Percent::new(numerator, 10_000).unwrap()));
     prop_oneof![annual, daily]
 }

@@ -5,7 +5,7 @@
 
 use super::manifest::{Manifest, SLOTS_PER_LEGACY_SLOT, name_of, number_of};
 use super::{
-    CheckpointError, Generation, HEADER_BYTES_MAX, PAGE_BYTES, PAGES_NAME, PageId, PageStore, PageLocation,
+    CheckpointError, Generation, HEADER_BYTES_MAX, PAGE_BYTES, PAGES_NAME, PageId, PageLocation, PageStore,
     SLOT_BYTES,
 };
 use crate::background::WRITE_CHUNK_BYTES;
@@ -215,7 +215,8 @@ impl PageStore {
     /// manifest that reappears after a power failure is older than both and is removed again.
     fn remove_old_manifests(&self) -> Result<(), CheckpointError> {
         let directory_name = self.directory.display().to_string();
-        let names = self.disk.list(&self.directory).map_err(CheckpointError::disk(&directory_name, "listing"))?;
+        let names =
+            self.disk.list(&self.directory).map_err(CheckpointError::disk(&directory_name, "listing"))?;
         let retained = [Some(self.current.number()), self.previous_generation()];
         for number in names.iter().filter_map(|name| number_of(name)) {
             if !retained.contains(&Some(number)) {

@@ -39,8 +39,10 @@ pub enum CheckpointError {
         file: String,
     },
     /// The checkpoint was written by a newer release.
-    #[error("{file} has format version {found}, but this release supports only up to {supported}: start the \
-         newer release")]
+    #[error(
+        "{file} has format version {found}, but this release supports only up to {supported}: start the \
+         newer release"
+    )]
     Newer {
         /// The file name.
         file: String,
@@ -59,8 +61,10 @@ pub enum CheckpointError {
     },
     /// There is no disk space for the checkpoint. The previous checkpoint and the draft remain valid, so the
     /// call can be retried once space is available.
-    #[error("the disk is full: {file} cannot grow ({source}); the previous checkpoint is still valid; free \
-         up disk space")]
+    #[error(
+        "the disk is full: {file} cannot grow ({source}); the previous checkpoint is still valid; free \
+         up disk space"
+    )]
     Full {
         /// The file name.
         file: String,

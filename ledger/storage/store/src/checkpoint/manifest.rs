@@ -4,7 +4,9 @@
 //! covered by one checksum. A manifest is written to a temporary file, synced and renamed, so it appears
 //! atomically.
 
-use super::{TEMP_MANIFEST_NAME, CheckpointError, HEADER_BYTES_MAX, PAGE_BYTES, PageId, PageLocation, SLOT_BYTES};
+use super::{
+    CheckpointError, HEADER_BYTES_MAX, PAGE_BYTES, PageId, PageLocation, SLOT_BYTES, TEMP_MANIFEST_NAME,
+};
 use crate::disk::Disk;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -76,11 +78,15 @@ pub(super) struct Manifest {
 
 impl Manifest {
     pub(super) fn encode(&self) -> Vec<u8> {
-        assert!(self.header.len() <= HEADER_BYTES_MAX, "the header size was already checked against the limit");
+        assert!(
+            self.header.len() <= HEADER_BYTES_MAX,
+            "the header size was already checked against the limit"
+        );
         let mut bytes = Vec::with_capacity(HEAD_BYTES + self.header.len() + self.pages.len() * ENTRY_BYTES);
         let legacy_slot = |location: &PageLocation| {
             let slots = u32::try_from(SLOTS_PER_LEGACY_SLOT).ok()?;
-            (location.bytes == PAGE_BYTES && location.slot.is_multiple_of(slots)).then(|| location.slot / slots)
+            (location.bytes == PAGE_BYTES && location.slot.is_multiple_of(slots))
+                .then(|| location.slot / slots)
         };
         let is_legacy = self.pages.values().all(|location| legacy_slot(location).is_some());
         let mut head = ManifestPrefix {
@@ -140,8 +146,7 @@ impl Manifest {
         } else {
             1
         };
-        let pages =
-            decode_items(items, slot_scale).ok_or_else(|| corrupt("its pages are out of order"))?;
+        let pages = decode_items(items, slot_scale).ok_or_else(|| corrupt("its pages are out of order"))?;
         Ok(Self { generation, header: header.to_owned(), pages })
     }
 

@@ -1,7 +1,7 @@
 //! End-to-end tests of the page store.
 
 use super::*;
-use crate::disk::{Call, InjectedFault, Effect, MemoryDisk, RealDisk};
+use crate::disk::{Call, Effect, InjectedFault, MemoryDisk, RealDisk};
 use std::collections::BTreeMap;
 
 const DIRECTORY: &str = "checkpoint";
@@ -261,7 +261,8 @@ fn survives_failure_of_every_call() {
             disk.fail(InjectedFault { call: None, after, effect });
             let _ = run_two_lifetimes(&disk, &mut finished);
             disk.crash(after);
-            run_lifetime(&disk, &mut finished, 1).unwrap_or_else(|error| panic!("{effect:?} at {after}: {error}"));
+            run_lifetime(&disk, &mut finished, 1)
+                .unwrap_or_else(|error| panic!("{effect:?} at {after}: {error}"));
         }
     }
 }

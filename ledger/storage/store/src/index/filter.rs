@@ -108,7 +108,8 @@ impl Filter {
         for begin in (0..indices.len()).step_by(PREFETCH_GROUP) {
             let end = indices.len().min(begin + PREFETCH_GROUP);
             let group = indices[begin..end].iter();
-            let lines = group.map(|line_index| self.lines[self.line_index(keys[*line_index].fingerprint())].words[0]);
+            let lines =
+                group.map(|line_index| self.lines[self.line_index(keys[*line_index].fingerprint())].words[0]);
             core::hint::black_box(lines.fold(0, |seen, word| seen ^ word));
             for position in begin..end {
                 // Avoid a branch, since it is unpredictable whether a key passes.

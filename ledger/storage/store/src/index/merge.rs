@@ -2,7 +2,7 @@
 //! awaiting a merge share a filter in the meantime.
 
 use super::filter::Filter;
-use super::run::{Entry, RunMetadata, Run, RunWriter};
+use super::run::{Entry, Run, RunMetadata, RunWriter};
 use crate::segment::JournalError;
 use fen_book::CHUNK_RECORDS;
 use std::sync::Arc;
@@ -49,7 +49,9 @@ fn merge_groups(runs: &[Arc<Run>]) -> impl Iterator<Item = &[Arc<Run>]> {
             .windows(2)
             .all(|pair| u64::from(*pair[0].segments().end()) + 1 == u64::from(*pair[1].segments().start()));
         let merged_length = u64::from(length) * u64::from(FAN_IN);
-        are_adjacent && window.iter().all(|run| run.length() == length) && u64::from(first) % merged_length == 0
+        are_adjacent
+            && window.iter().all(|run| run.length() == length)
+            && u64::from(first) % merged_length == 0
     })
 }
 

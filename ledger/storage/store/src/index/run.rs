@@ -14,8 +14,8 @@ use super::filter::{Filter, LINE_BYTES};
 use super::key::{Key, KeyKind};
 use crate::disk::File;
 use crate::segment::{
-    Columns, Cursor, SectionFile, JournalError, Malformed, Section, Span, encode_columns, first_record, narrow,
-    put_varint, seal, wide,
+    Columns, Cursor, JournalError, Malformed, Section, SectionFile, Span, encode_columns, first_record,
+    narrow, put_varint, seal, wide,
 };
 use fen_book::{CHUNK_RECORDS, RecordNumber, TransferId};
 use std::ops::{Range, RangeInclusive};
@@ -140,7 +140,16 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         buffer.extend_from_slice(&FORMAT.to_le_bytes());
         buffer.extend_from_slice(&first.to_le_bytes());
         let pending_entries = Vec::with_capacity(BLOCK_ENTRIES);
-        Self { metadata, write, buffer, written: 0, pending_entries, first_fingerprints: Vec::new(), block_ends: Vec::new(), filter }
+        Self {
+            metadata,
+            write,
+            buffer,
+            written: 0,
+            pending_entries,
+            first_fingerprints: Vec::new(),
+            block_ends: Vec::new(),
+            filter,
+        }
     }
 
     fn first(&self) -> u32 {
@@ -191,7 +200,9 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         put_varint(u128::from(*self.metadata.segments.end()), &mut self.buffer);
         put_varint(u128::from(self.metadata.entries), &mut self.buffer);
         self.metadata.spans.encode(&mut self.buffer);
-        for (block_ends, first_fingerprints) in self.block_ends.chunks(BLOCK_ENTRIES).zip(self.first_fingerprints.chunks(BLOCK_ENTRIES)) {
+        for (block_ends, first_fingerprints) in
+            self.block_ends.chunks(BLOCK_ENTRIES).zip(self.first_fingerprints.chunks(BLOCK_ENTRIES))
+        {
             encode_columns(&[block_ends, first_fingerprints], &mut self.buffer);
         }
         seal(Section::Directory, first, 0, &mut self.buffer);
@@ -296,7 +307,11 @@ impl Run {
             && first_fingerprints.is_sorted()
             && range.start.checked_sub(blocks_end).is_some_and(|length| length > 4 && length % 64 == 4);
         if !in_order {
-            return Err(source.corrupt(Section::Directory, range.start, "its sections are not contiguous and in order"));
+            return Err(source.corrupt(
+                Section::Directory,
+                range.start,
+                "its sections are not contiguous and in order",
+            ));
         }
         let filter_range = blocks_end..range.start;
         Ok(Self {
@@ -350,7 +365,8 @@ impl Run {
 
     /// Returns whether the id ranges of the two runs overlap in either role.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
-        let intersects = |kind| self.span(kind).is_some_and(|span| other.intersects(kind, span.min, span.max));
+        let intersects =
+            |kind| self.span(kind).is_some_and(|span| other.intersects(kind, span.min, span.max));
         intersects(KeyKind::Id) || intersects(KeyKind::PendingId)
     }
 
@@ -383,7 +399,8 @@ impl Run {
             let read = |out: &mut [u8]| source.read_into(Section::Filter, self.filter_range.start, out);
             let _ = self.filter.set(Filter::filled(bytes / LINE_BYTES * LINE_BYTES, read)?);
         }
-        let error = || self.source().corrupt(Section::Filter, self.filter_range.start, "it could not be cached");
+        let error =
+            || self.source().corrupt(Section::Filter, self.filter_range.start, "it could not be cached");
         self.filter.get().ok_or_else(error)
     }
 
@@ -525,13 +542,18 @@ fn read_trailer(source_file: &SectionFile<'_>, size: u64) -> Result<(Range<u64>,
         return Err(source_file.corrupt(Section::Frame, 0, "the file is too short for an index run"));
     };
     let mut bytes = [0; TRAILER_BYTES];
-    source_file.file
+    source_file
+        .file
         .read_at(&mut bytes, offset)
         .map_err(|source| JournalError::disk(source_file.path, "reading the trailer", source))?;
     let number = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
     let word = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
     if bytes[32..] != MAGIC {
-        return Err(source_file.corrupt(Section::Frame, offset, "it does not end with the magic number of an index run"));
+        return Err(source_file.corrupt(
+            Section::Frame,
+            offset,
+            "it does not end with the magic number of an index run",
+        ));
     }
     if word(24) != crc32c::crc32c(&bytes[..24]) {
         return Err(source_file.corrupt(Section::Frame, offset, "its checksum differs"));

@@ -144,7 +144,10 @@ fn flipped_bit_gives_an_error_and_never_a_wrong_result() {
             Err(other) => panic!("{other}"),
         }
     }
-    assert!(sections.contains(&Section::Filter) && sections.iter().any(|section| matches!(section, Section::Block(_))));
+    assert!(
+        sections.contains(&Section::Filter)
+            && sections.iter().any(|section| matches!(section, Section::Block(_)))
+    );
 }
 
 #[test]

@@ -21,8 +21,8 @@ mod visit;
 
 use super::{FoundRecord, Journal, JournalError};
 use crate::segment::{BLOCK_RECORDS, narrow};
+use context::{PROBES_MAX, SegmentHit, Tracking, WalkContext};
 use fen_book::{AccountFilter, AccountSlot, Balances, RecordNumber};
-use context::{WalkContext, Tracking, SegmentHit, PROBES_MAX};
 use std::collections::VecDeque;
 use std::ops::Range;
 use visit::{Entry, Visit, balances_before, post_all};
@@ -96,9 +96,21 @@ impl<'a> Walk<'a> {
     fn new(journal: &'a Journal, query: EntriesQuery, tracking: Tracking) -> Self {
         let (remaining, expected_count) = (query.filter.limit, query.expected_count);
         let context = WalkContext::new(journal, query, tracking);
-        let route =
-            if context.query.filter.reversed { Route::Start } else { Route::Probe(context.segments.start, 0) };
-        Self { context, remaining, expected_count, route, visits: VecDeque::new(), returned: 0, previous_yield: u32::MAX, carried_balances: None }
+        let route = if context.query.filter.reversed {
+            Route::Start
+        } else {
+            Route::Probe(context.segments.start, 0)
+        };
+        Self {
+            context,
+            remaining,
+            expected_count,
+            route,
+            visits: VecDeque::new(),
+            returned: 0,
+            previous_yield: u32::MAX,
+            carried_balances: None,
+        }
     }
 
     /// Returns the next segment to visit, or the error in its place.
@@ -146,7 +158,9 @@ impl<'a> Walk<'a> {
     fn queue_next_segment(&mut self) -> bool {
         let Some(hit) = self.next_segment() else { return false };
         let visit = match hit {
-            Ok((reader, account)) => Ok(Visit::begin(&self.context, reader, account, &mut self.carried_balances)),
+            Ok((reader, account)) => {
+                Ok(Visit::begin(&self.context, reader, account, &mut self.carried_balances))
+            }
             Err(error) => {
                 self.carried_balances = None;
                 Err(error)
@@ -189,7 +203,9 @@ impl Journal {
         let numbers = RecordNumber::ZERO..number;
         let query = EntriesQuery { slot, newest_chunk, filter, numbers, closing: None, expected_count: 0 };
         let context = WalkContext::new(self, query, Tracking::Balances);
-        let Some((_, found)) = context.follow(context.chain_start(), 0) else { return Ok(Balances::default()) };
+        let Some((_, found)) = context.follow(context.chain_start(), 0) else {
+            return Ok(Balances::default());
+        };
         let (mut reader, account) = found?;
         let offset = number.get().saturating_sub(reader.segment().first().get());
         let records = u64::from(narrow(BLOCK_RECORDS));

@@ -110,7 +110,8 @@ impl Files {
     ) -> Result<PathBuf, JournalError> {
         let path = self.directory.join(name);
         let temp_path = self.directory.join(format!("{name}{TEMP_SUFFIX}"));
-        let error = |operation| move |source| JournalError::disk(&self.directory.join(name), operation, source);
+        let error =
+            |operation| move |source| JournalError::disk(&self.directory.join(name), operation, source);
         match self.disk.remove(&temp_path) {
             Err(cause) if cause.kind() != io::ErrorKind::NotFound => {
                 return Err(error("removing its old temporary file")(cause));
@@ -312,7 +313,8 @@ impl SegmentCache {
     fn insert(&mut self, number: u32, segment: Arc<Segment>) {
         self.segments.insert(number, (self.uses, segment));
         if self.segments.len() > OPEN_SEGMENTS_MAX {
-            let oldest = self.segments.iter().min_by_key(|(_, (last_used, _))| *last_used).map(|(number, _)| *number);
+            let oldest =
+                self.segments.iter().min_by_key(|(_, (last_used, _))| *last_used).map(|(number, _)| *number);
             oldest.and_then(|number| self.segments.remove(&number));
         }
     }

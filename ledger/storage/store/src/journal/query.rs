@@ -6,8 +6,8 @@
 use super::entries::is_transfer;
 use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record};
 use crate::segment::{
-    BLOCK_RECORDS, BLOCKS, Block, SegmentReader, field, first_record, high_half, low_half, narrow, timestamps_overlap,
-    wide,
+    BLOCK_RECORDS, BLOCKS, Block, SegmentReader, field, first_record, high_half, low_half, narrow,
+    timestamps_overlap, wide,
 };
 use fen_book::{QueryFilter, RecordNumber, TransferFlags};
 use std::collections::VecDeque;

@@ -11,7 +11,7 @@
 //! by every proof.
 
 use super::{Journal, JournalError, locked};
-use crate::segment::{BLOCK_RECORDS, SegmentReader, SegmentHash, block_of, narrow};
+use crate::segment::{BLOCK_RECORDS, SegmentHash, SegmentReader, block_of, narrow};
 use fen_book::CHUNK_RECORDS;
 use fen_proof::TreeHash;
 use fen_proof::tree::PerfectTree;

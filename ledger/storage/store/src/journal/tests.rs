@@ -211,7 +211,9 @@ fn records_are_iterated_in_order() {
     let backwards = fixture.journal.records(from).rev().step_by(777).map(Result::unwrap);
     let expected = fixture.records().rev().take(2 * CHUNK_RECORDS - 1_000).step_by(777);
     assert!(
-        backwards.map(|found| (found.number, found.record)).eq(expected.map(|(index, record, _)| (index, *record)))
+        backwards
+            .map(|found| (found.number, found.record))
+            .eq(expected.map(|(index, record, _)| (index, *record)))
     );
     let number = RecordNumber::new(70_000);
     assert_eq!(fixture.journal.record(number).unwrap(), fixture.chunks[1].0.records[70_000 - CHUNK_RECORDS]);
@@ -229,7 +231,10 @@ fn sealing_is_idempotent_and_must_be_in_order() {
     assert!(matches!(fixture.journal.seal(&other, &ids), Err(JournalError::OutOfOrder { number: 0, .. })));
     fixture.bank.chunk();
     let (late, late_ids) = fixture.bank.chunk();
-    assert!(matches!(fixture.journal.seal(&late, &late_ids), Err(JournalError::OutOfOrder { number: 2, .. })));
+    assert!(matches!(
+        fixture.journal.seal(&late, &late_ids),
+        Err(JournalError::OutOfOrder { number: 2, .. })
+    ));
     assert!(late.slots.iter().any(|slots| slots[0] == NO_SLOT));
 }
 
@@ -279,7 +284,10 @@ fn corrupt_block_does_not_hide_other_blocks() {
         assert_eq!(errors.len(), 1);
         assert!(errors[0].to_string().contains("block"), "{}", errors[0]);
         let missing = statement.len() - results.iter().flatten().count();
-        assert!((1..=BLOCK_RECORDS).contains(&missing), "only one block should be missing, but {missing} entries are");
+        assert!(
+            (1..=BLOCK_RECORDS).contains(&missing),
+            "only one block should be missing, but {missing} entries are"
+        );
         let lines = journal.account_balances(AccountSlot::new(5), Some(2), &filter);
         let lines: Vec<_> = lines.flatten().collect();
         assert!(lines.iter().all(|line| statement.contains(line)), "every returned balance is correct");
@@ -314,7 +322,10 @@ fn missing_segment_is_reported_and_others_remain_readable() {
         assert!(results.into_iter().flatten().eq(expected));
     }
     let lost = fixture.chunks[1].0.records[3].id;
-    assert!(journal.find_transfer(lost).is_err(), "a missing segment must give an error, not an empty result");
+    assert!(
+        journal.find_transfer(lost).is_err(),
+        "a missing segment must give an error, not an empty result"
+    );
     assert!(journal.find_transfer(fixture.chunks[2].0.records[3].id).unwrap().is_some());
 }
 
@@ -333,7 +344,10 @@ fn index_runs_are_rebuilt_from_segments() {
     flip(&fixture.disk, "00000000-00000000.run", 300);
     let journal = open(&fixture.disk);
     assert_eq!(journal.find_transfers(&ids).unwrap(), expected);
-    assert!(matches!(journal.take_repaired()[..], [JournalError::Corrupt { section: Section::Block(_), .. }]));
+    assert!(matches!(
+        journal.take_repaired()[..],
+        [JournalError::Corrupt { section: Section::Block(_), .. }]
+    ));
     assert_eq!((journal.take_repaired().len(), journal.verify_index().len()), (0, 0));
     flip(&fixture.disk, "00000000-00000000.run", 300);
     let journal = open(&fixture.disk);
@@ -404,7 +418,10 @@ fn lost_segment_is_restored_by_sealing_or_from_a_replica() {
     // A lagging replica installs the next segment unchanged.
     let disk = MemoryDisk::new();
     let follower = open(&disk);
-    assert!(follower.install_segment(1, &hash, &bytes).is_err(), "a segment cannot be installed before its predecessor");
+    assert!(
+        follower.install_segment(1, &hash, &bytes).is_err(),
+        "a segment cannot be installed before its predecessor"
+    );
     let (first_hash, first) = other.read_segment(0).unwrap();
     follower.install_segment(0, &first_hash, &first).unwrap();
     follower.install_segment(1, &hash, &bytes).unwrap();
@@ -458,8 +475,8 @@ fn record_roots_are_persisted_rebuilt_and_verified() {
     let fixture = fixture(2, 40, Ids::Random);
     let leaves =
         |chunk: &Chunk| chunk.records.iter().map(|record| TreeHash::leaf(record.as_bytes())).collect();
-    let expected =
-        [0, 1].map(|number: usize| fen_proof::tree::PerfectTree::new(leaves(&fixture.chunks[number].0)).root());
+    let expected = [0, 1]
+        .map(|number: usize| fen_proof::tree::PerfectTree::new(leaves(&fixture.chunks[number].0)).root());
     assert_eq!([0, 1].map(|number| fixture.journal.record_root(number).unwrap()), expected);
     fixture.journal.persist_record_roots().unwrap();
     let reopened = open(&fixture.disk);
@@ -504,7 +521,9 @@ fn only_old_and_intact_segments_are_archived() {
     // With the archive unavailable, its segments are reported as missing and the rest is still readable.
     fixture.disk.remove(&Path::new(DIRECTORY).join("archive").join(segment_file_name(&journal, 0))).unwrap();
     let journal = open(&fixture.disk);
-    let [JournalError::Missing { number: 0, .. }] = &journal.corruption()[..] else { panic!("expected segment 0 to be missing") };
+    let [JournalError::Missing { number: 0, .. }] = &journal.corruption()[..] else {
+        panic!("expected segment 0 to be missing")
+    };
     assert!(journal.corruption()[0].to_string().contains("archive"));
     assert_eq!(
         journal.record(RecordNumber::new(CHUNK_RECORDS as u64)).unwrap(),

@@ -148,7 +148,13 @@ impl Default for OpeningRows {
 
 impl OpeningRows {
     /// Encodes a page of opening balances: the columns, followed by each account's blocks.
-    pub(crate) fn encode(&mut self, accounts: &[AccountRow<'_>], number: u32, segment: u32, out: &mut Vec<u8>) {
+    pub(crate) fn encode(
+        &mut self,
+        accounts: &[AccountRow<'_>],
+        number: u32,
+        segment: u32,
+        out: &mut Vec<u8>,
+    ) {
         let start = out.len();
         for (row, account) in accounts.iter().enumerate() {
             self.values[PREVIOUS_DISTANCE][row] = chunks_back(segment, account.touch.previous);
@@ -182,7 +188,9 @@ fn chunks_back(segment: u32, previous: u32) -> u64 {
         return 0;
     }
     let distance = (u64::from(segment) + 1).checked_sub(u64::from(previous));
-    distance.filter(|distance| *distance > 0).expect("an opening balance's previous chunk is older than its own")
+    distance
+        .filter(|distance| *distance > 0)
+        .expect("an opening balance's previous chunk is older than its own")
 }
 
 /// A decoded account page.
@@ -287,7 +295,10 @@ impl OpeningPage {
         let bytes = self.body.bytes();
         let balance = |index: usize| {
             let column = BALANCES + 2 * index;
-            Amount::new(from_halves(self.columns.get(bytes, column, row), self.columns.get(bytes, column + 1, row)))
+            Amount::new(from_halves(
+                self.columns.get(bytes, column, row),
+                self.columns.get(bytes, column + 1, row),
+            ))
         };
         Balances {
             debits_pending: balance(0),

@@ -19,7 +19,7 @@ use super::columns::{Columns, encode_compressible};
 use super::section::{CRC_BYTES, SectionFile, seal};
 use super::{BLOCK_RECORDS, Cursor, JournalError, Section, narrow};
 use fen_book::{
-    AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::ops::Range;
 
@@ -150,7 +150,11 @@ fn narrow_16(value: u64) -> u16 {
 
 impl Block {
     /// Reads an entire block, reusing the memory of one that is no longer needed.
-    pub(crate) fn read(source: &SectionFile<'_>, extent: &Extent, recycled: Option<Self>) -> Result<Self, JournalError> {
+    pub(crate) fn read(
+        source: &SectionFile<'_>,
+        extent: &Extent,
+        recycled: Option<Self>,
+    ) -> Result<Self, JournalError> {
         let mut block = Self::read_prefix(source, extent, extent.length(), recycled)?;
         block.check_groups(source, extent, 0..GROUPS)?;
         Ok(block)
@@ -171,7 +175,10 @@ impl Block {
             if block.group_bytes > 0 {
                 let read_prefix = wide(extent.head) + groups.start * block.group_bytes;
                 let end = wide(extent.head) + groups.end * block.group_bytes;
-                source.read_at(&mut block.bytes[read_prefix..end], extent.bytes.start + u64::from(narrow(read_prefix)))?;
+                source.read_at(
+                    &mut block.bytes[read_prefix..end],
+                    extent.bytes.start + u64::from(narrow(read_prefix)),
+                )?;
             }
             block.check_groups(source, extent, groups)?;
         }
@@ -186,7 +193,8 @@ impl Block {
         recycled: Option<Self>,
     ) -> Result<Self, JournalError> {
         let (part, start, head) = (Section::Block(extent.number), extent.bytes.start, wide(extent.head));
-        let (mut bytes, mut columns) = recycled.map(|recycled| (recycled.bytes, recycled.columns)).unwrap_or_default();
+        let (mut bytes, mut columns) =
+            recycled.map(|recycled| (recycled.bytes, recycled.columns)).unwrap_or_default();
         if bytes.len() < extent.length() + SLACK {
             bytes.resize(extent.length() + SLACK, 0);
         }

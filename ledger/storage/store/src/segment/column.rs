@@ -14,7 +14,8 @@
 //! on the values.
 
 use super::bits::{
-    Cursor, Malformed, bit_width, mask, narrow, pack, packed_bytes, put_varint, unpack, unzigzag, wide, zigzag,
+    Cursor, Malformed, bit_width, mask, narrow, pack, packed_bytes, put_varint, unpack, unzigzag, wide,
+    zigzag,
 };
 use super::section::CRC_BYTES;
 
@@ -145,7 +146,8 @@ impl Linear {
     fn get(&self, bytes: &[u8], index: usize) -> u64 {
         if self.exceptions > 0 {
             let indexes = bytes.get(self.exception_indexes..).unwrap_or_default();
-            let exception = indexes.iter().take(self.exceptions).position(|position| usize::from(*position) == index);
+            let exception =
+                indexes.iter().take(self.exceptions).position(|position| usize::from(*position) == index);
             if let Some(exception) = exception {
                 return read_u64(bytes, self.exception_values + 8 * exception);
             }
@@ -165,10 +167,18 @@ impl Linear {
         let mut matches = RowBitmap::default();
         let residual = target.wrapping_sub(self.base);
         if residual <= mask(self.width) {
-            mark_packed(bytes, &Packed { start: self.packed, width: self.width, count }, residual, &mut matches);
+            mark_packed(
+                bytes,
+                &Packed { start: self.packed, width: self.width, count },
+                residual,
+                &mut matches,
+            );
         }
-        let indexes =
-            bytes.get(self.exception_indexes..).unwrap_or_default().iter().map(|position| usize::from(*position));
+        let indexes = bytes
+            .get(self.exception_indexes..)
+            .unwrap_or_default()
+            .iter()
+            .map(|position| usize::from(*position));
         for (exception, index) in
             indexes.take(self.exceptions).enumerate().filter(|(_, index)| *index < count)
         {
@@ -186,8 +196,9 @@ impl Linear {
             *value = self.line(index).wrapping_add(unpack(bytes, self.packed, self.width, index));
         }
         for exception in 0..self.exceptions {
-            let index =
-                bytes.get(self.exception_indexes + exception).map_or(usize::MAX, |position| usize::from(*position));
+            let index = bytes
+                .get(self.exception_indexes + exception)
+                .map_or(usize::MAX, |position| usize::from(*position));
             if let Some(value) = out.get_mut(index) {
                 *value = read_u64(bytes, self.exception_values + 8 * exception);
             }
@@ -202,7 +213,8 @@ impl Column {
         match cursor.byte()? {
             CONSTANT => Ok(Self::Constant(cursor.varint()?)),
             LINEAR => {
-                let width = Some(u32::from(cursor.byte()?)).filter(|width| *width <= 64).ok_or(malformed_at_start)?;
+                let width =
+                    Some(u32::from(cursor.byte()?)).filter(|width| *width <= 64).ok_or(malformed_at_start)?;
                 let exceptions = usize::from(cursor.byte()?);
                 let base = cursor.varint()?;
                 let slope = unzigzag(cursor.varint()?);
@@ -260,8 +272,8 @@ impl Column {
         match self {
             Self::Linear(linear) if linear.slope == 0 => linear.mark(bytes, count, target, rows),
             Self::Dictionary(dictionary) => {
-                let code =
-                    (0..dictionary.count).find(|code| read_u64(bytes, dictionary.values + 8 * code) == target);
+                let code = (0..dictionary.count)
+                    .find(|code| read_u64(bytes, dictionary.values + 8 * code) == target);
                 if let Some(code) = code {
                     let packed = Packed { start: dictionary.packed, width: dictionary.width, count };
                     mark_packed(bytes, &packed, index_u64(code), rows);
@@ -330,7 +342,8 @@ const NOISE_BITS: u32 = 58;
 /// Returns whether the values span nearly all 64 bits and rarely repeat.
 fn is_noise(sample: &[u64]) -> bool {
     let is_new = |index: &usize| !sample[..*index].contains(&sample[*index]);
-    bit_width(spread(sample, 0).1) >= NOISE_BITS && (0..sample.len()).filter(is_new).count() > SAMPLE_SIZE * 3 / 4
+    bit_width(spread(sample, 0).1) >= NOISE_BITS
+        && (0..sample.len()).filter(is_new).count() > SAMPLE_SIZE * 3 / 4
 }
 
 /// Returns whether no encoding compresses the values.
@@ -450,7 +463,10 @@ fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
 }
 
 fn write_dictionary(values: &[u64], dictionary: &[u64], width: u32, out: &mut Vec<u8>) {
-    out.extend_from_slice(&[DICTIONARY, u8::try_from(dictionary.len()).expect("a dictionary has at most 16 values")]);
+    out.extend_from_slice(&[
+        DICTIONARY,
+        u8::try_from(dictionary.len()).expect("a dictionary has at most 16 values"),
+    ]);
     for value in dictionary {
         out.extend_from_slice(&value.to_le_bytes());
     }

@@ -1,7 +1,7 @@
 //! A column table: a bitmap of the columns that are not all zero, followed by those columns in order.
 
 use super::bits::{Cursor, Malformed, wide};
-use super::column::{OutOfLine, Column, encode_column, is_incompressible};
+use super::column::{Column, OutOfLine, encode_column, is_incompressible};
 
 /// The columns of one section. The struct is large, so it is not moved but refilled for the next section.
 #[derive(Clone, Copy)]
@@ -39,7 +39,11 @@ impl<const N: usize> Columns<N> {
 
     /// Reads the bitmap of out-of-line columns that follows the table; their rows start at `start`. Returns
     /// the size of a row in bytes.
-    pub(crate) fn read_out_of_line(&mut self, cursor: &mut Cursor<'_>, start: usize) -> Result<usize, Malformed> {
+    pub(crate) fn read_out_of_line(
+        &mut self,
+        cursor: &mut Cursor<'_>,
+        start: usize,
+    ) -> Result<usize, Malformed> {
         let malformed_at_start = cursor.malformed();
         let out_of_line = cursor.read_u32()?;
         if N < 32 && out_of_line >> N != 0 {
@@ -82,7 +86,8 @@ pub(crate) fn encode_compressible<'a, const N: usize>(
 ) -> Vec<&'a [u64]> {
     let out_of_line = encode_filtered(columns, is_incompressible, out);
     out.extend_from_slice(&out_of_line.to_le_bytes());
-    let select_out_of_line = |(index, values): (usize, &&'a [u64])| (out_of_line >> index & 1 == 1).then_some(*values);
+    let select_out_of_line =
+        |(index, values): (usize, &&'a [u64])| (out_of_line >> index & 1 == 1).then_some(*values);
     columns.iter().enumerate().filter_map(select_out_of_line).collect()
 }
 

@@ -64,7 +64,11 @@ impl Directory {
         let directory = Self::parse(&mut cursor, body.bytes())
             .map_err(|malformed| source_file.malformed(Section::Directory, range.start, malformed))?;
         if !directory.is_in_order(trailer.start) {
-            return Err(source_file.corrupt(Section::Directory, range.start, "its sections are not contiguous"));
+            return Err(source_file.corrupt(
+                Section::Directory,
+                range.start,
+                "its sections are not contiguous",
+            ));
         }
         Ok((directory, trailer.segment))
     }
@@ -75,7 +79,8 @@ impl Directory {
         let block_ends = (0..BLOCKS).map(|row| saturate_u32(blocks.get(bytes, 0, row))).collect();
         let block_heads = (0..BLOCKS).map(|row| saturate_u32(blocks.get(bytes, 1, row))).collect();
         let timestamp = |column, row| Timestamp::new(blocks.get(bytes, column, row));
-        let block_timestamps = (0..BLOCKS).map(|row| Span { min: timestamp(2, row), max: timestamp(3, row) }).collect();
+        let block_timestamps =
+            (0..BLOCKS).map(|row| Span { min: timestamp(2, row), max: timestamp(3, row) }).collect();
         let pages = wide(accounts).div_ceil(PAGE_ACCOUNTS);
         let mut columns: [Vec<u32>; 3] = std::array::from_fn(|_| Vec::with_capacity(pages));
         for first in (0..pages).step_by(PAGE_ACCOUNTS) {
@@ -170,7 +175,8 @@ impl Trailer {
             return Err(source_file.corrupt(Section::Frame, 0, "the file is too short for a segment"));
         };
         let mut bytes = [0; TRAILER_BYTES];
-        source_file.file
+        source_file
+            .file
             .read_at(&mut bytes, offset)
             .map_err(|source| JournalError::disk(source_file.path, "reading the trailer", source))?;
         let mut words = [0u32; 6];
@@ -179,7 +185,11 @@ impl Trailer {
         }
         let [start, length, segment, format, checksum, _] = words;
         if bytes[24..] != MAGIC {
-            return Err(source_file.corrupt(Section::Frame, offset, "the segment magic is missing from the trailer"));
+            return Err(source_file.corrupt(
+                Section::Frame,
+                offset,
+                "the segment magic is missing from the trailer",
+            ));
         }
         if checksum != crc32c::crc32c(&bytes[..16]) {
             return Err(source_file.corrupt(Section::Frame, offset, "checksum mismatch"));
@@ -189,7 +199,9 @@ impl Trailer {
             return Err(JournalError::UnsupportedFormat { file, found: format, supported: FORMAT });
         }
         let end = start.checked_add(length).filter(|end| u64::from(*end) == offset);
-        let end = end.ok_or_else(|| source_file.corrupt(Section::Frame, offset, "the trailer's directory offset is invalid"))?;
+        let end = end.ok_or_else(|| {
+            source_file.corrupt(Section::Frame, offset, "the trailer's directory offset is invalid")
+        })?;
         Ok(Self { start, end, segment })
     }
 }

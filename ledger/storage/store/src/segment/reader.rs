@@ -27,7 +27,11 @@ impl SegmentReader {
 
     /// Returns the complete block with this number, reading it unless it is cached.
     pub(crate) fn block(&mut self, number: u32) -> Result<&Block, JournalError> {
-        if self.block.as_ref().is_none_or(|(cached_block, block)| *cached_block != number || !block.is_complete()) {
+        if self
+            .block
+            .as_ref()
+            .is_none_or(|(cached_block, block)| *cached_block != number || !block.is_complete())
+        {
             let recycled = self.block.take().map(|(_, block)| block);
             self.block = Some((number, self.segment.block_reusing(number, recycled)?));
         }

@@ -124,6 +124,7 @@ impl SectionFile<'_> {
 /// Returns the range at `index`, given a list of end offsets whose first range starts at `start`.
 pub(crate) fn range_of(start: u32, ends: &[u32], index: u32) -> Option<Range<u64>> {
     let end = *ends.get(wide(index))?;
-    let range_start = index.checked_sub(1).map_or(Some(start), |previous| ends.get(wide(previous)).copied())?;
+    let range_start =
+        index.checked_sub(1).map_or(Some(start), |previous| ends.get(wide(previous)).copied())?;
     Some(u64::from(range_start)..u64::from(end))
 }

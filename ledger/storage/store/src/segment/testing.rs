@@ -3,7 +3,7 @@
 use super::narrow;
 use fen_book::{
     Account, AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, Code, LedgerCode, NO_SLOT, OpeningBalance,
-    PartPost, Timestamp, TimeoutSeconds, Transfer, TransferFlags, TransferId,
+    PartPost, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::{BTreeMap, VecDeque};
 

@@ -122,7 +122,8 @@ impl Zone {
     }
 
     pub(crate) fn decode(cursor: &mut Cursor<'_>, records: usize) -> Result<Self, Malformed> {
-        let timestamps = Span { min: Timestamp::new(cursor.varint()?), max: Timestamp::new(cursor.varint()?) };
+        let timestamps =
+            Span { min: Timestamp::new(cursor.varint()?), max: Timestamp::new(cursor.varint()?) };
         let ids = match cursor.byte()? {
             0 => None,
             _ => Some(Span {
@@ -195,7 +196,8 @@ impl Fields {
         for listed in &mut decoded_lists {
             let count = cursor.count(LISTED_MAX)?;
             if count > 0 {
-                *listed = Some((0..count).map(|_| read_u32(cursor)).collect::<Result<Vec<u32>, Malformed>>()?);
+                *listed =
+                    Some((0..count).map(|_| read_u32(cursor)).collect::<Result<Vec<u32>, Malformed>>()?);
             }
         }
         let [ledgers, codes] = decoded_lists;

@@ -29,8 +29,10 @@ pub enum WalError {
         file: String,
     },
     /// The log was written by a newer release.
-    #[error("{file} has format version {found}, but this release supports only up to {supported}: start the \
-         newer release")]
+    #[error(
+        "{file} has format version {found}, but this release supports only up to {supported}: start the \
+         newer release"
+    )]
     NewerFormat {
         /// The file.
         file: String,

@@ -1,6 +1,6 @@
 //! Frames: a 64-byte header, then the body, zero-padded to a multiple of 64 bytes.
 
-use super::{BODY_BYTES_MAX, Control, Entry, RecoveredFrame, GroupId, LogIndex, Position, SegmentNumber};
+use super::{BODY_BYTES_MAX, Control, Entry, GroupId, LogIndex, Position, RecoveredFrame, SegmentNumber};
 use fen_book::Timestamp;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -238,7 +238,10 @@ mod tests {
     #[test]
     fn frame_type_numbers_are_stable() {
         for number in 0..=u8::MAX {
-            assert_eq!(FrameType::of(number).map(FrameType::number), (1..=7).contains(&number).then_some(number));
+            assert_eq!(
+                FrameType::of(number).map(FrameType::number),
+                (1..=7).contains(&number).then_some(number)
+            );
         }
     }
 

@@ -1,7 +1,7 @@
 //! An in-memory index of the location of each group's log entries. It is built during recovery and maintained
 //! alongside the log.
 
-use super::{Control, Entry, RecoveredFrame, GroupId, LogIndex, Position, SegmentNumber};
+use super::{Control, Entry, GroupId, LogIndex, Position, RecoveredFrame, SegmentNumber};
 use std::collections::{BTreeMap, VecDeque};
 use thiserror::Error;
 
@@ -82,7 +82,12 @@ impl GroupIndex {
 
     /// Adds a group's next entry. The first entry of an unknown group may have any index. Entries that were
     /// already purged are skipped, because they can reappear when older segments are read.
-    pub fn insert(&mut self, group: GroupId, index: LogIndex, location: EntryLocation) -> Result<(), IndexError> {
+    pub fn insert(
+        &mut self,
+        group: GroupId,
+        index: LogIndex,
+        location: EntryLocation,
+    ) -> Result<(), IndexError> {
         let entries = self.groups.entry(group).or_default();
         if entries.purged.is_some_and(|(up_to, _)| index <= up_to) {
             return Ok(());

@@ -2,7 +2,7 @@
 
 use super::frame::{HEADER_BYTES, Header, checksum_of};
 use super::segment::name_of;
-use super::{Entry, RecoveredFrame, Position, SegmentNumber, WalError};
+use super::{Entry, Position, RecoveredFrame, SegmentNumber, WalError};
 use crate::disk::{Blocks, File};
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};

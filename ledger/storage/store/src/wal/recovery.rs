@@ -6,14 +6,16 @@
 
 use super::frame::{FRAME_BYTES_MAX, HEADER_BYTES, Header, WritePoint, checksum_of};
 use super::segment::{FIRST_BATCH, SegmentInfo, name_of};
-use super::{RecoveredFrame, Position, SegmentNumber, WalError};
+use super::{Position, RecoveredFrame, SegmentNumber, WalError};
 use crate::disk::{BLOCK_BYTES, Blocks, File};
 
 /// The number of bytes read at a time.
 const CHUNK_BYTES: usize = 4 << 20;
 
-const _: () =
-    assert!(CHUNK_BYTES >= FRAME_BYTES_MAX + BLOCK_BYTES, "a frame must fit in a chunk at any starting offset");
+const _: () = assert!(
+    CHUNK_BYTES >= FRAME_BYTES_MAX + BLOCK_BYTES,
+    "a frame must fit in a chunk at any starting offset"
+);
 
 /// The content of a block that was never written.
 static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
@@ -158,7 +160,10 @@ impl<'a> SegmentScanner<'a> {
     }
 
     /// Visits all frames and returns the position of a torn tail, if there is one.
-    pub(super) fn scan_to_tail(&mut self, visit: &mut FrameVisitor<'_>) -> Result<Option<Position>, WalError> {
+    pub(super) fn scan_to_tail(
+        &mut self,
+        visit: &mut FrameVisitor<'_>,
+    ) -> Result<Option<Position>, WalError> {
         loop {
             match self.next()? {
                 FrameRead::Frame(header) => self.visit_frame(&header, visit)?,

@@ -1,7 +1,7 @@
 //! End-to-end tests of the log. `crash` injects disk failures, and `corruption` corrupts its bytes.
 
-mod crash;
 mod corruption;
+mod crash;
 
 use super::*;
 use crate::disk::{Disk, MemoryDisk, RealDisk};
@@ -70,7 +70,10 @@ impl Opened {
     fn indexes(&self) -> Vec<u64> {
         let index = |(_, frames): &(Position, RecordedFrame)| match frames {
             RecordedFrame::Entry { index, .. } => Some(*index),
-            RecordedFrame::Keep { .. } | RecordedFrame::Truncate { .. } | RecordedFrame::Purge { .. } | RecordedFrame::Forget { .. } => None,
+            RecordedFrame::Keep { .. }
+            | RecordedFrame::Truncate { .. }
+            | RecordedFrame::Purge { .. }
+            | RecordedFrame::Forget { .. } => None,
         };
         self.frames.iter().filter_map(index).collect()
     }
@@ -94,7 +97,14 @@ fn open(disk: &MemoryDisk) -> Result<Opened, WalError> {
 fn entry(index: u64, body: &[u8]) -> Entry<'_> {
     let term = index / 3;
     let kind = u16::try_from(term % 7).unwrap();
-    Entry { group: GROUP, index: LogIndex::new(index), term, kind, timestamp: Timestamp::new(index * 10), body }
+    Entry {
+        group: GROUP,
+        index: LogIndex::new(index),
+        term,
+        kind,
+        timestamp: Timestamp::new(index * 10),
+        body,
+    }
 }
 
 /// Returns the body for an index. Its length depends on the index.
@@ -118,7 +128,12 @@ fn write(wal: &mut Wal, indexes: core::ops::Range<u64>, per_commit: u64) -> Resu
 
 fn expect(indexes: core::ops::Range<u64>) -> Vec<RecordedFrame> {
     indexes
-        .map(|index| RecordedFrame::Entry { group: GROUP.get(), index, term: index / 3, body: body_of(index) })
+        .map(|index| RecordedFrame::Entry {
+            group: GROUP.get(),
+            index,
+            term: index / 3,
+            body: body_of(index),
+        })
         .collect()
 }
 
@@ -314,8 +329,9 @@ fn index_is_built_during_recovery() {
     disk.crash(0);
 
     let mut index = GroupIndex::new();
-    let mut visit =
-        |position, found: RecoveredFrame<'_>| index.observe(position, &found).map_err(|error| error.to_string());
+    let mut visit = |position, found: RecoveredFrame<'_>| {
+        index.observe(position, &found).map_err(|error| error.to_string())
+    };
     let shared = Arc::new(disk.clone());
     let from = SegmentNumber::FIRST;
     let (wal, _) = Wal::open(shared, Path::new(DIRECTORY), &small(), from, &mut visit).unwrap();

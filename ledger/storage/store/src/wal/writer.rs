@@ -1,13 +1,13 @@
 //! The log writer. Frames are staged in one aligned buffer, and a commit writes it and waits until it is
 //! durable.
 
-use super::frame::{FrameType, FRAME_BYTES_MAX, HEADER_BYTES, Header, WritePoint, frame_bytes};
+use super::frame::{FRAME_BYTES_MAX, FrameType, HEADER_BYTES, Header, WritePoint, frame_bytes};
 use super::reader::Segments;
 use super::recovery::{FrameVisitor, SegmentScanner};
 use super::segment::{self, FIRST_BATCH, SegmentInfo, name_of, number_of};
 use super::spares::{Space, Spare};
 use super::{
-    BODY_BYTES_MAX, Control, Entry, RecoveredFrame, GroupId, KEEP_BYTES_MAX, LogIndex, Position, Recovery,
+    BODY_BYTES_MAX, Control, Entry, GroupId, KEEP_BYTES_MAX, LogIndex, Position, RecoveredFrame, Recovery,
     SegmentNumber, Spares, WalError, WalOptions, WalReader,
 };
 use crate::background::WRITE_CHUNK_BYTES;
@@ -68,7 +68,8 @@ impl WritePosition {
     /// would otherwise pay for one: 0.3 ms instead of 0.2 ms on the reference machine.
     fn zero_fill_bytes(&self, batch_bytes: usize) -> usize {
         let end = self.offset + batch_bytes as u64;
-        if batch_bytes >= SMALL_BATCH_BYTES || end <= self.written || !end.is_multiple_of(BLOCK_BYTES as u64) {
+        if batch_bytes >= SMALL_BATCH_BYTES || end <= self.written || !end.is_multiple_of(BLOCK_BYTES as u64)
+        {
             return 0;
         }
         let range_end = end.next_multiple_of(WRITE_CHUNK_BYTES as u64).min(self.limit);
@@ -265,7 +266,8 @@ impl Wal {
             self.rotate()?;
         }
         if padded(frame) > self.remaining_bytes() {
-            let limit = usize::try_from(self.remaining_bytes()).unwrap_or(usize::MAX).saturating_sub(HEADER_BYTES);
+            let limit =
+                usize::try_from(self.remaining_bytes()).unwrap_or(usize::MAX).saturating_sub(HEADER_BYTES);
             return Err(WalError::TooLarge { bytes, limit });
         }
         Ok(self.stage(header, body))
@@ -432,7 +434,14 @@ impl Wal {
         let block = info.encode(self.options.identity);
         spare.file.write_durable_at(block.as_slice(), 0).map_err(WalError::disk(&name, "writing"))?;
         let written = if spare.space == Space::Written { limit } else { FIRST_BATCH };
-        self.end = WritePosition { segment, file: Arc::clone(&spare.file), limit, offset: FIRST_BATCH, written, when };
+        self.end = WritePosition {
+            segment,
+            file: Arc::clone(&spare.file),
+            limit,
+            offset: FIRST_BATCH,
+            written,
+            when,
+        };
         self.rewrite_controls()?;
         let renamed = self.disk.rename(&self.directory.join(&spare.name), &self.directory.join(&name));
         renamed.map_err(WalError::disk(&name, "naming"))?;

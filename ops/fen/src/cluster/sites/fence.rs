@@ -3,9 +3,9 @@
 //! Unless another site has already taken over, this is the first step of a planned switchover. The command then fences only after a
 //! standby has applied everything up to the start of the command, and succeeds only after that standby has applied the rest.
 
-use super::{Debounce, POLL_INTERVAL, lost, status_from_leader, confirm_by_typing};
+use super::{Debounce, POLL_INTERVAL, confirm_by_typing, lost, status_from_leader};
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
 use fen_api::{Client, wire};
 use fen_cluster::backup::RestorePoint;

@@ -3,9 +3,9 @@
 //! Operators resubmit from this list, so every record is classified by what must be done with it. A record that moved no money, or that
 //! the ledger derived from another command, never appears as a payment.
 
+use crate::connect::failure;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, currency, plural, unsigned_money};
-use crate::connect::failure;
 use fen_api::{Client, records};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};

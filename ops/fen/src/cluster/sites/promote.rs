@@ -1,8 +1,8 @@
 //! `fen cluster promote`: a standby takes over from its primary.
 
-use super::{Debounce, POLL_INTERVAL, status_from_leader, confirm_by_typing};
+use super::{Debounce, POLL_INTERVAL, confirm_by_typing, status_from_leader};
+use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Failure, print_stdout};
-use crate::connect::{ClusterArgs, failure, block_on};
 use clap::Args;
 use fen_api::{Client, wire};
 use fen_cluster::backup::RestorePoint;
@@ -39,8 +39,16 @@ pub(crate) struct Promote {
 /// Runs `fen cluster promote`.
 pub(crate) fn run(arguments: &Promote, json: bool) -> Result<(), Failure> {
     let takeover = block_on(take_over(arguments))?;
-    let wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault: fence_error, is_fence_confirmed, is_lossless } =
-        takeover;
+    let wire::TakeoverStatus {
+        site,
+        cluster,
+        at,
+        feed,
+        term,
+        fence_fault: fence_error,
+        is_fence_confirmed,
+        is_lossless,
+    } = takeover;
     let at = RestorePoint::format_time(at);
     if !is_fence_confirmed {
         let reason = if fence_error.is_empty() { "it has not confirmed the fence" } else { &fence_error };

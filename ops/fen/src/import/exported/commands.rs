@@ -67,7 +67,9 @@ impl LoanFileReader {
         };
         let header = lines.next_value()?.unwrap_or_default();
         if header["version"] != 1 {
-            return Err(lines.error_at_line("the file is from a newer release").help("import it with that release"));
+            return Err(lines
+                .error_at_line("the file is from a newer release")
+                .help("import it with that release"));
         }
         Ok(lines)
     }
@@ -100,7 +102,8 @@ impl LoanFileReader {
         if let Some(loan) = value.get_mut("loan") {
             return Ok(Some(CommandLine::Loan(self.line, loan.take())));
         }
-        let record = parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
+        let record =
+            parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
         let applied = record.applied().map_err(|reason| self.error_at_line(&reason))?;
         let timestamp = record.stamp.get();
         let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();

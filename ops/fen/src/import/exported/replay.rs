@@ -7,11 +7,11 @@
 //!
 //! **Invariants.** The original order is preserved. Any difference in the final state is reported.
 
-use super::super::target::ImportTarget;
 use super::super::posting::exists_in_same_ledger;
-use super::commands::{Command, CommandLine, ControlAccounts, LoanFileReader, EXTRA_TIMESTAMPS};
-use super::rows::{ExportedTransfer, ExportedRows, ExportedAccount, with_timeout};
-use super::{ImportSummary, ReplayClock, ExportKind};
+use super::super::target::ImportTarget;
+use super::commands::{Command, CommandLine, ControlAccounts, EXTRA_TIMESTAMPS, LoanFileReader};
+use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, with_timeout};
+use super::{ExportKind, ImportSummary, ReplayClock};
 use crate::exit::Failure;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::status::LoanStatus;
@@ -68,13 +68,15 @@ impl<T> Lookahead<T> {
 
 impl<'a> Replay<'a> {
     pub(super) fn new(books: &'a ImportTarget, clock: Option<&'a ReplayClock>) -> Self {
-        let (controls, expiring, summary) = (ControlAccounts::default(), VecDeque::new(), ImportSummary::default());
+        let (controls, expiring, summary) =
+            (ControlAccounts::default(), VecDeque::new(), ImportSummary::default());
         Self { books, clock, controls, has_commands: false, expiring, last_timestamp: 0, summary }
     }
 
     pub(super) fn run(mut self, files: &[(ExportKind, PathBuf)]) -> Result<ImportSummary, Failure> {
         let file_of = |expected: ExportKind| {
-            let mut paths = files.iter().filter(|(kind, _)| *kind == expected).map(|(_, path)| path.as_path());
+            let mut paths =
+                files.iter().filter(|(kind, _)| *kind == expected).map(|(_, path)| path.as_path());
             match (paths.next(), paths.next()) {
                 (path, None) => Ok(path),
                 (_, Some(second)) => Err(Failure::usage(format!(
@@ -86,7 +88,8 @@ impl<'a> Replay<'a> {
                 )),
             }
         };
-        let (accounts, transfers, loans) = (file_of(ExportKind::Accounts)?, file_of(ExportKind::Transfers)?, file_of(ExportKind::Loans)?);
+        let (accounts, transfers, loans) =
+            (file_of(ExportKind::Accounts)?, file_of(ExportKind::Transfers)?, file_of(ExportKind::Loans)?);
         if let Some(loans) = loans {
             if accounts.is_none() || transfers.is_none() {
                 return Err(Failure::usage(
@@ -125,7 +128,8 @@ impl<'a> Replay<'a> {
         loans: Option<&Path>,
     ) -> Result<(), Failure> {
         let mut account_rows = Lookahead { rows: accounts.map(ExportedRows::open).transpose()?, next: None };
-        let mut transfer_rows = Lookahead { rows: transfers.map(ExportedRows::open).transpose()?, next: None };
+        let mut transfer_rows =
+            Lookahead { rows: transfers.map(ExportedRows::open).transpose()?, next: None };
         let mut lines = loans.map(LoanFileReader::open).transpose()?;
         account_rows.advance(ExportedRows::account)?;
         transfer_rows.advance(ExportedRows::transfer)?;
@@ -150,7 +154,12 @@ impl<'a> Replay<'a> {
         }
     }
 
-    fn open_until(&mut self, until: u64, account_rows: &mut Lookahead<ExportedAccount>, has_loans: bool) -> Result<(), Failure> {
+    fn open_until(
+        &mut self,
+        until: u64,
+        account_rows: &mut Lookahead<ExportedAccount>,
+        has_loans: bool,
+    ) -> Result<(), Failure> {
         let mut batch: Vec<ExportedAccount> = Vec::new();
         loop {
             let is_next = account_rows.next.as_ref().is_some_and(|next| next.account.timestamp.get() < until);
@@ -175,7 +184,8 @@ impl<'a> Replay<'a> {
                 // The ledger opened its internal accounts slightly later than originally.
                 let flags = opened.account.flags.without(AccountFlags::IMPORTED);
                 let retimed = Account { flags, timestamp: Timestamp::ZERO, ..opened.account };
-                status = self.books.create_accounts(&[retimed])?.first().map_or(status, |outcome| outcome.status);
+                status =
+                    self.books.create_accounts(&[retimed])?.first().map_or(status, |outcome| outcome.status);
             }
             match status == CreateAccountStatus::Created {
                 true => self.summary.accounts += 1,
@@ -202,10 +212,15 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    fn book_until(&mut self, until: u64, transfer_rows: &mut Lookahead<ExportedTransfer>) -> Result<(), Failure> {
+    fn book_until(
+        &mut self,
+        until: u64,
+        transfer_rows: &mut Lookahead<ExportedTransfer>,
+    ) -> Result<(), Failure> {
         let mut batch: Vec<ExportedTransfer> = Vec::new();
         loop {
-            let is_next = transfer_rows.next.as_ref().is_some_and(|next| next.transfer.timestamp.get() < until);
+            let is_next =
+                transfer_rows.next.as_ref().is_some_and(|next| next.transfer.timestamp.get() < until);
             if batch.len() == EVENTS_MAX || (!is_next && !batch.is_empty()) {
                 self.book(&batch)?;
                 batch.clear();
@@ -233,7 +248,9 @@ impl<'a> Replay<'a> {
     /// right after them get new timestamps, still in the original order.
     fn book(&mut self, batch: &[ExportedTransfer]) -> Result<(), Failure> {
         let with_floor = batch.iter().zip(self.last_timestamp..);
-        let late = with_floor.take_while(|(booked, last_timestamp)| booked.transfer.timestamp.get() <= *last_timestamp).count();
+        let late = with_floor
+            .take_while(|(booked, last_timestamp)| booked.transfer.timestamp.get() <= *last_timestamp)
+            .count();
         let (late, others) = batch.split_at(late);
         self.book_all(late, true)?;
         self.book_all(others, false)
@@ -304,7 +321,8 @@ impl<'a> Replay<'a> {
                     LoanReply::Product(outcome) => vec![outcome.status.name()],
                     LoanReply::Orders(outcomes) => {
                         let created = outcomes.iter().filter(|outcome| outcome.status == LoanStatus::Created);
-                        let last_timestamp = created.map(|outcome| outcome.timestamp.get() + EXTRA_TIMESTAMPS).max();
+                        let last_timestamp =
+                            created.map(|outcome| outcome.timestamp.get() + EXTRA_TIMESTAMPS).max();
                         self.last_timestamp = self.last_timestamp.max(last_timestamp.unwrap_or_default());
                         outcomes.iter().map(|outcome| outcome.status.name()).collect()
                     }
@@ -336,7 +354,8 @@ impl<'a> Replay<'a> {
     /// Closes a business date. Does nothing if it is already closed.
     fn close_day(&mut self, line: u64, through: BusinessDate) -> Result<(), Failure> {
         loop {
-            let LoanReply::DayEnd(step) = self.books.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?
+            let LoanReply::DayEnd(step) =
+                self.books.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?
             else {
                 return Ok(());
             };
@@ -392,7 +411,8 @@ impl<'a> Replay<'a> {
             ];
             for ((name, actual), exported) in actual.into_iter().zip(opened.balances) {
                 if actual.get() != exported {
-                    let message = format!("{name} of account {} is {actual}, but {exported} in the export", account.id);
+                    let message =
+                        format!("{name} of account {} is {actual}, but {exported} in the export", account.id);
                     self.summary.reject(opened.line, &message);
                 }
             }
@@ -431,7 +451,11 @@ fn difference(exported: &Value, actual: &Value) -> Option<String> {
     let (name, expected) = fields.find(|(name, value)| actual[name.as_str()] != **value)?;
     let imported = &actual[name.as_str()];
     let is_short = expected.to_string().len() + imported.to_string().len() < 200;
-    Some(if is_short { format!("{name} is {imported}, but {expected} in the export") } else { format!("mismatch in {name}") })
+    Some(if is_short {
+        format!("{name} is {imported}, but {expected} in the export")
+    } else {
+        format!("mismatch in {name}")
+    })
 }
 
 fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<Command>, Failure> {

@@ -2,7 +2,7 @@
 
 use crate::exit::Failure;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, Transfer,
+    Account, AccountFlags, AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, Transfer,
     TransferFlags, TransferId,
 };
 use fen_export::LIMIT_COLUMN;
@@ -80,8 +80,10 @@ impl ExportedRows {
         let cell = self.text(record, name);
         cell.parse().map_err(|_| {
             let (path, line) = (self.path.display(), record.line);
-            Failure::rejected(format!("{path}: line {line}: {name}: '{cell}' is not a valid `fen export` value"))
-                .help("import the file unmodified; spreadsheets truncate long numbers")
+            Failure::rejected(format!(
+                "{path}: line {line}: {name}: '{cell}' is not a valid `fen export` value"
+            ))
+            .help("import the file unmodified; spreadsheets truncate long numbers")
         })
     }
 
@@ -114,7 +116,9 @@ impl ExportedRows {
         if self.number::<u32>(record, "shard")? != 0 {
             let (path, line) = (self.path.display(), record.line);
             return Err(Failure::rejected(format!("{path}: line {line}: this is an export of a cluster"))
-                .help("restore the cluster from its backup; only exports of single ledgers can be imported"));
+                .help(
+                    "restore the cluster from its backup; only exports of single ledgers can be imported",
+                ));
         }
         let pending_id: u128 = self.number(record, "pending_id")?;
         let is_expiry = self.text(record, "kind") == "expired";

@@ -1,10 +1,12 @@
 //! A draft mapping, inferred from the beginning of a file.
 
+use super::super::column_names::{self, Role, currency_column};
 use super::super::date::read_date;
 use super::super::summary_rows::{SummaryKind, summary_kind};
-use super::super::column_names::{self, Role, currency_column};
 use crate::exit::Failure;
-use fen_tabular::{AmountFormat, Separators, SeparatorDetector, Table, TableError, TableConfig, TextEncoding, same_name};
+use fen_tabular::{
+    AmountFormat, SeparatorDetector, Separators, Table, TableConfig, TableError, TextEncoding, same_name,
+};
 use fen_terms::Currency;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -101,9 +103,11 @@ impl MappingDraft {
             seen.observe(cell);
         }
         let signs = seen.separators().unwrap_or_default();
-        let stem = display_path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
+        let stem =
+            display_path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
         if let Some(encoding) = assumed_encoding {
-            warnings.push(format!("the encoding is assumed to be {encoding}; check the non-ASCII characters"));
+            warnings
+                .push(format!("the encoding is assumed to be {encoding}; check the non-ASCII characters"));
         }
         warnings.extend(amount.warnings(&header, &rows));
         warnings.extend(amount.duplicate_name_warning(&header));
@@ -185,7 +189,8 @@ impl MappingDraft {
     fn detect_currency(&self) -> Option<Currency> {
         let in_heading = || {
             let names = self.amount.columns().into_iter().map(|column| &self.header[column]);
-            let mut tokens = names.flat_map(|name| name.split(|character: char| !character.is_ascii_alphabetic()));
+            let mut tokens =
+                names.flat_map(|name| name.split(|character: char| !character.is_ascii_alphabetic()));
             tokens.find_map(Currency::from_code)
         };
         let column = column_names::columns(Role::Currency, &self.header).into_iter().next();
@@ -332,13 +337,14 @@ impl MappingDraft {
             };
             writeln!(out, "\n[amount.sign]\ncolumn = {}", self.name(*sign))?;
             let lists: Vec<String> = [credit, debit].map(list).into();
-            let check =
-                if credit.is_empty() || debit.is_empty() || other.iter().any(|word| !column_names::is_neutral(word))
-                {
-                    " # CHECK: which values mean credit and which debit"
-                } else {
-                    ""
-                };
+            let check = if credit.is_empty()
+                || debit.is_empty()
+                || other.iter().any(|word| !column_names::is_neutral(word))
+            {
+                " # CHECK: which values mean credit and which debit"
+            } else {
+                ""
+            };
             writeln!(out, "credit = [{}]\ndebit = [{}]{check}", lists[0], lists[1])?;
         }
         Ok(())
@@ -365,7 +371,8 @@ impl MappingDraft {
         for column in 0..self.header.len() {
             let values: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
             let is_skipped = |value: &&str| {
-                column_names::is_pending(value) || states.contains(&column) && column_names::is_not_executed(value)
+                column_names::is_pending(value)
+                    || states.contains(&column) && column_names::is_not_executed(value)
             };
             let mut skipped: Vec<&str> = values.iter().copied().filter(is_skipped).collect();
             // The next export may have pending rows even if this one has none.
@@ -399,12 +406,14 @@ impl AmountColumns {
             let values: BTreeSet<String> = rows.iter().map(|row| row[sign].clone()).collect();
             let (direction_count, other): (BTreeSet<String>, _) =
                 values.into_iter().partition(|value| column_names::is_credit(value).is_some());
-            let (credit, debit) = direction_count.into_iter().partition(|value| column_names::is_credit(value) == Some(true));
+            let (credit, debit) =
+                direction_count.into_iter().partition(|value| column_names::is_credit(value) == Some(true));
             Self::BySign { amount, sign, credit, debit, other }
         };
         let candidates = column_names::columns(Role::Sign, header).into_iter().chain(0..header.len());
         // Choose the column with the most direction values, even if it has no header.
-        let direction_count = |sign: &usize| rows.iter().filter(|row| column_names::is_credit(&row[*sign]).is_some()).count();
+        let direction_count =
+            |sign: &usize| rows.iter().filter(|row| column_names::is_credit(&row[*sign]).is_some()).count();
         let sign_columns = column_names::columns(Role::Sign, header);
         let is_confident = |sign: &usize| {
             let direction_count = direction_count(sign);
@@ -468,11 +477,16 @@ fn is_negative(amount: &str) -> bool {
 }
 
 /// Returns the date column and the format that matches all its rows.
-fn detect_date(header: &[String], rows: &[Vec<String>], warnings: &mut Vec<String>) -> Option<(usize, &'static str)> {
+fn detect_date(
+    header: &[String],
+    rows: &[Vec<String>],
+    warnings: &mut Vec<String>,
+) -> Option<(usize, &'static str)> {
     for column in column_names::columns(Role::Date, header) {
         let dates: BTreeSet<&str> = rows.iter().map(|row| row[column].as_str()).collect();
-        let fits =
-            |format: &&&str| !dates.is_empty() && dates.iter().all(|detect_date| read_date(detect_date, format).is_ok());
+        let fits = |format: &&&str| {
+            !dates.is_empty() && dates.iter().all(|detect_date| read_date(detect_date, format).is_ok())
+        };
         let fitting: Vec<&&str> = DATE_FORMATS.iter().filter(fits).collect();
         if let [first, others @ ..] = &fitting[..] {
             if let Some(other) = others.first() {

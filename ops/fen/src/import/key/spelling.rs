@@ -109,8 +109,11 @@ fn parse_date(text: &str, format: &str, row_date: Date) -> Option<Date> {
     let mut separators = text.chars().filter(|character| !character.is_alphanumeric());
     let (separator, has_uniform_separator) = (separators.next(), text.contains('年'));
     let has_uniform_separator = has_uniform_separator
-        || separator.is_some_and(|separator| ".-/".contains(separator)) && separators.next() == separator && separators.next().is_none();
-    let is_separator = |character: char| !character.is_alphanumeric() || matches!(character, '年' | '月' | '日');
+        || separator.is_some_and(|separator| ".-/".contains(separator))
+            && separators.next() == separator
+            && separators.next().is_none();
+    let is_separator =
+        |character: char| !character.is_alphanumeric() || matches!(character, '年' | '月' | '日');
     let mut parts = text.split(is_separator).filter(|part| !part.is_empty());
     let (Some(one), Some(two), Some(three), None) = (parts.next(), parts.next(), parts.next(), parts.next())
     else {
@@ -122,7 +125,8 @@ fn parse_date(text: &str, format: &str, row_date: Date) -> Option<Date> {
     };
     let date = |year: &str, month: i16, parse_date: &str| {
         let (year_value, parse_date) = (number(year)?, number(parse_date)?);
-        let with_year = |year: i16| Date::new(year, i8::try_from(month).ok()?, i8::try_from(parse_date).ok()?).ok();
+        let with_year =
+            |year: i16| Date::new(year, i8::try_from(month).ok()?, i8::try_from(parse_date).ok()?).ok();
         if year.len() == 4 {
             return with_year(year_value);
         }

@@ -3,7 +3,7 @@
 //!
 //! The original width is determined from one existing row and then applied to all.
 
-use super::{PendingTransfer, BatchPoster, RowOutcome};
+use super::{BatchPoster, PendingTransfer, RowOutcome};
 use crate::exit::Failure;
 use crate::import::key::Padding;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
@@ -28,9 +28,11 @@ impl BatchPoster<'_> {
         };
         while requested.iter().any(may_exist) {
             let padded_ids_of = |(_, pending): &PendingTransfer| -> Vec<TransferId> {
-                let alternatives = pending.alternatives.iter().filter(|alternatives| alternatives.has_bare_numbers);
-                let ids = alternatives
-                    .flat_map(|alternatives| self.paddings.iter().flat_map(|padding| alternatives.padded_ids(padding)));
+                let alternatives =
+                    pending.alternatives.iter().filter(|alternatives| alternatives.has_bare_numbers);
+                let ids = alternatives.flat_map(|alternatives| {
+                    self.paddings.iter().flat_map(|padding| alternatives.padded_ids(padding))
+                });
                 ids.map(TransferId::new).collect()
             };
             let ids: Vec<TransferId> = requested.iter().flat_map(padded_ids_of).collect();
@@ -44,7 +46,8 @@ impl BatchPoster<'_> {
                 match same {
                     Some((id, existing)) => {
                         self.claimed.insert(id);
-                        let row_outcome = RowOutcome::exists(self.day_field.belongs_to_day(&existing, row.1.day));
+                        let row_outcome =
+                            RowOutcome::exists(self.day_field.belongs_to_day(&existing, row.1.day));
                         self.counts.count(row_outcome, row.1, "exists");
                     }
                     None => new.push(row),

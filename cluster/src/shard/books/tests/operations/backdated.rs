@@ -30,7 +30,8 @@ fn backdated_events_are_validated_in_date_order() {
         for layout in [Topology::OneBook, Topology::TwoShards] {
             let mut fixture = Fixture::new(layout, true);
             fixture.set_up(*operation);
-            let (case, ledger) = (format!("{operation:?}, backdated, {layout:?}: {reason}"), fixture.ledger());
+            let (case, ledger) =
+                (format!("{operation:?}, backdated, {layout:?}: {reason}"), fixture.ledger());
             assert_eq!(fixture.send(&backdated(*operation)), *expected_status, "{case}");
             fixture.check(&case);
             if *expected_status == "created" && fixture.reverse(*operation, &case) {
@@ -50,8 +51,12 @@ fn backdated_events_are_validated_in_date_order() {
 /// After the reversal, every account matches a bank in which the operation never happened.
 #[test]
 fn late_reversal_restores_all_balances() {
-    let operations = ACTS.iter().filter(|operation| reversal_request(**operation).is_some() && operation.kind() != Resolves);
-    for (operation, layout) in operations.flat_map(|operation| [Topology::OneBook, Topology::TwoShards].map(|layout| (*operation, layout))) {
+    let operations = ACTS
+        .iter()
+        .filter(|operation| reversal_request(**operation).is_some() && operation.kind() != Resolves);
+    for (operation, layout) in operations
+        .flat_map(|operation| [Topology::OneBook, Topology::TwoShards].map(|layout| (*operation, layout)))
+    {
         let case = format!("{operation:?}, {layout:?}");
         let [mut fixture, mut control] = [true, false].map(|is_executed| {
             let mut fixture = Fixture::new(layout, true);
@@ -88,7 +93,8 @@ fn reversing_a_sale_refunds_its_discount() {
         let earned =
             fixture.ledger().into_iter().filter(|(id, _)| fen_book::receivables::is_discount_income(*id));
         assert!(earned.map(|(_, net)| net).sum::<i128>() > 0, "some discount has been earned by now");
-        let reversal = reversal_request(Act::SellPart).unwrap().replace(r#""price":"100""#, r#""price":"60""#);
+        let reversal =
+            reversal_request(Act::SellPart).unwrap().replace(r#""price":"100""#, r#""price":"60""#);
         fixture.send_ok(&reversal);
         for fixture in [&mut fixture, &mut control] {
             fixture.close_through("2026-07-02");

@@ -12,7 +12,9 @@ fn close(fixture: &mut Fixture, day: &str) {
 }
 
 fn for_each_layout(scenario: fn(Fixture)) {
-    for (layout, moves) in [(Topology::OneBook, false), (Topology::TwoShards, false), (Topology::TwoShards, true)] {
+    for (layout, moves) in
+        [(Topology::OneBook, false), (Topology::TwoShards, false), (Topology::TwoShards, true)]
+    {
         scenario(Fixture::new(layout, moves));
     }
 }

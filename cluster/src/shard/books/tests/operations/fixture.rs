@@ -72,7 +72,8 @@ impl Fixture {
     pub(super) fn new(layout: Topology, moves: bool) -> Self {
         let mut bank = Bank::new();
         bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
-        let customers_moving = |moves: bool| (0..CUSTOMERS).map(customer).filter(move |id| moving().holds(*id) == moves);
+        let customers_moving =
+            |moves: bool| (0..CUSTOMERS).map(customer).filter(move |id| moving().holds(*id) == moves);
         let (anna, mut others) = (customers_moving(moves).next().unwrap(), customers_moving(!moves));
         let second = AccountId::new(anna.get() + 1);
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
@@ -147,7 +148,11 @@ impl Fixture {
                 let results = records::unpack_results(&response).unwrap();
                 let outcome = results.iter().map(|result| Status::from_number(result.status).unwrap());
                 let not_the_cause = [Status::Created, Status::LinkedEventFailed];
-                outcome.clone().find(|status| !not_the_cause.contains(status)).unwrap_or(Status::Created).name()
+                outcome
+                    .clone()
+                    .find(|status| !not_the_cause.contains(status))
+                    .unwrap_or(Status::Created)
+                    .name()
             }
             ExecCommand::CreateAccounts(events) => {
                 let response = self.bank.apply(home, book_kind::CREATE_ACCOUNTS, events.as_bytes());
@@ -177,7 +182,10 @@ impl Fixture {
             }
             ExecCommand::PutDepositProducts(products) => {
                 let body = AgreementCommand::PutProduct(Box::new(products[0].clone())).encode();
-                all_shards.map(|shard| self.apply_for_status(shard, book_kind::AGREEMENTS, &body)).last().unwrap()
+                all_shards
+                    .map(|shard| self.apply_for_status(shard, book_kind::AGREEMENTS, &body))
+                    .last()
+                    .unwrap()
             }
             ExecCommand::PutProducts(products) => {
                 let body = LoanCommand::PutProduct(Box::new(products[0].clone())).encode();
@@ -203,13 +211,16 @@ impl Fixture {
         };
         self.mark_holders(&mut commands, shards.start);
         let body = AgreementCommand::Orders(commands).encode();
-        let status = shards.map(|shard| self.apply_for_status(shard, book_kind::AGREEMENTS, &body)).last().unwrap();
+        let status =
+            shards.map(|shard| self.apply_for_status(shard, book_kind::AGREEMENTS, &body)).last().unwrap();
         self.pay_for_parts().unwrap_or(status)
     }
 
     /// Marks whether a receivable's future holder is on another shard, as a gateway does.
     fn mark_holders(&self, commands: &mut [AgreementOrder], debtor_shard: usize) {
-        let AgreementAction::Receivable(ReceivableOrder { act: operation, .. }) = &mut commands[0].act else { return };
+        let AgreementAction::Receivable(ReceivableOrder { act: operation, .. }) = &mut commands[0].act else {
+            return;
+        };
         let is_elsewhere = |holder: AccountId| {
             let is_customer = fen_book::home::home(holder) != fen_book::home::Home::Everywhere;
             is_customer && self.bank.home(holder) != debtor_shard
@@ -256,7 +267,9 @@ impl Fixture {
 
     /// Submits a cross-shard sale without making its payment.
     pub(super) fn submit_without_payment(&mut self, line: &str) -> Transfer {
-        let ExecCommand::Agreements(_, mut commands) = self.parse(line) else { panic!("{line} is not an agreement command") };
+        let ExecCommand::Agreements(_, mut commands) = self.parse(line) else {
+            panic!("{line} is not an agreement command")
+        };
         let debtor_shard = self.bank.home(commands[0].account_id);
         self.mark_holders(&mut commands, debtor_shard);
         let body = AgreementCommand::Orders(commands).encode();
@@ -319,7 +332,10 @@ impl Fixture {
     /// Sets up the prerequisites of an operation.
     pub(super) fn set_up(&mut self, operation: Act) {
         let product = PRODUCT_JSON.replace("\"7\"", "\"8\"").replace("true", "false");
-        let needs_loan_product = matches!(operation.kind(), OperationKind::Borrows | OperationKind::Repays | OperationKind::Reverses | OperationKind::Agrees);
+        let needs_loan_product = matches!(
+            operation.kind(),
+            OperationKind::Borrows | OperationKind::Repays | OperationKind::Reverses | OperationKind::Agrees
+        );
         if needs_loan_product || operation == Act::RepayAhead {
             self.send_ok(&product);
         }
@@ -388,7 +404,9 @@ impl Fixture {
             Act::TakeBackPurchase | Act::SellPart | Act::TakeBackSale | Act::PassPart => {
                 Some("customer_has_a_receivable")
             }
-            _ if requests::prerequisites(operation).iter().any(|line| line.contains("disburse")) && operation != Act::Recover => {
+            _ if requests::prerequisites(operation).iter().any(|line| line.contains("disburse"))
+                && operation != Act::Recover =>
+            {
                 Some("customer_has_a_loan")
             }
             _ => None,

@@ -8,7 +8,7 @@ use fen_ledger::feed::{self, Change, FeedRequest};
 use fen_ledger::past::Past;
 use fen_ledger::reports::{accounts, trial_balance_as_of};
 use fen_ledger::statement::statement;
-use fen_ledger::{LedgerResult, Direction, Period, StatementQuery};
+use fen_ledger::{Direction, LedgerResult, Period, StatementQuery};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -16,7 +16,10 @@ use std::collections::BTreeMap;
 struct ShardHistory<'a>(&'a ShardLedger);
 
 impl Past for ShardHistory<'_> {
-    fn look<T: Send + 'static>(&self, look: impl FnOnce(&fen_book::Book) -> T + Send + 'static) -> LedgerResult<T> {
+    fn look<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&fen_book::Book) -> T + Send + 'static,
+    ) -> LedgerResult<T> {
         Ok(look(self.0.shard().book()))
     }
 

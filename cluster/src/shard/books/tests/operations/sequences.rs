@@ -1,8 +1,8 @@
 //! Operations in sequence or in combination: retried later, sent twice in one batch, in a linked chain, or
 //! continued on another shard.
 
-use super::requests::request_for;
 use super::fixture::{BEFORE, NOW};
+use super::requests::request_for;
 use super::*;
 use fen_api::wire;
 use fen_book::agreement::command::AgreementCommand;
@@ -53,7 +53,10 @@ fn spending_rule_remainder_is_paid_across_shards() {
         let remainders = fixture.bank.shards[home].shard().book().rest_payments(10);
         assert_eq!(remainders.len(), 1);
         for _twice in 0..2 {
-            let sent = steps::mark_cross_shard(&steps::mark_ledger_initiated(&remainders[0]), number(fixture.bank.home(fixture.shop)));
+            let sent = steps::mark_cross_shard(
+                &steps::mark_ledger_initiated(&remainders[0]),
+                number(fixture.bank.home(fixture.shop)),
+            );
             fixture.bank.apply(home, kind::OUT, sent.as_bytes());
             fixture.bank.settle();
             let after = fixture.observe();
@@ -122,9 +125,16 @@ fn duplicate_event_in_a_batch_is_applied_once() {
         }
         assert_eq!(outcomes[0], first, "{operation:?}");
         let duplicate = &outcomes[outcomes.len() / 2];
-        assert!(duplicate != "created" && (operation.kind() == OperationKind::Agrees || duplicate == "exists"), "{operation:?}: {outcomes:?}");
+        assert!(
+            duplicate != "created" && (operation.kind() == OperationKind::Agrees || duplicate == "exists"),
+            "{operation:?}: {outcomes:?}"
+        );
         if !matches!(operation, Act::SetRule | Act::EndRule | Act::SetCustomer) {
-            let after = if first == "created" { before + expected_changes(operation, Condition::Unrestricted) } else { before };
+            let after = if first == "created" {
+                before + expected_changes(operation, Condition::Unrestricted)
+            } else {
+                before
+            };
             assert_eq!(fixture.observe(), after, "{operation:?}");
         }
     }
@@ -177,8 +187,10 @@ fn chain_is_equivalent_to_sequential_execution() {
             let ((succeeds, before, sequential), (is_chained, _, chain)) = (run(false), run(true));
             assert_eq!(is_chained, succeeds, "{case}");
             assert_eq!(chain, if succeeds { sequential } else { before }, "{case}");
-            let paid =
-                [first, second].iter().filter(|operation| expected_changes(**operation, Condition::Unrestricted).used > 0).count();
+            let paid = [first, second]
+                .iter()
+                .filter(|operation| expected_changes(**operation, Condition::Unrestricted).used > 0)
+                .count();
             if limits.contains("\"150\"") {
                 assert_eq!(succeeds, paid < 2, "{case}: two payments to others exceed 150");
             }
@@ -224,7 +236,9 @@ fn no_operation_mixes_currencies() {
     ];
     for layout in [Topology::OneBook, Topology::TwoShards] {
         // Across shards, the gateway checks the currency of a receivable's future holder.
-        let others = others.iter().filter(|(operation, ..)| layout == Topology::OneBook || *operation != Act::ConfirmClaim);
+        let others = others
+            .iter()
+            .filter(|(operation, ..)| layout == Topology::OneBook || *operation != Act::ConfirmClaim);
         for (operation, account, expected_status) in transfers.iter().chain(others) {
             let mut fixture = Fixture::new(layout, true);
             fixture.set_up(*operation);
@@ -252,11 +266,20 @@ fn sale_settled_by_two_gateways_is_applied_once() {
         let payment = fixture.submit_without_payment(&request_for(Act::BuyPart));
         let is_paid = fixture.bank.pay(steps::mark_ledger_initiated(&payment)) == Status::Created;
         assert!(is_paid);
-        assert_eq!(fixture.bank.pay(steps::mark_ledger_initiated(&payment)), Status::Exists, "the other gateway");
+        assert_eq!(
+            fixture.bank.pay(steps::mark_ledger_initiated(&payment)),
+            Status::Exists,
+            "the other gateway"
+        );
         // The first gateway's result may arrive after the second gateway's report.
-        let outcomes = [first_status == Status::Created, true].map(|is_paid| fixture.settle(&payment, is_paid));
+        let outcomes =
+            [first_status == Status::Created, true].map(|is_paid| fixture.settle(&payment, is_paid));
         assert_eq!(outcomes, ["created", if first_status == Status::Created { "exists" } else { "created" }]);
-        assert_eq!(fixture.observe(), before + expected_changes(Act::BuyPart, Condition::Unrestricted), "{first_status:?}");
+        assert_eq!(
+            fixture.observe(),
+            before + expected_changes(Act::BuyPart, Condition::Unrestricted),
+            "{first_status:?}"
+        );
         fixture.check("two gateways");
     }
 }

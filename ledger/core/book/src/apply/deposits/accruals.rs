@@ -17,7 +17,8 @@ use std::collections::BTreeSet;
 impl Book {
     /// Removes a deposit from the accrual totals before its record changes. The next day-end adds it again.
     pub(super) fn remove_from_accruals(&mut self, index: u32) {
-        let Some(through) = self.deposits.accruals.through.filter(|_| self.deposits.accruals.is_included(index))
+        let Some(through) =
+            self.deposits.accruals.through.filter(|_| self.deposits.accruals.is_included(index))
         else {
             return;
         };
@@ -25,7 +26,8 @@ impl Book {
         let key = self.deposits.accrual_key(index, before);
         let (own_terms, terms) = (self.deposits.terms_since_opening(index), self.deposits.terms_for_key(key));
         let balances = self.accruing_balances(index, through);
-        let earned = Accruing { terms: &own_terms }.earned_by(&balances, self.deposits.accrues_from(index), through);
+        let earned =
+            Accruing { terms: &own_terms }.earned_by(&balances, self.deposits.accrues_from(index), through);
         let closing = balances.last().map_or(0, |(_, balance)| *balance);
         let shares = Accruing { terms: &terms }.shares(closing, before);
         drop((own_terms, terms));
@@ -53,7 +55,8 @@ impl Book {
             }
         }
         let mut accruals = core::mem::take(&mut self.deposits.accruals);
-        let (mut deposit_terms_cache, mut group_terms_cache) = (self.deposits.terms_cache(), self.deposits.terms_cache());
+        let (mut deposit_terms_cache, mut group_terms_cache) =
+            (self.deposits.terms_cache(), self.deposits.terms_cache());
         for (key, sums) in &mut accruals.groups {
             let terms = self.deposits.terms_for_key(*key);
             sums.earned.add(&Accruing { terms: &terms }.earned(&sums.shares, through, today), true);
@@ -75,16 +78,30 @@ impl Book {
         }
         for index in core::mem::take(&mut accruals.queued) {
             let owner = self.accounts.get(self.deposits.record(index).account).id;
-            if accruals.is_included(index) || !self.deposits.earns_on(index, today) || !self.accounts.serves(owner) {
+            if accruals.is_included(index)
+                || !self.deposits.earns_on(index, today)
+                || !self.accounts.serves(owner)
+            {
                 continue;
             }
-            let (key, balances) = (self.deposits.accrual_key(index, today), self.accruing_balances(index, next_day));
+            let (key, balances) =
+                (self.deposits.accrual_key(index, today), self.accruing_balances(index, next_day));
             let own_terms = deposit_terms_cache.get((key.0, self.deposits.record(index).opened_on));
-            let earned = Accruing { terms: own_terms }.earned_by(&balances, self.deposits.accrues_from(index), next_day);
+            let earned = Accruing { terms: own_terms }.earned_by(
+                &balances,
+                self.deposits.accrues_from(index),
+                next_day,
+            );
             let current = balances.last().map_or(0, |(_, balance)| *balance);
-            accruals.add_deposit(index, key, &earned, &Accruing { terms: group_terms_cache.get(key) }.shares(current, today));
+            accruals.add_deposit(
+                index,
+                key,
+                &earned,
+                &Accruing { terms: group_terms_cache.get(key) }.shares(current, today),
+            );
             // These balances exclude amounts whose value date is the day that is starting.
-            if self.behaviour() >= Behaviour::FIFTH && self.deposits.record(index).since >= next_day.number() {
+            if self.behaviour() >= Behaviour::FIFTH && self.deposits.record(index).since >= next_day.number()
+            {
                 accruals.changed.push(index);
             }
         }
@@ -95,12 +112,22 @@ impl Book {
 
     /// Posts the change, since the previous day, in the interest accrued but unpaid at the start of a day.
     /// Returns the number of transfers needed.
-    pub(crate) fn accrue_deposits(&mut self, next_day: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
+    pub(crate) fn accrue_deposits(
+        &mut self,
+        next_day: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> usize {
         if !self.deposits.has_any() {
             return 0;
         }
         if !self.deposits.value_days.is_empty() {
-            self.deposits.accruals.changed.clone().into_iter().for_each(|index| self.refresh_uncompounded_interest(index));
+            self.deposits
+                .accruals
+                .changed
+                .clone()
+                .into_iter()
+                .for_each(|index| self.refresh_uncompounded_interest(index));
         }
         self.advance_accruals(next_day);
         let accruals = &self.deposits.accruals;
@@ -128,7 +155,11 @@ impl Book {
                 continue;
             }
             *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
-            let (debit, credit) = if delta > 0 { (income_statement_role, balance_sheet_role) } else { (balance_sheet_role, income_statement_role) };
+            let (debit, credit) = if delta > 0 {
+                (income_statement_role, balance_sheet_role)
+            } else {
+                (balance_sheet_role, income_statement_role)
+            };
             posted_sides.push(side);
             transfers.push(Transfer {
                 id: bank_id(*timestamp),
@@ -146,7 +177,8 @@ impl Book {
         }
         // If an account rejects the posting because it is closed or would overflow, the next day-end posts
         // the amount.
-        for (side, outcome) in posted_sides.into_iter().zip(run::<PostingBatch>(self, &transfers, *timestamp, prefetch))
+        for (side, outcome) in
+            posted_sides.into_iter().zip(run::<PostingBatch>(self, &transfers, *timestamp, prefetch))
         {
             if outcome.status == CreateTransferStatus::Created {
                 posted[side] = earned[side];

@@ -33,7 +33,9 @@ impl Book {
     pub(crate) fn reactivate(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let is_open = |index: &u32| self.deposits.record(*index).is_open();
-        let Some(index) = self.deposits.of_account(slot).filter(is_open) else { return Status::DepositNotFound };
+        let Some(index) = self.deposits.of_account(slot).filter(is_open) else {
+            return Status::DepositNotFound;
+        };
         if !self.deposits.is_dormant(slot) {
             return Status::Exists;
         }

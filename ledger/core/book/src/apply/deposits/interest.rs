@@ -74,7 +74,13 @@ impl Due {
 impl Book {
     /// Debits an account's charges as far as its funds allow, less the fees for payments that have since been
     /// reversed. If that refund is larger, the difference is credited to the account.
-    pub(super) fn charge(&mut self, index: u32, charges: Amount, timestamp: &mut Timestamp, prefetch: &Prefetch) {
+    pub(super) fn charge(
+        &mut self,
+        index: u32,
+        charges: Amount,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) {
         let record = *self.deposits.record(index);
         self.deposits.record_mut(index).payments = 0;
         let account_id = self.accounts.get(record.account).id;
@@ -89,7 +95,8 @@ impl Book {
             return;
         }
         let may_overdraw = product.charges.may_overdraw;
-        let available = if may_overdraw { Amount::new(self.debit_capacity(record.account)) } else { Amount::MAX };
+        let available =
+            if may_overdraw { Amount::new(self.debit_capacity(record.account)) } else { Amount::MAX };
         let amount = if refund.is_zero() { charges.min(available) } else { refund };
         let (product_id, ledger) = (product.id, product.ledger);
         if amount.is_zero() {
@@ -183,7 +190,8 @@ impl Book {
     /// Returns the period ends of a deposit according to its terms, starting with the open period.
     fn periods(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
         let record = self.deposits.record(index);
-        let running = self.running_deposit(&self.deposits.version(record.version).terms, day(record.opened_on));
+        let running =
+            self.running_deposit(&self.deposits.version(record.version).terms, day(record.opened_on));
         let first = running.end_after(self.deposits.accrues_from(index));
         core::iter::successors(first, move |end| running.end_after(end.to))
     }
@@ -233,7 +241,13 @@ impl Book {
 
     /// Settles a term deposit that has interest due or matures. Returns `false` if the account rejects the
     /// posting.
-    fn settle_term(&mut self, index: u32, today: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
+    fn settle_term(
+        &mut self,
+        index: u32,
+        today: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> bool {
         let Some((mut lines, matures_on)) = self.postings_to_maturity(index) else {
             return self.behaviour() < Behaviour::FIFTH;
         };
@@ -326,14 +340,21 @@ impl Book {
 
     /// Posts interest, tax and penalty as one linked chain. Returns `false`, and posts nothing, if the
     /// account rejects them.
-    pub(super) fn post_due(&mut self, index: u32, due: Due, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
+    pub(super) fn post_due(
+        &mut self,
+        index: u32,
+        due: Due,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> bool {
         let record = *self.deposits.record(index);
         let account = *self.accounts.get(record.account);
         let product = self.deposits.version(record.version).id;
         self.record_closing_balance(record.account);
         // Reversed interest is booked against interest expense, and refunded overdraft interest against
         // interest income.
-        let is_correction = (due.is_correction || self.deposits.is_term(index)) && self.behaviour() >= Behaviour::FIFTH;
+        let is_correction =
+            (due.is_correction || self.deposits.is_term(index)) && self.behaviour() >= Behaviour::FIFTH;
         let interest_role = |amount: i128| {
             let basis = if is_correction && record.interest != 0 { record.interest } else { amount };
             if basis > 0 { DepositRole::InterestExpense } else { DepositRole::InterestIncome }
@@ -349,7 +370,8 @@ impl Book {
             .zip(1_u64..)
             .map(|((code, amount, role), number)| {
                 let control_account: AccountId = deposit_control_account(product, role);
-                let (debit, credit) = if amount > 0 { (control_account, account.id) } else { (account.id, control_account) };
+                let (debit, credit) =
+                    if amount > 0 { (control_account, account.id) } else { (account.id, control_account) };
                 Transfer {
                     id: bank_id(Timestamp::new(timestamp.get().saturating_add(number))),
                     debit_account_id: debit,
@@ -365,7 +387,9 @@ impl Book {
             .collect();
         let Some(last) = transfers.last_mut() else { return true };
         last.flags = TransferFlags::NONE;
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(u64::try_from(transfers.len()).unwrap_or(u64::MAX)));
+        *timestamp = Timestamp::new(
+            timestamp.get().saturating_add(u64::try_from(transfers.len()).unwrap_or(u64::MAX)),
+        );
         let outcomes = run::<PostingBatch>(self, &transfers, *timestamp, prefetch);
         let is_posted = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         if is_posted {

@@ -1,9 +1,9 @@
 //! Applies deposit products and deposit operations to the book. Each is validated first, then written.
 
 mod accruals;
+mod cache_prefetch;
 mod dormant;
 mod interest;
-mod cache_prefetch;
 mod paid_interest;
 mod periods;
 mod sweeps;
@@ -152,7 +152,9 @@ impl Book {
             return Err(Status::AccountAlreadyClosed);
         }
         let on = self.deposit_day(operation);
-        if let Some(index) = self.deposits.of_account(slot).filter(|index| self.deposits.record(*index).is_open()) {
+        if let Some(index) =
+            self.deposits.of_account(slot).filter(|index| self.deposits.record(*index).is_open())
+        {
             let record = self.deposits.record(index);
             let is_identical = self.deposits.version(record.version).id == product_id
                 && on.is_ok_and(|on| on.number() == record.opened_on);

@@ -76,7 +76,13 @@ impl Book {
 
     /// Returns the period under one product version, and the last day on which a newer version would still
     /// apply to it.
-    fn period_under_version(&self, version: u32, index: u32, from: Day, ends_on: Option<Day>) -> (Option<OpenPeriod>, Day) {
+    fn period_under_version(
+        &self,
+        version: u32,
+        index: u32,
+        from: Day,
+        ends_on: Option<Day>,
+    ) -> (Option<OpenPeriod>, Day) {
         let terms = &self.deposits.version(version).terms;
         let end = self.running_deposit(terms, day(self.deposits.record(index).opened_on)).end_after(from);
         let end = end.filter(|end| ends_on.is_none_or(|ends_on| end.to <= ends_on));
@@ -156,7 +162,8 @@ impl Book {
         let balances = self.deposit_balances(index);
         // Always empty before behaviour version 5.
         let mut charged = self.deposits.details.overdrawn(index);
-        let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged) {
+        let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged)
+        {
             Ok(interest_and_charges) => interest_and_charges,
             Err(_) if is_version_5 => return false,
             Err(_) => self.charges_only(index, &period, &balances),
@@ -201,7 +208,11 @@ impl Book {
     /// uses the previous day's balance.
     fn first_needed_day(&self, version: u32, period_start: Day) -> Day {
         let uses_previous_day = self.deposits.version(version).terms.balance == BalanceRule::HalfMonths;
-        if uses_previous_day && self.behaviour() >= Behaviour::FOURTH { day_before(period_start) } else { period_start }
+        if uses_previous_day && self.behaviour() >= Behaviour::FOURTH {
+            day_before(period_start)
+        } else {
+            period_start
+        }
     }
 
     /// Calculates only the charges. Under the older rules, a balance that is too large earns no interest but
@@ -210,7 +221,8 @@ impl Book {
         let product = self.deposits.version(period.version);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let days = (period.from, period.to);
-        let overdrawn = product.charges.overdraft_charges(free, balances, days, &mut OverdrawnDays::default());
+        let overdrawn =
+            product.charges.overdraft_charges(free, balances, days, &mut OverdrawnDays::default());
         (Due::default(), self.periodic_charges(index, product, days).saturating_add(overdrawn))
     }
 
@@ -229,7 +241,8 @@ impl Book {
         let (mut charged, mut awaiting_compounding) = (self.deposits.details.overdrawn(index), record.idle);
         let version = loop {
             let period = self.closing_period(index, from, today);
-            let (period_due, period_charges) = self.interest_and_charges(index, &period, &balances, &mut charged).map_err(Status::Terms)?;
+            let (period_due, period_charges) =
+                self.interest_and_charges(index, &period, &balances, &mut charged).map_err(Status::Terms)?;
             (due, periodic_charges) = (due.plus(period_due), periodic_charges.saturating_add(period_charges));
             awaiting_compounding = awaiting_compounding.saturating_add(period_due.net());
             if period.end.is_some_and(|end| end.compounds) && self.behaviour() >= Behaviour::FIFTH {
@@ -283,7 +296,8 @@ impl Book {
     /// Returns the flag that shows whether a previous product already charged the account for the month in
     /// which it becomes a deposit again.
     pub(super) fn month_charged_before(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
-        let before = self.deposits.of_account(slot).and_then(|index| self.deposits.record(index).charged_month());
+        let before =
+            self.deposits.of_account(slot).and_then(|index| self.deposits.record(index).charged_month());
         if before == Some(month(on)) { MONTH_CHARGED } else { 0 }
     }
 }

@@ -8,7 +8,7 @@ use crate::book::Book;
 use crate::command_batch::{PostingBatch, run};
 use crate::customer::{CustomerState, available_balance, signed};
 use crate::day_end_item::DayEndItem;
-use crate::deposit::sweep::{SweepEntry, SWEEP_CODE, Sweep};
+use crate::deposit::sweep::{SWEEP_CODE, Sweep, SweepEntry};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
@@ -19,16 +19,21 @@ impl Book {
     pub(crate) fn set_sweep(&mut self, account_id: AccountId, sweep: Sweep) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let is_open = |deposit_index: &u32| self.deposits.record(*deposit_index).is_open();
-        let Some(deposit_index) = self.deposits.of_account(slot).filter(is_open) else { return Status::DepositNotFound };
+        let Some(deposit_index) = self.deposits.of_account(slot).filter(is_open) else {
+            return Status::DepositNotFound;
+        };
         if sweep.is_invalid() {
             return Status::SweepContradictsItself;
         }
         let ledger = self.accounts.get(slot).ledger;
         let other =
             self.accounts.slot_of(sweep.to).filter(|other| self.accounts.get(*other).ledger == ledger);
-        let other = other.and_then(|other| self.deposits.sweepable_deposit(other)).filter(|other| *other != deposit_index);
+        let other = other
+            .and_then(|other| self.deposits.sweepable_deposit(other))
+            .filter(|other| *other != deposit_index);
         let sweeps = &self.deposits.sweeps;
-        let is_source_only = self.deposits.sweepable_deposit(slot).is_some() && !sweeps.inbound_counts.contains_key(&deposit_index);
+        let is_source_only = self.deposits.sweepable_deposit(slot).is_some()
+            && !sweeps.inbound_counts.contains_key(&deposit_index);
         let Some(to) = other.filter(|other| is_source_only && sweeps.get(*other).is_none()) else {
             return Status::SweepAccountNotAllowed;
         };
@@ -43,7 +48,10 @@ impl Book {
 
     pub(crate) fn end_sweep(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let swept_deposit = self.deposits.of_account(slot).filter(|deposit_index| self.deposits.sweeps.get(*deposit_index).is_some());
+        let swept_deposit = self
+            .deposits
+            .of_account(slot)
+            .filter(|deposit_index| self.deposits.sweeps.get(*deposit_index).is_some());
         let Some(deposit_index) = swept_deposit else { return Status::SweepNotFound };
         self.deposits.sweeps.remove(deposit_index);
         Status::Created
@@ -103,8 +111,15 @@ impl Book {
 
     /// Sweeps one account. Returns whether it is still below its floor, since the savings account may have
     /// more funds tomorrow.
-    fn sweep(&mut self, deposit_index: u32, agreement: &SweepEntry, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
-        let slots = [deposit_index, agreement.to].map(|deposit_index| self.deposits.record(deposit_index).account);
+    fn sweep(
+        &mut self,
+        deposit_index: u32,
+        agreement: &SweepEntry,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> bool {
+        let slots =
+            [deposit_index, agreement.to].map(|deposit_index| self.deposits.record(deposit_index).account);
         let [source, other] = slots.map(|slot| *self.accounts.get(slot));
         if !self.accounts.serves(source.id) || !self.accounts.serves(other.id) {
             return false;
@@ -133,7 +148,10 @@ impl Book {
         let outcomes = run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
         let is_swept = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         // Activity on either account counts as activity on both.
-        let last_activity_on = [deposit_index, agreement.to].map(|deposit_index| self.deposits.record(deposit_index).last_activity_on).into_iter().max();
+        let last_activity_on = [deposit_index, agreement.to]
+            .map(|deposit_index| self.deposits.record(deposit_index).last_activity_on)
+            .into_iter()
+            .max();
         for deposit_index in [deposit_index, agreement.to] {
             self.deposits.record_mut(deposit_index).last_activity_on = last_activity_on.unwrap_or_default();
         }

@@ -86,11 +86,13 @@ impl Book {
         let ids = core::iter::once(transfer_id).chain(steps.iter().map(|step| step_id(transfer_id, *step)));
         let mut transfer_record = ids.filter_map(|id| self.tail.find(id).or_else(|| prefetch.record(id)));
         let transfer_record = transfer_record.find(|transfer_record| {
-            let involves_account = [transfer_record.credit_account_id, transfer_record.debit_account_id].contains(&account_id);
+            let involves_account =
+                [transfer_record.credit_account_id, transfer_record.debit_account_id].contains(&account_id);
             involves_account && !transfer_record.flags.intersects(TransferFlags::PENDING.with(voids))
         })?;
         let amount = i128::try_from(transfer_record.amount.get()).unwrap_or(i128::MAX);
-        let amount = if transfer_record.credit_account_id == account_id { amount } else { amount.saturating_neg() };
+        let amount =
+            if transfer_record.credit_account_id == account_id { amount } else { amount.saturating_neg() };
         Some((amount, *transfer_record))
     }
 
@@ -103,7 +105,10 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Status {
         let Some(slot) = self.accounts.slot_of(operation.account_id) else { return Status::AccountNotFound };
-        let open = self.deposits.of_account(slot).filter(|deposit_index| self.deposits.record(*deposit_index).is_open());
+        let open = self
+            .deposits
+            .of_account(slot)
+            .filter(|deposit_index| self.deposits.record(*deposit_index).is_open());
         let Some(deposit_index) = open else { return Status::DepositNotFound };
         let movement_change = self.posted_movement(operation.account_id, transfer_id, prefetch);
         let Some((amount, transfer_record)) = movement_change else {
@@ -122,14 +127,20 @@ impl Book {
         if self.purposes.closed_through >= Some(value_on) {
             return Status::PeriodIsClosed;
         }
-        let booked_on = Day::from_number(self.loans.days.day_of(transfer_record.timestamp).get()).unwrap_or(value_on);
-        let current_value_on = self.deposits.specified_value_date(deposit_index, transfer_id).unwrap_or(booked_on).max(opened_on);
+        let booked_on =
+            Day::from_number(self.loans.days.day_of(transfer_record.timestamp).get()).unwrap_or(value_on);
+        let current_value_on = self
+            .deposits
+            .specified_value_date(deposit_index, transfer_id)
+            .unwrap_or(booked_on)
+            .max(opened_on);
         if current_value_on == value_on {
             return Status::Exists;
         }
         let returned = returned_payment(&transfer_record);
         let payment = (returned.unwrap_or(transfer_id).get(), returned.is_some());
-        let movement_change = ValueDateMove { deposit_index, payment, amount, from: current_value_on, to: value_on };
+        let movement_change =
+            ValueDateMove { deposit_index, payment, amount, from: current_value_on, to: value_on };
         let (due, posted) = match self.interest_correction(&movement_change, correction) {
             Ok(calculated) => calculated,
             Err(status) => return status,
@@ -144,7 +155,8 @@ impl Book {
             self.deposits.shift(deposit_index, (from, today), due.net());
         } else if let Some(paid) = self.deposits.paid_interest(deposit_index) {
             // Recalculate the interest part of the balance from the amounts valued on each day.
-            let delta = self.correct_paid_interest(deposit_index, &movement_change.to_change(&paid, today), &posted);
+            let delta =
+                self.correct_paid_interest(deposit_index, &movement_change.to_change(&paid, today), &posted);
             let end_dates = delta.iter().skip(1).map(|(on, _)| *on).chain([today]);
             for ((start, delta), end_dates) in delta.iter().zip(end_dates) {
                 self.deposits.shift(deposit_index, (*start, end_dates), *delta);
@@ -179,10 +191,15 @@ impl Book {
         }
         // A caller with the account's history can calculate the difference exactly.
         let specified = specified.filter(|_| self.behaviour() >= Behaviour::FIFTH || !is_linear(terms));
-        let tracked = self.deposits.paid_interest(movement_change.deposit_index).filter(|_| terms.overdraft.is_none());
+        let tracked =
+            self.deposits.paid_interest(movement_change.deposit_index).filter(|_| terms.overdraft.is_none());
         let lines = match (&tracked, specified) {
-            (Some(paid), None) => self.correction_by_value_days(terms, from, (movement_change, paid)).map_err(Status::Terms)?,
-            (Some(paid), Some(_)) => self.correction_by_value_days(terms, from, (movement_change, paid)).unwrap_or_default(),
+            (Some(paid), None) => {
+                self.correction_by_value_days(terms, from, (movement_change, paid)).map_err(Status::Terms)?
+            }
+            (Some(paid), Some(_)) => {
+                self.correction_by_value_days(terms, from, (movement_change, paid)).unwrap_or_default()
+            }
             (None, None) if is_linear(terms) => {
                 self.interest_on_moved_amount(terms, from, movement_change).map_err(Status::Terms)?
             }
@@ -223,7 +240,8 @@ impl Book {
             let deposit = Deposit { opened_on, through: from, closed_on: None, movements, terms };
             interest_on_balance(&deposit, &paid.reversals())
         };
-        let (corrected, _) = paid.corrected(balance, &movement_change.to_change(paid, self.loans.today()), &[]);
+        let (corrected, _) =
+            paid.corrected(balance, &movement_change.to_change(paid, self.loans.today()), &[]);
         let (before, mut lines) = (lines(paid)?, lines(&corrected)?);
         lines.extend(before.into_iter().map(|line| {
             let amount = line.amount.saturating_neg();

@@ -7,7 +7,7 @@
 
 use super::accrued;
 use super::look_ahead::PREFETCH_GROUP;
-use super::posting::{LastTimestamp, PostingTags, Posting};
+use super::posting::{LastTimestamp, Posting, PostingTags};
 use crate::bank_ids::{Originator, bank_id};
 use crate::behaviour::Behaviour;
 use crate::book::Book;
@@ -15,7 +15,9 @@ use crate::day_end_item::DayEndItem;
 use crate::loan::codes::DAY_END_CODE;
 use crate::loan::command::TIMESTAMPS_PER_EVENT;
 use crate::loan::control::Position;
-use crate::loan::day_end::{CHUNK_LOANS, DAYS_AT_ONCE_MAX, DayEndReply, PRODUCTS_PER_UNIT, TIMESTAMPS_PER_CHUNK};
+use crate::loan::day_end::{
+    CHUNK_LOANS, DAYS_AT_ONCE_MAX, DayEndReply, PRODUCTS_PER_UNIT, TIMESTAMPS_PER_CHUNK,
+};
 use crate::loan::loans::ProductVersions;
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
@@ -73,7 +75,12 @@ impl Book {
             }
             budget = budget.saturating_sub(self.settle_deposits(day, budget, &mut timestamp, prefetch));
             budget = budget.saturating_sub(self.transfer_remainders(day, budget, &mut timestamp, prefetch));
-            budget = budget.saturating_sub(self.collect_receivables(day, budget, (&mut timestamp, last), prefetch));
+            budget = budget.saturating_sub(self.collect_receivables(
+                day,
+                budget,
+                (&mut timestamp, last),
+                prefetch,
+            ));
             // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
                 self.loans.first_wake(),
@@ -104,7 +111,8 @@ impl Book {
     /// Skips idle days up to the day before `day`. That day's postings are booked on the previous date, as if
     /// each day were closed separately.
     fn skip_to_day_before(&mut self, day: Day, timestamp: Timestamp) {
-        let is_skipped = |previous_day: &Day| self.loans.business_date.is_some_and(|today| today < *previous_day);
+        let is_skipped =
+            |previous_day: &Day| self.loans.business_date.is_some_and(|today| today < *previous_day);
         if let Some(previous_day) = day.plus_days(-1).filter(is_skipped)
             && self.behaviour() >= Behaviour::FIFTH
         {
@@ -143,7 +151,8 @@ impl Book {
         for (product, accrual) in &changes {
             let change = accrued(*accrual);
             self.post_product_total(*product, &change, closed, timestamp, prefetch);
-            let versions = self.loans.products.get_mut(product).expect("an accruing product is in the catalog");
+            let versions =
+                self.loans.products.get_mut(product).expect("an accruing product is in the catalog");
             versions.posted.add(&change);
             versions.accruals.posted += *accrual;
         }
@@ -159,7 +168,13 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) {
-        let marks = PostingTags { first_id: None, counted_spending: 0, loan_id: 0, code: DAY_END_CODE, day: day.number() };
+        let marks = PostingTags {
+            first_id: None,
+            counted_spending: 0,
+            loan_id: 0,
+            code: DAY_END_CODE,
+            day: day.number(),
+        };
         let posting = Posting { product_id, change, external: None, tags: &marks };
         let posted = self.post_change(&posting, LastTimestamp::After(*timestamp), prefetch);
         *timestamp = posted.expect("only the bank posts to control accounts or uses its reserved ids");
@@ -167,7 +182,13 @@ impl Book {
 
     /// Rolls loans forward to `day`, up to the given budget. Collects what was due the day before, then bills
     /// and ages.
-    fn roll_batch(&mut self, day: Day, budget: usize, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
+    fn roll_batch(
+        &mut self,
+        day: Day,
+        budget: usize,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> usize {
         let slots = self.loans.wake(day, budget);
         let mut changes: BTreeMap<ProductId, Position> = BTreeMap::new();
         for (index, slot) in slots.iter().enumerate() {
@@ -204,7 +225,8 @@ impl Book {
         }
         let loan = loans.loan_at(slot, accounts).into_owned();
         let projection = loans.evaluate(&loan, &loan.events, day);
-        let projection = projection.expect("a loan's events were folded successfully before they were accepted");
+        let projection =
+            projection.expect("a loan's events were folded successfully before they were accepted");
         let change = projection.position.since(&loan.posted);
         loans.store_evaluation(slot, loan, &projection, day, accounts);
         change
@@ -236,7 +258,11 @@ impl Book {
             id,
             loan_id: self.loans.register.record(slot).id,
             effective_on: BusinessDate::new(yesterday.number()),
-            act: LoanAction::Repay { account_id: AccountId::ZERO, amount: amount.to_amount(), in_advance: None },
+            act: LoanAction::Repay {
+                account_id: AccountId::ZERO,
+                amount: amount.to_amount(),
+                in_advance: None,
+            },
         };
         // The business date is the last day rolled, so advance it before collecting for a later day.
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
@@ -244,9 +270,18 @@ impl Book {
     }
 
     /// Writes off a loan that has been past due for the maximum number of days that its product allows.
-    fn write_off_by_rule(&mut self, slot: LoanSlot, day: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) {
+    fn write_off_by_rule(
+        &mut self,
+        slot: LoanSlot,
+        day: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) {
         let agreement = self.loans.register.agreement(slot);
-        let Some(days_max) = self.loans.version(agreement.product_id, agreement.version).write_off_days else { return };
+        let Some(days_max) = self.loans.version(agreement.product_id, agreement.version).write_off_days
+        else {
+            return;
+        };
         let since = if let Some(run) = self.loans.register.run(slot) {
             run.overdue_since(day)
         } else {

@@ -20,20 +20,25 @@ use crate::loan::product::Product;
 use crate::loan::product_status::ProductStatus;
 use crate::loan::status::LoanStatus;
 use crate::outcome::Outcome;
-use crate::plan::loan::{CompactLoanTarget, RegisterUpdate, LoanPlan, Planner, Rejection};
+use crate::plan::loan::{CompactLoanTarget, LoanPlan, Planner, RegisterUpdate, Rejection};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use fen_terms::Day;
 
 use look_ahead::PREFETCH_GROUP;
-use posting::{LastTimestamp, PostingTags, Posting};
+use posting::{LastTimestamp, Posting, PostingTags};
 
 impl Book {
     /// Applies a loan command from the log.
     ///
     /// # Panics
     /// Panics if the bytes are not a valid loan command. The log accepts only commands that decode.
-    pub(crate) fn apply_loans(&mut self, body: &[u8], timestamp: Timestamp, prefetch: &Prefetch) -> LoanReply {
+    pub(crate) fn apply_loans(
+        &mut self,
+        body: &[u8],
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
+    ) -> LoanReply {
         if let Some(operations) = Orders::of(body) {
             return LoanReply::Orders(self.apply_loan_operations(operations, timestamp, prefetch));
         }
@@ -102,7 +107,12 @@ impl Book {
             self.prefetch_operations(&group);
             for mut operation in group.drain(..) {
                 timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
-                outcomes.push(self.apply_loan_operation(&mut operation, Originator::Client, timestamp, prefetch));
+                outcomes.push(self.apply_loan_operation(
+                    &mut operation,
+                    Originator::Client,
+                    timestamp,
+                    prefetch,
+                ));
             }
         }
     }
@@ -187,7 +197,8 @@ impl Book {
         {
             return Err(LoanStatus::Payment(rejection));
         }
-        let counted_spending = voluntary.map_or(0, |voluntary| u64::try_from(voluntary.amount.get()).unwrap_or(u64::MAX));
+        let counted_spending =
+            voluntary.map_or(0, |voluntary| u64::try_from(voluntary.amount.get()).unwrap_or(u64::MAX));
         self.post_loan(operation, plan, counted_spending, (timestamp, prefetch))?;
         if let Some(voluntary) = &voluntary {
             self.count_voluntary_payment(voluntary, timestamp);
@@ -245,7 +256,9 @@ impl Book {
             RegisterUpdate::CompactState { target, compact, wakes_on, unbilled: (before, after) } => {
                 let slot = match target {
                     CompactLoanTarget::Existing(slot) => slot,
-                    CompactLoanTarget::New { agreement, account } => loans.open_with_agreement(operation, agreement, account),
+                    CompactLoanTarget::New { agreement, account } => {
+                        loans.open_with_agreement(operation, agreement, account)
+                    }
                 };
                 loans.register.append_event(slot, operation, timestamp, accounts);
                 loans.store_compact(slot, (&compact, wakes_on), &plan.change, (&before, &after), accounts);

@@ -33,9 +33,16 @@ pub(super) struct VoluntaryPayment {
 
 impl Book {
     /// Returns the voluntary part of a loan operation, if the payer is subject to any agreement.
-    pub(super) fn voluntary_payment(&self, operation: &LoanOrder, plan: &LoanPlan, initiator: Originator) -> Option<VoluntaryPayment> {
-        let repays =
-            matches!(operation.act, LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. });
+    pub(super) fn voluntary_payment(
+        &self,
+        operation: &LoanOrder,
+        plan: &LoanPlan,
+        initiator: Originator,
+    ) -> Option<VoluntaryPayment> {
+        let repays = matches!(
+            operation.act,
+            LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. }
+        );
         let (payer, moved) = plan.external.filter(|_| repays && initiator == Originator::Client)?;
         let account = self.accounts.get(payer);
         let is_restricted = account.flags.contains(AccountFlags::AGREED)
@@ -55,7 +62,12 @@ impl Book {
             (moved - self.due_through(loan, plan.today)).or_zero()
         };
         let payee = control_account(plan.product_id, Role::Principal);
-        voluntary.is_positive().then(|| VoluntaryPayment { payer, payee, amount: voluntary.to_amount(), is_for_own_loan })
+        voluntary.is_positive().then(|| VoluntaryPayment {
+            payer,
+            payee,
+            amount: voluntary.to_amount(),
+            is_for_own_loan,
+        })
     }
 
     /// Returns the reason why the payer may not make this repayment, if there is one.
@@ -87,7 +99,12 @@ impl Book {
     }
 
     /// Reverses the spending that was counted for a repayment when that repayment is reversed.
-    pub(super) fn uncount_voluntary_payment(&mut self, operation: &LoanOrder, timestamp: Timestamp, prefetch: &Prefetch) {
+    pub(super) fn uncount_voluntary_payment(
+        &mut self,
+        operation: &LoanOrder,
+        timestamp: Timestamp,
+        prefetch: &Prefetch,
+    ) {
         let LoanAction::Reverse { event_id } = operation.act else { return };
         let view = View { book: self, prefetch, overlay: None };
         let Some(paid) = view.record(TransferId::new(event_id)).copied() else { return };

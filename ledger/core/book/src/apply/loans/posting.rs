@@ -68,7 +68,8 @@ impl Book {
         timestamp: LastTimestamp,
         prefetch: &Prefetch,
     ) -> Result<Timestamp, LoanStatus> {
-        let versions = self.loans.products.get(&posting.product_id).expect("a planned event's product exists");
+        let versions =
+            self.loans.products.get(&posting.product_id).expect("a planned event's product exists");
         let ledger = versions.current().ledger;
         let mut leg_buffer = core::mem::take(&mut self.leg_buffer);
         let build_legs = match self.loans.behaviour {
@@ -97,11 +98,17 @@ impl Book {
 
     /// Returns whether none of the transfers can be rejected. Only a used id or current balances can cause a
     /// rejection, and balances only for accounts that have limits or are close to 128-bit overflow.
-    fn can_post_directly(&self, chain: &Chain<'_>, external: Option<(AccountSlot, Money)>, prefetch: &Prefetch) -> bool {
+    fn can_post_directly(
+        &self,
+        chain: &Chain<'_>,
+        external: Option<(AccountSlot, Money)>,
+        prefetch: &Prefetch,
+    ) -> bool {
         let external_slot = external.map(|(slot, _)| slot);
         let accepts = |slot: AccountSlot| {
             let account = self.accounts.get(slot);
-            has_headroom(account) && (external_slot == Some(slot) || !account.flags.intersects(LIMITING_FLAGS))
+            has_headroom(account)
+                && (external_slot == Some(slot) || !account.flags.intersects(LIMITING_FLAGS))
         };
         if !chain.legs.iter().all(|leg| accepts(leg.debit) && accepts(leg.credit)) {
             return false;
@@ -153,7 +160,12 @@ impl Book {
         }
     }
 
-    fn post_chain(&mut self, chain: &Chain<'_>, last: Timestamp, prefetch: &Prefetch) -> Result<(), LoanStatus> {
+    fn post_chain(
+        &mut self,
+        chain: &Chain<'_>,
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Result<(), LoanStatus> {
         let transfers = chain.transfers(self);
         let outcomes = run::<PostingBatch>(self, &transfers, last, prefetch);
         let rejection = outcomes.iter().map(|outcome| outcome.status).find(|status| {
@@ -261,5 +273,7 @@ const REJECTIONS: [(CreateTransferStatus, LoanStatus); 23] = {
 
 fn loan_status_of(status: CreateTransferStatus) -> LoanStatus {
     let rejection = REJECTIONS.iter().find(|(transfer, _)| *transfer == status);
-    rejection.map(|(_, event)| *event).expect("a planned posting is rejected only because of current balances or a used id")
+    rejection
+        .map(|(_, event)| *event)
+        .expect("a planned posting is rejected only because of current balances or a used id")
 }

@@ -18,7 +18,7 @@ use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, TransferId};
 use crate::receivables::order::LateTerms;
 use crate::receivables::register::day;
-use crate::receivables::tables::{Claim, Hand, Assignment, Part, IN_FLIGHT};
+use crate::receivables::tables::{Assignment, Claim, Hand, IN_FLIGHT, Part};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
@@ -61,7 +61,11 @@ impl LatePenalty {
         // If the funds do not cover everything, both values are far below 2^64. Estimate, then adjust for
         // rounding.
         let denominator = LateTerms::RATE_DENOMINATOR.saturating_add(self.terms.rate_for(self.days));
-        let mut payable_max = money.saturating_mul(LateTerms::RATE_DENOMINATOR).checked_div(denominator).unwrap_or(0).min(amount);
+        let mut payable_max = money
+            .saturating_mul(LateTerms::RATE_DENOMINATOR)
+            .checked_div(denominator)
+            .unwrap_or(0)
+            .min(amount);
         while total_cost(payable_max) > money {
             payable_max = payable_max.saturating_sub(1);
         }
@@ -113,8 +117,11 @@ impl Book {
             }
             let before = *timestamp;
             self.loans.business_date = Some(yesterday.max(self.loans.today()));
-            let next =
-                if self.collect_receivable(claim_index, yesterday, timestamp, prefetch) { Some(starting_day) } else { None };
+            let next = if self.collect_receivable(claim_index, yesterday, timestamp, prefetch) {
+                Some(starting_day)
+            } else {
+                None
+            };
             self.receivables.wake_on(claim_index, next.and_then(|next| next.plus_days(1)));
             let timestamps = timestamp.get().saturating_sub(before.get()) / TIMESTAMPS_PER_BUDGET_UNIT;
             used = used.saturating_add(1).saturating_add(usize::try_from(timestamps).unwrap_or(usize::MAX));
@@ -123,7 +130,13 @@ impl Book {
     }
 
     /// Pays one claim. Returns whether an amount is still outstanding.
-    fn collect_receivable(&mut self, claim_index: u32, on: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
+    fn collect_receivable(
+        &mut self,
+        claim_index: u32,
+        on: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> bool {
         let claim = *self.receivables.claim(claim_index);
         if self.accounts.slot_of(claim.debtor).is_none() {
             // The debtor has moved to another shard.
@@ -134,8 +147,10 @@ impl Book {
             .map(|part| (part.holder, part.guarantor, part.amount))
             .collect();
         let total = parts.iter().fold(0_u128, |sum, (_, _, amount)| sum.saturating_add(*amount));
-        let late =
-            LatePenalty { terms: claim.late(), days: u32::try_from(day(claim.due_on).days_until(on)).unwrap_or(0) };
+        let late = LatePenalty {
+            terms: claim.late(),
+            days: u32::try_from(day(claim.due_on).days_until(on)).unwrap_or(0),
+        };
         let payable = late.affordable(self.claim_payment_capacity(&claim), total);
         // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
         let cumulative_share = |sum: u128| payable.saturating_mul(sum).checked_div(total).unwrap_or(0);
@@ -143,7 +158,8 @@ impl Book {
         for (holder, guarantor, amount) in parts {
             let after = before.saturating_add(amount);
             let share = cumulative_share(after).saturating_sub(cumulative_share(before));
-            let penalty = late.penalty(cumulative_share(after)).saturating_sub(late.penalty(cumulative_share(before)));
+            let penalty =
+                late.penalty(cumulative_share(after)).saturating_sub(late.penalty(cumulative_share(before)));
             before = after;
             let due = PartPayment {
                 claim: claim_index,
@@ -160,8 +176,15 @@ impl Book {
             if let Some(payer) = payer {
                 let amount = late.affordable(self.payment_capacity(payer), unpaid);
                 let price = amount.saturating_add(late.penalty(amount));
-                let recourse =
-                    PartPayment { claim: claim_index, kind: Hand::Returned, holder, payer, guarantor, amount, price };
+                let recourse = PartPayment {
+                    claim: claim_index,
+                    kind: Hand::Returned,
+                    holder,
+                    payer,
+                    guarantor,
+                    amount,
+                    price,
+                };
                 self.pay_part(&recourse, on, timestamp, prefetch);
             }
         }
@@ -171,13 +194,20 @@ impl Book {
 
     /// Converts the unpaid parts held by the bank into a loan to the debtor, due the next day. It then
     /// accrues interest, ages, and is classified, provisioned and collected like any other loan.
-    fn convert_unpaid_to_loan(&mut self, claim_index: u32, on: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) {
+    fn convert_unpaid_to_loan(
+        &mut self,
+        claim_index: u32,
+        on: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) {
         let claim = *self.receivables.claim(claim_index);
         let Some(product) = self.loans.product(claim.product) else { return };
         let periods = (product.terms.periods.is_none() && product.terms.due_dates.is_none()).then_some(1);
         let terms = SpecifiedTerms { periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
         let parts: Vec<Part> = self.receivables.parts_of(claim_index).copied().collect();
-        let bank_parts = parts.into_iter().filter(|part| part.reserved_for == 0 && self.is_bank_account(part.holder));
+        let bank_parts =
+            parts.into_iter().filter(|part| part.reserved_for == 0 && self.is_bank_account(part.holder));
         let bank_parts: Vec<Part> = bank_parts.collect();
         let amount = bank_parts.iter().fold(0_u128, |sum, part| sum.saturating_add(part.amount));
         if amount == 0 {
@@ -199,13 +229,23 @@ impl Book {
                 ..Opening::default()
             })),
         };
-        if self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch).status != LoanStatus::Created {
+        if self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch).status
+            != LoanStatus::Created
+        {
             // The claim remains overdue, and the next day-end retries.
             return;
         }
         for Part { holder, guarantor, amount, .. } in bank_parts {
             let payer = claim.debtor;
-            let due = PartPayment { claim: claim_index, kind: Hand::Paid, holder, payer, guarantor, amount, price: amount };
+            let due = PartPayment {
+                claim: claim_index,
+                kind: Hand::Paid,
+                holder,
+                payer,
+                guarantor,
+                amount,
+                price: amount,
+            };
             self.pay_part(&due, on, timestamp, prefetch);
         }
     }
@@ -225,7 +265,8 @@ impl Book {
         let slot = self.accounts.slot_of(claim.debtor).filter(|_| claim.held() > 0);
         let held = slot.and_then(|slot| self.purposes.get(slot)).map_or(0, AccountRestrictions::total_held);
         let (Some(slot), true) = (slot, held > 0) else { return payable_max };
-        let free = available_balance(self.accounts.get(slot)).saturating_sub_unsigned(held.min(u128::from(claim.held())));
+        let free = available_balance(self.accounts.get(slot))
+            .saturating_sub_unsigned(held.min(u128::from(claim.held())));
         payable_max.min(u128::try_from(free).unwrap_or(0))
     }
 
@@ -237,7 +278,13 @@ impl Book {
 
     /// Pays for a part, or reserves it until the gateway has made the cross-shard payment. Returns `false` if
     /// the payment is rejected.
-    fn pay_part(&mut self, due: &PartPayment, on: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
+    fn pay_part(
+        &mut self,
+        due: &PartPayment,
+        on: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> bool {
         if due.amount == 0 {
             return false;
         }
@@ -245,7 +292,11 @@ impl Book {
         let claim = *self.receivables.claim(due.claim);
         let is_local = |account| self.accounts.slot_of(account).is_some();
         let is_same_shard = is_local(due.holder) && is_local(due.payer);
-        let id = if is_same_shard { bank_id(*timestamp).get() } else { cross_shard_payment_id(claim.id, due.holder, *timestamp) };
+        let id = if is_same_shard {
+            bank_id(*timestamp).get()
+        } else {
+            cross_shard_payment_id(claim.id, due.holder, *timestamp)
+        };
         if is_same_shard {
             let payment = Transfer {
                 id: TransferId::new(id),

@@ -58,7 +58,12 @@ impl Book {
     }
 
     /// Counts a commitment as a payment. The amount that later falls due is not counted again.
-    pub(super) fn count_commitment(&mut self, commitment: (AccountSlot, AccountId), amount: Amount, timestamp: Timestamp) {
+    pub(super) fn count_commitment(
+        &mut self,
+        commitment: (AccountSlot, AccountId),
+        amount: Amount,
+        timestamp: Timestamp,
+    ) {
         if self.is_restricted(commitment.0) {
             self.count_operation_payment(commitment, amount, timestamp);
         }
@@ -105,7 +110,8 @@ impl Book {
         (timestamp, prefetch): (Timestamp, &Prefetch),
     ) -> AgreementStatus {
         let rejected = self.check_handover(request, (timestamp, prefetch));
-        let is_reversal = || self.receivables.reversed_sale(&Assignment::for_sale(claim_index, request, price)).is_some();
+        let is_reversal =
+            || self.receivables.reversed_sale(&Assignment::for_sale(claim_index, request, price)).is_some();
         if let Some(rejected) = rejected.filter(|_| !is_reversal()) {
             return AgreementStatus::Payment(rejected);
         }

@@ -1,8 +1,8 @@
 //! Applies receivable operations to the book: first plan, then write.
 
 mod collect;
-mod discounts;
 mod commitments;
+mod discounts;
 mod sales;
 
 use crate::agreement::status::AgreementStatus;
@@ -15,7 +15,7 @@ use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use crate::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use crate::receivables::register::{PartFilter, day};
 use crate::receivables::status::ReceivableStatus as Status;
-use crate::receivables::tables::{Claim, FAILED, Hand, Assignment, NEVER, IN_FLIGHT, WITH_RECOURSE};
+use crate::receivables::tables::{Assignment, Claim, FAILED, Hand, IN_FLIGHT, NEVER, WITH_RECOURSE};
 use crate::receivables::{AMOUNT_MAX, PARTS_MAX};
 use crate::reversal::takes_back;
 use crate::status::CreateTransferStatus;
@@ -56,20 +56,24 @@ impl Book {
                 };
                 return self.confirm_receivable(debtor, id, &request, (timestamp, prefetch));
             }
-            ReceivableAction::Pass(passing) => match self.plan_assignment((debtor, id), passing, None, timestamp) {
-                Ok(claim_index) => {
-                    if let Some(rejection) = self.check_handover(passing, (timestamp, prefetch)) {
-                        return AgreementStatus::Payment(rejection);
+            ReceivableAction::Pass(passing) => {
+                match self.plan_assignment((debtor, id), passing, None, timestamp) {
+                    Ok(claim_index) => {
+                        if let Some(rejection) = self.check_handover(passing, (timestamp, prefetch)) {
+                            return AgreementStatus::Payment(rejection);
+                        }
+                        self.assign_part(claim_index, passing, Hand::Passed, (Amount::ZERO, 0), timestamp);
+                        self.count_recourse(passing, timestamp);
+                        Status::Created
                     }
-                    self.assign_part(claim_index, passing, Hand::Passed, (Amount::ZERO, 0), timestamp);
-                    self.count_recourse(passing, timestamp);
-                    Status::Created
+                    Err(status) => status,
                 }
-                Err(status) => status,
-            },
+            }
             ReceivableAction::Sell { passing, price } => {
                 match self.plan_assignment((debtor, id), passing, Some(*price), timestamp) {
-                    Ok(claim_index) => return self.sell_if_allowed(claim_index, passing, *price, (timestamp, prefetch)),
+                    Ok(claim_index) => {
+                        return self.sell_if_allowed(claim_index, passing, *price, (timestamp, prefetch));
+                    }
                     Err(status) => status,
                 }
             }
@@ -81,7 +85,11 @@ impl Book {
     /// Returns the reason why a party may not owe or hold what a new operation assigns: the customer is
     /// closed, or would promise a payment while barred from paying. Amounts due on a claim are collected
     /// regardless of the customer's state at that time.
-    fn claim_party_rejection(&self, debtor: AccountId, operation: &ReceivableOrder) -> Option<CreateTransferStatus> {
+    fn claim_party_rejection(
+        &self,
+        debtor: AccountId,
+        operation: &ReceivableOrder,
+    ) -> Option<CreateTransferStatus> {
         let (parties, is_retry) = match &operation.act {
             ReceivableAction::Confirm { supplier, .. } => {
                 ([debtor, *supplier], self.receivables.find(operation.receivable_id).is_some())
@@ -99,7 +107,8 @@ impl Book {
         if parties.into_iter().any(|account| self.accounts.serves(account) && customers.is_closed(account)) {
             return Some(CreateTransferStatus::CustomerIsClosed);
         }
-        let promises = matches!(operation.act, ReceivableAction::Confirm { .. }) && !customers.may_pay(debtor);
+        let promises =
+            matches!(operation.act, ReceivableAction::Confirm { .. }) && !customers.may_pay(debtor);
         promises.then_some(CreateTransferStatus::CustomerMayNotPay)
     }
 
@@ -110,7 +119,12 @@ impl Book {
 
     /// Checks that an account can hold a part: it exists on this shard in the claim's currency, or was found
     /// on another.
-    fn can_hold(&self, account: AccountId, ledger: LedgerCode, is_on_other_shard: bool) -> Result<(), Status> {
+    fn can_hold(
+        &self,
+        account: AccountId,
+        ledger: LedgerCode,
+        is_on_other_shard: bool,
+    ) -> Result<(), Status> {
         match self.accounts.slot_of(account) {
             Some(slot) if self.accounts.get(slot).ledger == ledger => Ok(()),
             Some(_) => Err(Status::AccountsMustHaveTheSameLedger),
@@ -273,7 +287,13 @@ impl Book {
     }
 
     /// Returns the status for an operation whose id already exists.
-    fn existing_assignment_status(&self, existing: &Assignment, id: u128, request: &Passing, price: Option<Amount>) -> Status {
+    fn existing_assignment_status(
+        &self,
+        existing: &Assignment,
+        id: u128,
+        request: &Passing,
+        price: Option<Amount>,
+    ) -> Status {
         let kind = if price.is_some() { Hand::Sold } else { Hand::Passed };
         if existing.has(FAILED) {
             Status::IdAlreadyFailed
@@ -293,7 +313,14 @@ impl Book {
     }
 
     /// Assigns a part to its new holder, or reserves it until its payment has arrived.
-    fn assign_part(&mut self, claim_index: u32, request: &Passing, kind: Hand, (price, state): (Amount, u16), timestamp: Timestamp) {
+    fn assign_part(
+        &mut self,
+        claim_index: u32,
+        request: &Passing,
+        kind: Hand,
+        (price, state): (Amount, u16),
+        timestamp: Timestamp,
+    ) {
         let recourse = if request.with_recourse { WITH_RECOURSE } else { 0 };
         let assignment = self.receivables.record_assignment(Assignment {
             id: request.id,
@@ -330,7 +357,8 @@ impl Book {
     /// Reserves the parts covered by an assignment, for all guarantors or for one.
     pub(super) fn reserve_parts(&mut self, assignment: u32, guarantor: Option<u32>) {
         let Assignment { claim, from, amount, .. } = *self.receivables.assignment(assignment);
-        let taken = self.receivables.take(claim, PartFilter { holder: from, guarantor, reserved_for: 0 }, amount);
+        let taken =
+            self.receivables.take(claim, PartFilter { holder: from, guarantor, reserved_for: 0 }, amount);
         for (guarantor, amount) in taken {
             self.receivables.add_part(claim, (from, guarantor, assignment.saturating_add(1)), amount);
         }
@@ -340,7 +368,8 @@ impl Book {
     pub(super) fn complete_assignment(&mut self, assignment: u32, is_paid: bool) {
         let Assignment { claim, from, to, amount, .. } = *self.receivables.assignment(assignment);
         let existing = *self.receivables.assignment(assignment);
-        let selector = PartFilter { holder: from, guarantor: None, reserved_for: assignment.saturating_add(1) };
+        let selector =
+            PartFilter { holder: from, guarantor: None, reserved_for: assignment.saturating_add(1) };
         for (guarantor, amount) in self.receivables.take(claim, selector, amount) {
             if !is_paid {
                 self.receivables.add_part(claim, (from, guarantor, 0), amount);
@@ -393,7 +422,9 @@ impl Book {
     }
 
     fn settle_receivable(&mut self, id: u128, is_paid: bool) -> Status {
-        let Some((assignment_index, existing)) = self.receivables.find_assignment(id) else { return Status::NothingUnderWay };
+        let Some((assignment_index, existing)) = self.receivables.find_assignment(id) else {
+            return Status::NothingUnderWay;
+        };
         let amount = existing.amount;
         if existing.has(FAILED)
             && is_paid

@@ -124,7 +124,8 @@ impl CompactTerms {
             return None;
         }
         let mut rows = vec![Instalment::EMPTY; self.plain.row_count()];
-        let written = self.plain.rows(super::super::lifecycle::to_terms(principal), disbursed_on, &mut rows)?;
+        let written =
+            self.plain.rows(super::super::lifecycle::to_terms(principal), disbursed_on, &mut rows)?;
         (written == rows.len() && u16::try_from(written).is_ok()).then_some(rows)
     }
 
@@ -170,7 +171,10 @@ fn components(allocation: &Allocation) -> Option<[[Component; 4]; 3]> {
 }
 
 /// Returns the daily penalty rate on overdue principal, or `Some(None)` if there is no penalty interest.
-#[allow(clippy::option_option, reason = "the outer None means 'not eligible', the inner None 'no penalty interest'")]
+#[allow(
+    clippy::option_option,
+    reason = "the outer None means 'not eligible', the inner None 'no penalty interest'"
+)]
 fn daily_penalty_rate(contract: &Contract) -> Option<Option<PenaltyRate>> {
     let Terms {
         principal: _,

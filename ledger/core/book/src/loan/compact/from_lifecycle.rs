@@ -4,7 +4,7 @@
 //! have produced the same result, the compact record represents the loan again. Every field of the folded
 //! state and its rows is destructured here, so that a new field cannot be overlooked.
 
-use super::eligibility::{PenaltyRate, CompactTerms, PRINCIPAL_MAX};
+use super::eligibility::{CompactTerms, PRINCIPAL_MAX, PenaltyRate};
 use super::{CompactState, interest_of, principal_days, principal_of};
 use crate::loan::accrual;
 use crate::loan::contract::Contract;
@@ -18,7 +18,11 @@ use num_traits::{ToPrimitive, Zero};
 
 impl CompactState {
     /// Returns the compact state of a folded loan as of a day, or `None` if it cannot be represented.
-    pub(crate) fn from_lifecycle(lifecycle: &LoanLifecycle<'_>, compact_terms: &CompactTerms, as_of: Day) -> Option<Self> {
+    pub(crate) fn from_lifecycle(
+        lifecycle: &LoanLifecycle<'_>,
+        compact_terms: &CompactTerms,
+        as_of: Day,
+    ) -> Option<Self> {
         let LoanLifecycle {
             contract,
             terms,
@@ -83,10 +87,13 @@ fn compact_from_rows(
     let later_rows = rest.get(1..).unwrap_or_default();
     let is_unpaid_later_row = |row: &Row| {
         let has_penalty_interest = compact_terms.has_penalty_interest();
-        let days = if has_penalty_interest { principal_days(row.due.principal, row.due_on, as_of) } else { 0 };
+        let days =
+            if has_penalty_interest { principal_days(row.due.principal, row.due_on, as_of) } else { 0 };
         row.paid == Parts::ZERO && overdue_principal_days(contract, row, compact_terms) == Some(days)
     };
-    if settled_rows.iter().any(|row| row.outstanding() != Parts::ZERO) || !later_rows.iter().all(is_unpaid_later_row) {
+    if settled_rows.iter().any(|row| row.outstanding() != Parts::ZERO)
+        || !later_rows.iter().all(is_unpaid_later_row)
+    {
         return None;
     }
     Some(CompactState {
@@ -96,7 +103,8 @@ fn compact_from_rows(
         interest_paid: paid.interest,
         settled_penalty_interest: settled_rows.iter().map(|row| row.paid.penalties).sum(),
         current_penalty_paid: current.map_or(Money::ZERO, |row| row.paid.penalties),
-        overdue_principal_days: current.map_or(Some(0), |row| overdue_principal_days(contract, row, compact_terms))?,
+        overdue_principal_days: current
+            .map_or(Some(0), |row| overdue_principal_days(contract, row, compact_terms))?,
         settled: u16::try_from(settled).ok()?,
         as_of,
     })

@@ -13,13 +13,13 @@
 //! The principal is at most 2^46 minor units. **Not supported, by design.** Any other loan event: such loans
 //! are folded. Tested against the fold, event by event, in `tests/compact.rs`.
 
-mod summary;
-mod from_lifecycle;
 mod eligibility;
+mod from_lifecycle;
 mod rows;
+mod summary;
 
-pub(crate) use summary::CompactSummary;
 pub(crate) use eligibility::CompactTerms;
+pub(crate) use summary::CompactSummary;
 
 use super::accrual;
 use super::allocation::{Age, InAdvance};
@@ -137,8 +137,11 @@ impl<'a> CompactLoan<'a> {
         let Some(penalty_rate) = self.compact_terms.penalty_rate else { return Money::ZERO };
         let rounding = &self.compact_terms.rounding;
         let exact = days.checked_mul(penalty_rate.numerator);
-        let money = exact.and_then(|exact| rounding.mode.divide(exact, penalty_rate.denominator, rounding.to));
-        super::lifecycle::from_terms(money.expect("penalty interest on a bounded principal does not overflow"))
+        let money =
+            exact.and_then(|exact| rounding.mode.divide(exact, penalty_rate.denominator, rounding.to));
+        super::lifecycle::from_terms(
+            money.expect("penalty interest on a bounded principal does not overflow"),
+        )
     }
 
     /// Advances the state to the day `to`.
@@ -167,7 +170,8 @@ impl<'a> CompactLoan<'a> {
             self.compact.settled_penalty_interest += self.compact.current_penalty_paid;
             self.compact.current_penalty_paid = Money::ZERO;
             self.compact.settled = self.compact.settled.saturating_add(1);
-            self.rows.calculate_through(usize::from(self.compact.settled).saturating_add(1), self.compact.as_of);
+            self.rows
+                .calculate_through(usize::from(self.compact.settled).saturating_add(1), self.compact.as_of);
             self.compact.overdue_principal_days = match self.current_instalment() {
                 Some(next) if self.compact_terms.has_penalty_interest() => {
                     principal_days(next.principal, next.due, self.compact.as_of)
@@ -243,7 +247,8 @@ impl<'a> CompactLoan<'a> {
 
     /// Returns the total penalty interest charged.
     fn total_penalty_interest(&self) -> Money {
-        let mut sum = self.compact.settled_penalty_interest + self.penalty_interest(self.compact.overdue_principal_days);
+        let mut sum = self.compact.settled_penalty_interest
+            + self.penalty_interest(self.compact.overdue_principal_days);
         if self.compact_terms.has_penalty_interest() {
             for row in self.unsettled().skip(1).take_while(|row| row.due < self.compact.as_of) {
                 sum += self.later_penalty_interest(row);
@@ -297,7 +302,10 @@ impl<'a> CompactLoan<'a> {
             return Unbilled::default();
         };
         let (rate, sum) = self.compact_terms.accrual_basis(&current.instalment());
-        Unbilled::of(AccruingBalance { rate, sum, from: current.from }, (compact.interest_paid - billed).or_zero())
+        Unbilled::of(
+            AccruingBalance { rate, sum, from: current.from },
+            (compact.interest_paid - billed).or_zero(),
+        )
     }
 
     /// Returns the next day on which the position changes without an event; see
@@ -308,14 +316,17 @@ impl<'a> CompactLoan<'a> {
         let not_yet_late = self.unsettled().map(|row| row.due).find(|due| *due >= as_of);
         let missed = not_yet_late.and_then(|due| due.plus_days(1));
         let overdue = self.overdue_since(as_of);
-        let changes_daily = overdue.is_some() && (self.compact_terms.has_penalty_interest() || self.compact_terms.auto_debit);
+        let changes_daily =
+            overdue.is_some() && (self.compact_terms.has_penalty_interest() || self.compact_terms.auto_debit);
         let tomorrow = if changes_daily { as_of.plus_days(1) } else { None };
         let next_threshold_day = overdue.and_then(|since| {
             let days = since.days_until(as_of).max(0).unsigned_abs();
             since.plus_days(i64::from(self.compact_terms.classes.next_threshold(days)?))
         });
-        let write_off_day = overdue.and_then(|since| since.plus_days(i64::from(self.compact_terms.write_off_days?)));
-        let days = billed.into_iter().chain(missed).chain(tomorrow).chain(write_off_day).chain(next_threshold_day);
+        let write_off_day =
+            overdue.and_then(|since| since.plus_days(i64::from(self.compact_terms.write_off_days?)));
+        let days =
+            billed.into_iter().chain(missed).chain(tomorrow).chain(write_off_day).chain(next_threshold_day);
         days.filter(|day| *day > as_of).min()
     }
 }

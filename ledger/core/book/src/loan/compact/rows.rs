@@ -87,7 +87,8 @@ impl<'a> Rows<'a> {
         while self.calculated < self.count
             && (self.calculated <= index || self.last().is_none_or(|last| last.due <= day))
         {
-            let row = self.walk.step().expect("the schedule was validated when the compact state was created");
+            let row =
+                self.walk.step().expect("the schedule was validated when the compact state was created");
             match self.inline.get_mut(self.calculated) {
                 Some(slot) => *slot = row.into(),
                 None => self.spilled.push(row.into()),

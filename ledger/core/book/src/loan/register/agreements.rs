@@ -92,8 +92,9 @@ impl Agreements {
         behaviour: Behaviour,
     ) -> u32 {
         let number = self.find(product.id, version, loan_terms, behaviour).unwrap_or_else(|| {
-            let contract =
-                product.contract_under(loan_terms, behaviour).expect("the terms were validated during planning");
+            let contract = product
+                .contract_under(loan_terms, behaviour)
+                .expect("the terms were validated during planning");
             let bytes = key(product.id, version, loan_terms, behaviour);
             self.blobs.write(&bytes);
             self.add(bytes, product, version, loan_terms, &contract)

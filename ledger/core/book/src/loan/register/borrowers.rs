@@ -78,7 +78,8 @@ impl Borrowers {
         borrower: Borrower,
         borrower_of: impl Fn(LoanSlot) -> Borrower,
     ) -> impl Iterator<Item = LoanSlot> + '_ {
-        let mut cursor = self.first.find(borrower.hash(), |slot| borrower_of(slot) == borrower).unwrap_or(NONE);
+        let mut cursor =
+            self.first.find(borrower.hash(), |slot| borrower_of(slot) == borrower).unwrap_or(NONE);
         core::iter::from_fn(move || {
             let slot = cursor;
             cursor = self.next.get(to_usize(slot)).copied().unwrap_or(NONE);

@@ -56,7 +56,12 @@ pub(super) fn repayment(event: &EventRecord, loan_account: AccountId) -> LoanAct
 
 impl Events {
     /// Restores the table from a checkpoint's records, their index, their highest id and the blob store.
-    pub(super) fn restore(table: EventTable, index: SlotIndex, highest: HighestIds, blobs: BlobStore) -> Self {
+    pub(super) fn restore(
+        table: EventTable,
+        index: SlotIndex,
+        highest: HighestIds,
+        blobs: BlobStore,
+    ) -> Self {
         Self { table, blobs, index, highest }
     }
 
@@ -94,7 +99,8 @@ impl Events {
 
     /// Adds a record.
     pub(super) fn add(&mut self, event: EventRecord) -> u32 {
-        let slot = u32::try_from(self.table.push(event)).expect("a shard holds fewer than 2^32 loan commands");
+        let slot =
+            u32::try_from(self.table.push(event)).expect("a shard holds fewer than 2^32 loan commands");
         self.index.insert(hash_of(event.id), slot);
         self.highest.record(event.id);
         slot

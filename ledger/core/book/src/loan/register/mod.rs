@@ -18,7 +18,7 @@ mod record;
 mod snapshot;
 mod unsettled;
 
-pub(crate) use agreements::{LoanAgreement, Agreements};
+pub(crate) use agreements::{Agreements, LoanAgreement};
 pub(crate) use blobs::BlobStore;
 pub(crate) use borrowers::{Borrower, Borrowers, customer};
 pub(crate) use calendar::Calendar;
@@ -26,7 +26,7 @@ pub(crate) use events::Events;
 pub(crate) use record::{EventRecord, EventTable, FactsRecord, FactsTable, LoanRecord, LoanTable};
 pub(crate) use snapshot::{LoanCounts, LoanTables};
 
-use super::compact::{CompactState, CompactSummary, CompactLoan};
+use super::compact::{CompactLoan, CompactState, CompactSummary};
 use super::event::Event;
 use super::loans::{Loan, event_kind};
 use super::money::Money;
@@ -153,10 +153,15 @@ impl Register {
     }
 
     /// Returns a loan's compact state, if it has one, with a summary as of `today`.
-    pub(crate) fn compact_summary(&self, slot: LoanSlot, today: Day) -> Option<(CompactState, CompactSummary)> {
+    pub(crate) fn compact_summary(
+        &self,
+        slot: LoanSlot,
+        today: Day,
+    ) -> Option<(CompactState, CompactSummary)> {
         let compact = self.record(slot).compact()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
-        let compact_summary = compact.summary(ordinary.expect("a compact state requires an ordinary contract"), today);
+        let compact_summary =
+            compact.summary(ordinary.expect("a compact state requires an ordinary contract"), today);
         Some((compact, compact_summary))
     }
 
@@ -237,7 +242,12 @@ impl Register {
             let amount = order.act.amount().and_then(Money::from_amount).unwrap_or_default();
             if let Some(kind) = event_kind(&order.act, amount) {
                 let effective_on = Day::from_number(event_record.on).unwrap_or(Day::MIN);
-                events.push(Event { id: event_record.id, effective_on, sequence: event_record.timestamp.get(), kind });
+                events.push(Event {
+                    id: event_record.id,
+                    effective_on,
+                    sequence: event_record.timestamp.get(),
+                    kind,
+                });
             }
         }
         events.reverse();
@@ -261,7 +271,9 @@ impl Register {
             return CreditLine::None;
         }
         let is_reversed = event_record.is_reversed != 0;
-        let LoanAction::OpenLine(opening) = self.order_at(first, accounts).act else { return CreditLine::None };
+        let LoanAction::OpenLine(opening) = self.order_at(first, accounts).act else {
+            return CreditLine::None;
+        };
         if is_reversed {
             return CreditLine::Cancelled;
         }
@@ -269,7 +281,13 @@ impl Register {
     }
 
     /// Stores an accepted command as its loan's newest event.
-    pub(crate) fn append_event(&mut self, slot: LoanSlot, order: &LoanOrder, timestamp: Timestamp, accounts: &Accounts) {
+    pub(crate) fn append_event(
+        &mut self,
+        slot: LoanSlot,
+        order: &LoanOrder,
+        timestamp: Timestamp,
+        accounts: &Accounts,
+    ) {
         let record = self.record(slot);
         let agreement = self.agreements.get(record.agreement);
         let account_id = accounts.get(record.account).id;

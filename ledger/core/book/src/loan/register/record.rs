@@ -94,13 +94,20 @@ impl LoanRecord {
         self.interest_paid = to_u64(compact.interest_paid);
         self.late_settled = to_u64(compact.settled_penalty_interest);
         self.late_paid = to_u64(compact.current_penalty_paid);
-        self.late_days = u64::try_from(compact.overdue_principal_days).expect("bounded principal implies a bounded `late_days`");
+        self.late_days = u64::try_from(compact.overdue_principal_days)
+            .expect("bounded principal implies a bounded `late_days`");
         self.settled = compact.settled;
         self.as_of = compact.as_of.number();
     }
 
     /// Stores the fields that the record holds for a folded loan.
-    pub(crate) fn set_folded(&mut self, owed: Money, as_of: Day, subsidy_allowance: Money, behaviour: Behaviour) {
+    pub(crate) fn set_folded(
+        &mut self,
+        owed: Money,
+        as_of: Day,
+        subsidy_allowance: Money,
+        behaviour: Behaviour,
+    ) {
         let Self { id, account, agreement, wakes_on, last_event, has_moved_away, .. } = *self;
         *self = Self { id, account, agreement, wakes_on, last_event, has_moved_away, ..Self::default() };
         self.owed = to_u64(owed.or_zero());

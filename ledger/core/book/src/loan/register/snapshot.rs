@@ -6,7 +6,7 @@ use super::super::control::{Position, Role};
 use super::super::loans::{Loan, Loans, ProductVersions};
 use super::super::money::Money;
 use super::super::product::Product;
-use super::super::unbilled::{Accruals, AccrualLine};
+use super::super::unbilled::{AccrualLine, Accruals};
 use super::{
     Agreements, BlobStore, Borrowers, Calendar, EventTable, Events, FactsTable, LoanSlot, LoanTable,
     Register, to_usize,
@@ -309,7 +309,10 @@ impl Loans {
         for id in &self.blocked_products {
             writer.u128(*id);
         }
-        let with_separate_accruals = self.products.iter().filter(|(_, product_entry)| !product_entry.accruals.posted_for_moved_loans.is_zero());
+        let with_separate_accruals = self
+            .products
+            .iter()
+            .filter(|(_, product_entry)| !product_entry.accruals.posted_for_moved_loans.is_zero());
         for (id, product_entry) in with_separate_accruals {
             writer.u128(*id);
             writer.signed(product_entry.accruals.posted_for_moved_loans);

@@ -2,8 +2,8 @@
 //! disbursed.
 
 use super::limits::{Draw, check_amount};
-use super::{CompactLoanTarget, RegisterUpdate, LoanPlan, Planner, Status};
-use crate::loan::compact::{CompactState, CompactLoan};
+use super::{CompactLoanTarget, LoanPlan, Planner, RegisterUpdate, Status};
+use crate::loan::compact::{CompactLoan, CompactState};
 use crate::loan::control::Position;
 use crate::loan::event::{Event, EventKind};
 use crate::loan::loans::{Loan, Loans};
@@ -133,7 +133,8 @@ impl Planner<'_> {
     ) -> Result<Option<LoanPlan>, Status> {
         let register = &self.loans.register;
         let version = self.loans.product_version(product.id).unwrap_or(0);
-        let agreement_index = register.agreements.find(product.id, version, &opening.terms, self.loans.behaviour);
+        let agreement_index =
+            register.agreements.find(product.id, version, &opening.terms, self.loans.behaviour);
         let Some(agreement_index) = agreement_index else { return Ok(None) };
         let Some(ordinary) = &register.agreements.get(agreement_index).ordinary else { return Ok(None) };
         let target = CompactLoanTarget::New { agreement: agreement_index, account };
@@ -143,11 +144,16 @@ impl Planner<'_> {
         let mut run = CompactLoan::load(CompactState::new(amount, on), ordinary);
         run.advance_to(today);
         let (account_id, region) = (opening.account_id, opening.facts.region);
-        let draw = Draw { on, amount, account_id, region, exposure_increase: amount, exceeds_line: false, count: 1 };
+        let draw =
+            Draw { on, amount, account_id, region, exposure_increase: amount, exceeds_line: false, count: 1 };
         self.check_limits(product.id, &draw)?;
         let unbilled = (Unbilled::default(), run.unbilled());
-        let entry =
-            RegisterUpdate::CompactState { target, compact: run.compact, wakes_on: run.next_change(), unbilled };
+        let entry = RegisterUpdate::CompactState {
+            target,
+            compact: run.compact,
+            wakes_on: run.next_change(),
+            unbilled,
+        };
         let external = Some((account, -amount));
         Ok(Some(LoanPlan {
             product_id: product.id,
@@ -183,7 +189,8 @@ impl Planner<'_> {
         let specifies_terms = opening.terms != SpecifiedTerms::default();
         if specifies_terms {
             let origination_behaviour = loan.contract.behaviour;
-            let mut specified = self.loans.product_of(loan).contract_under(&opening.terms, origination_behaviour)?;
+            let mut specified =
+                self.loans.product_of(loan).contract_under(&opening.terms, origination_behaviour)?;
             specified.subsidy_room = loan.contract.subsidy_room;
             if specified != loan.contract {
                 return Err(Status::TermFixedByProduct);

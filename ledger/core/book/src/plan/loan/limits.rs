@@ -61,7 +61,8 @@ impl Planner<'_> {
         };
         let borrower = self.loans.register.slot_of(operation.loan_id);
         let borrower = borrower.map(|slot| self.accounts.get(self.loans.register.account(slot)).id);
-        let is_closed = borrower.into_iter().chain([specified_account]).any(|account| customers.is_closed(account));
+        let is_closed =
+            borrower.into_iter().chain([specified_account]).any(|account| customers.is_closed(account));
         if is_closed { Err(Status::CustomerMayNotBorrow) } else { Ok(()) }
     }
 
@@ -92,7 +93,10 @@ impl Planner<'_> {
         if limits.exposure.is_some_and(|limit| versions.exposure + draw.exposure_increase > limit) {
             return Err(Status::ExceedsExposure);
         }
-        if limits.exposure_per_borrower.is_some_and(|limit| owed.unwrap_or_default() + draw.exposure_increase > limit) {
+        if limits
+            .exposure_per_borrower
+            .is_some_and(|limit| owed.unwrap_or_default() + draw.exposure_increase > limit)
+        {
             return Err(Status::ExceedsExposurePerBorrower);
         }
         let customers = &self.purposes.customers;

@@ -14,7 +14,7 @@ use crate::loan::allocation::InAdvance;
 use crate::loan::compact::CompactState;
 use crate::loan::control::Position;
 use crate::loan::event::{Event, EventId, EventKind};
-use crate::loan::loans::{Loan, Loans, LoanEvaluation, event_kind};
+use crate::loan::loans::{Loan, LoanEvaluation, Loans, event_kind};
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::product::{Product, ProductId};
@@ -44,7 +44,10 @@ pub(crate) struct LoanPlan {
 }
 
 /// The register update for an operation.
-#[allow(clippy::large_enum_variant, reason = "the large variant is the common one and lives for only one event")]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "the large variant is the common one and lives for only one event"
+)]
 pub(crate) enum RegisterUpdate {
     /// A new or updated compact state.
     CompactState {
@@ -83,7 +86,11 @@ impl LoanPlan {
     ) -> Self {
         let change = evaluation.position.since(&loan.posted);
         let product_id = loan.product_id;
-        let entry = RegisterUpdate::Folded { loan: Box::new(loan), evaluation: Box::new(evaluation.clone()), reverses };
+        let entry = RegisterUpdate::Folded {
+            loan: Box::new(loan),
+            evaluation: Box::new(evaluation.clone()),
+            reverses,
+        };
         Self { product_id, change, accrued: Money::ZERO, external, today, entry }
     }
 }
@@ -108,7 +115,8 @@ impl Planner<'_> {
         self.check_identity(operation)?;
         let mut plan = self.plan_new(operation).map_err(|status| (status, None))?;
         self.check_replay(operation, &plan).map_err(|status| (status, None))?;
-        let accruals = &self.loans.products.get(&plan.product_id).expect("a planned event's product exists").accruals;
+        let accruals =
+            &self.loans.products.get(&plan.product_id).expect("a planned event's product exists").accruals;
         plan.accrued = match &plan.entry {
             RegisterUpdate::CompactState { unbilled: (before, after), .. } => {
                 accruals.change(before, after, plan.today)
@@ -151,11 +159,13 @@ impl Planner<'_> {
             return Err(Status::EffectiveOnMustNotFollowBusinessDate);
         }
         // A reversal is booked today, and the client does not choose its value date.
-        let is_client_dated = self.initiator == Originator::Client && !matches!(operation.act, LoanAction::Reverse { .. });
+        let is_client_dated =
+            self.initiator == Originator::Client && !matches!(operation.act, LoanAction::Reverse { .. });
         if is_client_dated && self.purposes.closed_through >= Some(on) {
             return Err(Status::PeriodIsClosed);
         }
-        if matches!(operation.act, LoanAction::Sell { owner: 0 }) && self.loans.behaviour >= Behaviour::FIFTH {
+        if matches!(operation.act, LoanAction::Sell { owner: 0 }) && self.loans.behaviour >= Behaviour::FIFTH
+        {
             return Err(Status::IdMustNotBeZero);
         }
         if !self.purposes.customers.is_empty() && !self.converts_existing_debt() {
@@ -213,7 +223,12 @@ impl Planner<'_> {
         Event { id: operation.id, effective_on: on, sequence: self.sequence, kind }
     }
 
-    fn plan_reversal(&self, operation: &LoanOrder, event_id: EventId, today: Day) -> Result<LoanPlan, Status> {
+    fn plan_reversal(
+        &self,
+        operation: &LoanOrder,
+        event_id: EventId,
+        today: Day,
+    ) -> Result<LoanPlan, Status> {
         let loan = self.loans.loan(operation.loan_id, self.accounts).ok_or(Status::LoanNotFound)?;
         let event = self.loans.register.events.find(event_id).ok_or(Status::EventNotFound)?;
         let reversed = self.loans.register.order_at(event, self.accounts);
@@ -237,7 +252,8 @@ impl Planner<'_> {
             return Err(Status::EventAlreadyReversed);
         }
         let account = specified_or(reversed.act.account(), loan.account_id);
-        let is_closed = [loan.account_id, account].into_iter().any(|id| self.purposes.customers.is_closed(id));
+        let is_closed =
+            [loan.account_id, account].into_iter().any(|id| self.purposes.customers.is_closed(id));
         if is_closed && self.loans.behaviour >= Behaviour::FIFTH {
             return Err(Status::CustomerMayNotBorrow);
         }
@@ -255,7 +271,8 @@ impl Planner<'_> {
             return Err(reversal_status(Status::LoanNotWrittenOff));
         }
         let product = self.loans.product_of(&loan);
-        let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today).map_err(reversal_status)?;
+        let evaluation =
+            self.loans.evaluate_within_cap(&mut loan, product, today).map_err(reversal_status)?;
         let is_draw = matches!(reversed.act, LoanAction::Disburse(_));
         let moved = if is_draw { net_disbursement(&loan, amount) } else { amount };
         let external = direction.map(|is_debit| (account, if is_debit { moved } else { -moved }));
@@ -297,7 +314,8 @@ impl Planner<'_> {
             None => None,
         };
         if let LoanAction::Repay { in_advance, .. } = &operation.act
-            && let Some((change, entry)) = self.plan_compact_repayment(slot, amount, *in_advance, (on, today))?
+            && let Some((change, entry)) =
+                self.plan_compact_repayment(slot, amount, *in_advance, (on, today))?
         {
             return Ok(LoanPlan {
                 product_id: product.id,
@@ -349,8 +367,12 @@ impl Planner<'_> {
         run.advance_to(today);
         let unbilled = (earned_before, run.unbilled());
         let (compact, wakes_on) = (run.compact, run.next_change());
-        let entry =
-            RegisterUpdate::CompactState { target: CompactLoanTarget::Existing(slot), compact, wakes_on, unbilled };
+        let entry = RegisterUpdate::CompactState {
+            target: CompactLoanTarget::Existing(slot),
+            compact,
+            wakes_on,
+            unbilled,
+        };
         Ok(Some((run.position().since(&before), entry)))
     }
 }

@@ -7,7 +7,7 @@
 //! An unbalanced plan is rejected in every behaviour version, because posting it would fail. Earlier versions
 //! accepted any balanced plan, and their logs still contain such events.
 
-use super::{RegisterUpdate, LoanPlan, Planner, Status};
+use super::{LoanPlan, Planner, RegisterUpdate, Status};
 use crate::behaviour::Behaviour;
 use crate::loan::event::{Event, EventKind};
 use crate::loan::loans::Loan;
@@ -48,7 +48,9 @@ impl Planner<'_> {
     /// older behaviour version must not block all later events.
     fn was_consistent(&self, operation: &LoanOrder, loan: &Loan) -> bool {
         let existing = self.loans.loan(operation.loan_id, self.accounts);
-        existing.is_none_or(|existing| existing.events.len() != loan.events.len() && check_consistency(&existing.events).is_ok())
+        existing.is_none_or(|existing| {
+            existing.events.len() != loan.events.len() && check_consistency(&existing.events).is_ok()
+        })
     }
 }
 

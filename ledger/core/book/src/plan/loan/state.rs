@@ -23,7 +23,8 @@ impl Planner<'_> {
         }
         let state = self.loans.life(loan);
         let action = &operation.act;
-        let derecognises = matches!(action, LoanAction::ChargeOff | LoanAction::WriteOff | LoanAction::Sell { .. });
+        let derecognises =
+            matches!(action, LoanAction::ChargeOff | LoanAction::WriteOff | LoanAction::Sell { .. });
         if derecognises && state.draws.iter().any(|draw| draw.on > on) {
             return Err(Status::EventMustNotPrecedeDisbursement);
         }
@@ -31,8 +32,15 @@ impl Planner<'_> {
         let accepts_overpayment =
             loan.contract.behaviour >= Behaviour::SECOND && matches!(action, LoanAction::Repay { .. });
         let allowed_when_closed = accepts_overpayment
-            || matches!(action, LoanAction::Charge { .. } | LoanAction::Chargeback { .. } | LoanAction::Recover { .. });
-        if state.is_closed() && state.written_off_on.is_none() && !allowed_when_closed && was_closed(loan, on)? {
+            || matches!(
+                action,
+                LoanAction::Charge { .. } | LoanAction::Chargeback { .. } | LoanAction::Recover { .. }
+            );
+        if state.is_closed()
+            && state.written_off_on.is_none()
+            && !allowed_when_closed
+            && was_closed(loan, on)?
+        {
             return Err(Status::LoanClosed);
         }
         let is_recovery = matches!(action, LoanAction::Recover { .. });
@@ -45,7 +53,8 @@ impl Planner<'_> {
         if state.charged_off.is_some() && matches!(action, LoanAction::ChargeOff) {
             return Err(Status::LoanAlreadyChargedOff);
         }
-        if state.sold.is_some() && matches!(action, LoanAction::Sell { .. } | LoanAction::ChargeOff | LoanAction::WriteOff)
+        if state.sold.is_some()
+            && matches!(action, LoanAction::Sell { .. } | LoanAction::ChargeOff | LoanAction::WriteOff)
         {
             return Err(Status::LoanSold);
         }
@@ -74,7 +83,12 @@ impl Planner<'_> {
         check_amounts(&LoanLifecycle::fold(&loan.contract, &events_through(loan, on), on)?, action, amount)
     }
 
-    pub(super) fn check_waiver(&self, loan: &Loan, state: &LoanLifecycle<'_>, action: &LoanAction) -> Result<(), Status> {
+    pub(super) fn check_waiver(
+        &self,
+        loan: &Loan,
+        state: &LoanLifecycle<'_>,
+        action: &LoanAction,
+    ) -> Result<(), Status> {
         let LoanAction::Waive { event_id, forgive: None } = action else { return Ok(()) };
         let event = self.loans.register.events.find(*event_id).ok_or(Status::EventNotFound)?;
         if self.loans.register.record(self.loans.register.events.record(event).loan).id != loan.id {
@@ -137,7 +151,8 @@ fn check_reschedule(action: &LoanAction) -> Result<(), Status> {
     else {
         return Ok(());
     };
-    let specified_count = [shift.is_some(), rate.is_some(), periods.is_some()].into_iter().filter(|is_set| *is_set).count();
+    let specified_count =
+        [shift.is_some(), rate.is_some(), periods.is_some()].into_iter().filter(|is_set| *is_set).count();
     let is_valid = if *is_reamortisation {
         specified_count == 0 && first_due_on.is_none() && period.is_none()
     } else if first_due_on.is_some() {

@@ -3,7 +3,9 @@
 
 use super::super::{Journal, JournalError, SealedSnapshot, locate_record};
 use super::EntriesQuery;
-use crate::segment::{BLOCK_RECORDS, SegmentReader, Segment, SegmentAccount, narrow, timestamps_overlap, wide};
+use crate::segment::{
+    BLOCK_RECORDS, Segment, SegmentAccount, SegmentReader, narrow, timestamps_overlap, wide,
+};
 use fen_book::{Balances, RecordNumber, Timestamp};
 use std::ops::Range;
 use std::sync::Arc;
@@ -127,7 +129,8 @@ impl<'a> WalkContext<'a> {
         let timestamps = segment.block_timestamps(u32::from(block));
         first < self.query.numbers.end.get()
             && first + records > from.get()
-            && timestamps.is_none_or(|timestamps| timestamps_overlap(timestamps, min, self.query.filter.timestamp_max))
+            && timestamps
+                .is_none_or(|timestamps| timestamps_overlap(timestamps, min, self.query.filter.timestamp_max))
     }
 
     /// Returns the account's balances after a segment that contains it. These equal its balances before its

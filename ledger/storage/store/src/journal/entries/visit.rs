@@ -2,8 +2,8 @@
 
 use super::super::balance::{post, side_of, undo};
 use super::super::{FoundRecord, JournalError};
-use super::context::{WalkContext, Tracking};
-use crate::segment::{BLOCK_RECORDS, Block, SegmentReader, SegmentAccount, field, narrow};
+use super::context::{Tracking, WalkContext};
+use crate::segment::{BLOCK_RECORDS, Block, SegmentAccount, SegmentReader, field, narrow};
 use fen_book::movement::AccountSide;
 use fen_book::{AccountFilter, Balances, RecordNumber, Transfer};
 use std::collections::VecDeque;

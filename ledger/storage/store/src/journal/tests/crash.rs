@@ -1,7 +1,7 @@
 //! Injects a fault into each disk call in turn while the journal seals, archives and merges.
 
 use super::*;
-use crate::disk::{InjectedFault, Effect};
+use crate::disk::{Effect, InjectedFault};
 
 /// The event that follows the injected fault.
 #[derive(PartialEq, Eq, Debug)]

@@ -1,7 +1,7 @@
 //! Injects a disk failure, torn write, full disk or power loss at every disk call in turn.
 
 use super::*;
-use crate::disk::{Call, InjectedFault, Effect};
+use crate::disk::{Call, Effect, InjectedFault};
 
 /// The number of entries that a run acknowledged before it stopped, and the most that it submitted.
 #[derive(Default)]
@@ -23,7 +23,11 @@ fn run_session(disk: &MemoryDisk, run: &mut Run, entries: u64) -> Result<u64, Wa
             "recovered entries must be intact, ordered and contiguous"
         );
     }
-    assert!(next >= run.committed, "entry {} was acknowledged but is lost: the next index is {next}", run.committed - 1);
+    assert!(
+        next >= run.committed,
+        "entry {} was acknowledged but is lost: the next index is {next}",
+        run.committed - 1
+    );
     assert!(next <= run.submitted, "recovered an entry that was never submitted");
     run.committed = next;
     run.submitted = run.submitted.max(next);
@@ -73,7 +77,8 @@ fn survives_power_failure_at_every_call() {
                 let _ = run_session(&disk, &mut run, 9);
             }
             disk.crash(seed);
-            run_session(&disk, &mut run, 20).unwrap_or_else(|error| panic!("call {after}, seed {seed}: {error}"));
+            run_session(&disk, &mut run, 20)
+                .unwrap_or_else(|error| panic!("call {after}, seed {seed}: {error}"));
         }
     }
 }
@@ -105,7 +110,8 @@ fn data_from_a_failed_sync_is_rewritten() {
         disk.kill();
         run_session(&disk, &mut run, 5).unwrap_or_else(|error| panic!("sync {after}: {error}"));
         disk.crash(after);
-        run_session(&disk, &mut run, 5).unwrap_or_else(|error| panic!("sync {after}, then power failure: {error}"));
+        run_session(&disk, &mut run, 5)
+            .unwrap_or_else(|error| panic!("sync {after}, then power failure: {error}"));
     }
 }
 
