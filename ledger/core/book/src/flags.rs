@@ -41,7 +41,7 @@ macro_rules! impl_flags {
             }
             /// Returns whether any bit is set that clients may not set.
             pub const fn has_unknown(self) -> bool {
-                self.0 & !Self::VALID_RESPONSE.0 != 0
+                self.0 & !Self::KNOWN.0 != 0
             }
         }
 
