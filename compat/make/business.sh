@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# What the bank of the kept books does, from 2026-03-02 to 2027-01-05: all that a release can store. Sourced by `books`, which sets
-# $fen; $files and $sealed say where payment files and encrypted ones lie. "$@" says where the books are.
+# The business in the fixtures, from 2026-03-02 to 2027-01-05. It covers every kind of record that a release can store. Sourced by
+# `books`, which sets $fen, $files (the payment file directory) and $sealed (the encrypted one). "$@" selects the ledger or cluster.
 story=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/story
-# The key of the encrypted payment files; it protects nothing.
+# The key of the encrypted payment files. It is test data, not a secret.
 key_command="echo 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 
 business() {
@@ -17,14 +17,14 @@ business() {
     second_half_year
 }
 
-# Some commands are refused: refusals are kept, too.
+# Some commands are rejected on purpose, because rejections are stored too.
 run() { "$fen" "$@" "${place[@]}" --json || echo "exit $?: $*"; }
 close_days() { run day-end run --through "$1" --files "$files"; }
 
-# One of a customer's accounts; the upper half of its id names the customer.
+# of CUSTOMER N: prints the id of a customer's Nth account. The upper 64 bits are the customer number.
 of() { printf '0x%x%016x' "$1" "$2"; }
 
-# Accounts, reservations, chains, loans, a payment file that lends and collects.
+# Accounts, pending and linked transfers, loans, and a payment file with disbursements and repayments.
 first_half_year() {
     run product "$story"/products/*.toml
     run exec <"$story/first.ndjson"
@@ -48,7 +48,7 @@ open_accounts() {
     run account open "$(of 71 5)" --currency USD --code 2001
 }
 
-# Accounts that earn: demand, current with a sweep to savings in tiers, a certificate with monthly interest, two that become dormant.
+# Deposits: demand, current with a sweep to tiered savings, a certificate with monthly interest, and two that become dormant.
 open_deposits() {
     run deposit product "$story"/deposits/*.toml
     run deposit open "$(of 71 1)" --product 201
@@ -65,7 +65,7 @@ open_deposits() {
     run deposit sweep "$(of 71 2)" --to "$(of 71 3)" --ceiling 1000.00 --floor 200.00
 }
 
-# A spending rule, holds, a customer's limits.
+# A spending rule, holds and customer limits.
 restrict_spending() {
     run pay 1 7401 500000.00 --id 50101
     run rule set 7401 --payee 8102 --payee-code 2001 --payment-max 200000.00 --total-max 300000.00 --until 2026-08-31 --rest-to 1
@@ -81,7 +81,7 @@ restrict_spending() {
     run customer 7302 --state blocked --level 1
 }
 
-# One is passed on, sold and paid by day-end; one is paid late; one that the bank holds becomes a loan.
+# Three receivables: one is transferred, sold and paid at day-end; one is paid late; one held by the bank becomes a loan.
 trade_receivables() {
     run pay 1 8101 500000.00 --id 50201
     run receivable confirm 8101 8102 300000.00 --due 2026-07-31 --id 8201
@@ -92,7 +92,7 @@ trade_receivables() {
     run receivable sell 8203 8103 1 20000.00 --price 19800.00 --id 8213
 }
 
-# By a scorecard: one approved, one refused, one paid out; one that stands on a consent, which is then withdrawn.
+# Scorecard decisions: one approved, one declined, one disbursed, and one based on a consent that is then withdrawn.
 decide_credit() {
     run decide --policy "$story/credit/policy.toml" <<'END'
 {"id": "A-17", "account": "9101", "amount": "5000000", "features": {"months_employed": 30, "home": "rent", "instalments_to_income": 0.15, "late_payments": 0}}
@@ -106,7 +106,7 @@ END
     sed 's/"B-1"/"B-3"/' "$story/credit/shared/cases.jsonl" | run decide --policy "$story/credit/shared/policy.toml"
 }
 
-# A file with payers' texts for a later day, standing instructions, and a folder of encrypted files.
+# A future-dated file with remittance information, standing orders, and a directory of encrypted files.
 submit_files() {
     run batch submit "$story/payments/wages.xml" --by clerk-1 --files "$files"
     run batch standing give "$story/payments/rents.csv" --every month --from 2026-07-15 --until 2026-10-15 --by clerk-1 --files "$files"
@@ -114,7 +114,7 @@ submit_files() {
     run batch submit "$story/payments/sealed.csv" --message-id SEALED-1 --by clerk-1 --files "$sealed"
 }
 
-# A quarter's interest, a late value date, a part taken out early, a closed month, foreign money, a closed year.
+# Quarterly interest, a backdated value date, an early partial withdrawal, a month close, currency exchange and a year close.
 second_half_year() {
     local chart=(--chart "$story/chart.toml")
     close_days 2026-06-30
@@ -139,8 +139,8 @@ second_half_year() {
     close_days 2027-01-04
 }
 
-# On a cluster that knows people by tokens: roles are granted and put in force; a large payment and a role wait for a second person, who
-# approves them; another payment is withdrawn.
+# On a cluster with token authentication: grants roles and enforces them. A large payment and a grant go through maker-checker
+# approval, and another proposed payment is withdrawn.
 grants_and_proposals() {
     place=("$@")
     as officer-1 access grant officer-1 security-officer

@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
+mod compatibility;
+
 use std::path::Path;
 use std::process::{Command, Output};
 

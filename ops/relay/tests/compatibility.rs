@@ -1,0 +1,144 @@
+//! The relay resumes from the position that a released relay stored, and replays its dead letters. `compat/make/relay` writes the fixture.
+//!
+//! The cluster is run by the `fen` program next to `fen-relay`, which `cargo test --workspace` builds.
+
+use axum::Router;
+use axum::routing::post;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+use tokio::runtime::Runtime;
+
+const RELAY: &str = env!("CARGO_BIN_EXE_fen-relay");
+/// The first node's client port, which is stored in the fixture.
+const CLUSTER_PORT: &str = "21651";
+/// The webhook's address in the fixture's configuration. The test replaces it with a free port.
+const RECORDED_WEBHOOK: &str = "127.0.0.1:21659";
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// A child process, interrupted and awaited on drop.
+struct Process(Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        drop(Command::new("kill").args(["-INT", &self.0.id().to_string()]).status());
+        drop(self.0.wait());
+    }
+}
+
+/// The directories of release 0.3.0 and later. Earlier releases have no relay fixture.
+fn releases() -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat")).unwrap();
+    let releases: Vec<PathBuf> = entries
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| {
+            path.join("words.txt").is_file() && !path.ends_with("0.1.0") && !path.ends_with("0.2.0")
+        })
+        .collect();
+    assert!(!releases.is_empty());
+    releases
+}
+
+fn start_cluster(directory: &Path) -> Process {
+    let program = Path::new(RELAY).with_file_name("fen");
+    assert!(program.is_file(), "{} is missing: run `cargo build --package fen`", program.display());
+    let fen = || {
+        let mut command = Command::new(&program);
+        command.current_dir(directory).env_remove("FEN_TOKEN");
+        command
+    };
+    let dev = ["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", CLUSTER_PORT];
+    let mut cluster = Process(fen().args(dev).spawn().unwrap());
+    let probe = ["trial-balance", "--endpoint", &format!("127.0.0.1:{CLUSTER_PORT}")];
+    let deadline = Instant::now() + TIMEOUT;
+    while !fen().args(probe).output().unwrap().status.success() {
+        assert!(cluster.0.try_wait().unwrap().is_none(), "the released cluster exited");
+        assert!(Instant::now() < deadline, "the released cluster did not start");
+        std::thread::sleep(Duration::from_millis(200));
+    }
+    cluster
+}
+
+/// Serves a webhook that accepts every event, and points the fixture's configuration at it. Returns the request bodies.
+fn start_webhook(runtime: &Runtime, directory: &Path) -> Receiver<String> {
+    let (sender, bodies) = channel();
+    let accept = move |body: String| {
+        sender.send(body).unwrap();
+        std::future::ready(())
+    };
+    let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+    let file = directory.join("relay.toml");
+    let config = std::fs::read_to_string(&file).unwrap();
+    assert!(config.contains(RECORDED_WEBHOOK));
+    std::fs::write(file, config.replace(RECORDED_WEBHOOK, &listener.local_addr().unwrap().to_string()))
+        .unwrap();
+    runtime.spawn(axum::serve(listener, Router::new().route("/", post(accept))).into_future());
+    bodies
+}
+
+fn relay(directory: &Path) -> Command {
+    let mut command = Command::new(RELAY);
+    command.current_dir(directory).env_remove("FEN_TOKEN").args(["--config", "relay.toml"]);
+    command
+}
+
+fn parse_event(body: &str) -> (String, Value) {
+    let event: Value = serde_json::from_str(body).unwrap();
+    (event["id"].as_str().unwrap().to_owned(), event)
+}
+
+/// Whether `current` has every field of `recorded` with the same value. Added fields are allowed.
+fn includes(current: &Value, recorded: &Value) -> bool {
+    match recorded.as_object() {
+        Some(fields) => {
+            fields.iter().all(|(name, value)| current.get(name).is_some_and(|field| includes(field, value)))
+        }
+        None => current == recorded,
+    }
+}
+
+/// The configuration starts from the beginning of the feed, so a relay that ignored the stored position would deliver older events.
+fn assert_resumes(release: &Path, directory: &Path, bodies: &Receiver<String>) {
+    let recorded = std::fs::read_to_string(release.join("relay-resumed.jsonl")).unwrap();
+    let mut expected: BTreeMap<String, Value> = recorded.lines().map(parse_event).collect();
+    assert!(!expected.is_empty());
+    let process = Process(relay(directory).spawn().unwrap());
+    while !expected.is_empty() {
+        let body = bodies.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("not delivered: {expected:#?}"));
+        let (id, event) = parse_event(&body);
+        let recorded = expected.remove(&id).unwrap_or_else(|| panic!("delivered again: {event}"));
+        assert!(includes(&event, &recorded), "{recorded} changed to {event}");
+    }
+    drop(process);
+    assert_eq!(bodies.try_recv().ok(), None);
+}
+
+fn assert_replays_once(release: &Path, directory: &Path, bodies: &Receiver<String>) {
+    let replay = || {
+        let output = relay(directory).args(["replay", "--webhook", "shop"]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        bodies.try_iter().collect::<Vec<_>>()
+    };
+    let recorded = std::fs::read_to_string(release.join("relay-replayed.jsonl")).unwrap();
+    assert_eq!(replay(), recorded.lines().collect::<Vec<_>>());
+    assert_eq!(replay(), Vec::<String>::new());
+}
+
+#[test]
+fn a_released_position_is_resumed_and_dead_letters_are_replayed() {
+    let runtime = Runtime::new().unwrap();
+    for release in releases() {
+        let fixture = tempfile::tempdir().unwrap();
+        let directory = fixture.path();
+        let tar =
+            Command::new("tar").arg("-xJf").arg(release.join("relay.tar.xz")).current_dir(directory).status();
+        assert!(tar.unwrap().success());
+        let _cluster = start_cluster(directory);
+        let bodies = start_webhook(&runtime, directory);
+        assert_resumes(&release, directory, &bodies);
+        assert_replays_once(&release, directory, &bodies);
+    }
+}
