@@ -7,6 +7,12 @@
 mod answers;
 #[path = "kept/commands.rs"]
 mod commands;
+#[path = "kept/customers.rs"]
+mod customers;
+#[path = "kept/recorded.rs"]
+mod recorded;
+#[path = "kept/standby.rs"]
+mod standby;
 use crate::nodes;
 
 use answers::differences;
@@ -106,6 +112,22 @@ fn a_released_ledger_opens_and_answers_as_it_did() {
 /// `fen dev`, stopped in order when it goes.
 struct Dev(Child);
 
+impl Dev {
+    /// Starts the three nodes in `directory/cluster` and waits until they are ready.
+    fn start(directory: &Path, port: &str) -> Self {
+        let dev = fen()
+            .current_dir(directory)
+            .args(["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", port])
+            .stdout(Stdio::piped())
+            .spawn();
+        let mut dev = Self(dev.unwrap());
+        let lines = BufReader::new(dev.0.stdout.take().unwrap()).lines();
+        let is_up = lines.map(Result::unwrap).any(|line| line.contains("nodes are up"));
+        assert!(is_up, "the released cluster did not start");
+        dev
+    }
+}
+
 impl Drop for Dev {
     fn drop(&mut self) {
         let interrupted =
@@ -121,15 +143,7 @@ fn a_released_cluster_starts_and_answers_as_it_did() {
     const PORT: &str = "21611";
     for release in releases() {
         let folder = unpacked(&release, "cluster");
-        let dev = fen()
-            .current_dir(folder.path())
-            .args(["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", PORT])
-            .stdout(Stdio::piped())
-            .spawn();
-        let mut dev = Dev(dev.unwrap());
-        let lines = BufReader::new(dev.0.stdout.take().unwrap()).lines();
-        let is_up = lines.map(Result::unwrap).any(|line| line.contains("nodes are up"));
-        assert!(is_up, "the cluster of {} starts", release.display());
+        let _cluster = Dev::start(folder.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
         ask_again(&release, "cluster", folder.path(), &["--endpoint", &endpoint], Some("files"));
     }

@@ -1,0 +1,73 @@
+//! Customer records written by a release stay readable, and an erased customer stays erased. `compat/make/customers` writes the fixture.
+
+use super::recorded::{assert_matches, query, releases};
+use super::{Dev, unpacked};
+use crate::nodes::fen;
+use std::path::Path;
+
+/// The first node's client port, which is stored in the fixture.
+const PORT: u16 = 21621;
+/// The personal data of customer 3 before the erasure.
+const ERASED: [&str; 6] =
+    ["Vergessen", "X1234567", "+49 40 5555", "Hamburg", "erasmus@", "Requested erasure"];
+
+/// The comparison with a recording allows added fields, so the absence of the erased data needs its own check.
+fn assert_records(recording: &Path, directory: &Path, target: &[&str]) {
+    assert_matches(recording, directory, target);
+    let customer = query(directory, "customer 3 --json", target);
+    for value in ERASED {
+        assert!(!customer.contains(value), "erased data is readable with {target:?}: {customer}");
+    }
+}
+
+fn run(directory: &Path, command: &str) {
+    let output = fen().current_dir(directory).args(command.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+fn restore(directory: &Path, backup: &str, data: &str) {
+    let source = format!("{backup}/names --keys {backup}/keys --key backup.key");
+    run(directory, &format!("customer restore {source} --data {data}"));
+}
+
+#[test]
+fn a_released_ledger_keeps_its_customer_records() {
+    for release in releases() {
+        let directory = unpacked(&release, "customers");
+        assert_records(&release.join("customers-ledger.txt"), directory.path(), &["--data", "ledger"]);
+    }
+}
+
+#[test]
+fn an_older_released_backup_undoes_neither_a_change_nor_an_erasure() {
+    for release in releases() {
+        let directory = unpacked(&release, "customers");
+        restore(directory.path(), "ledger-before", "ledger");
+        assert_records(&release.join("customers-ledger.txt"), directory.path(), &["--data", "ledger"]);
+    }
+}
+
+#[test]
+fn released_customer_backups_are_restored() {
+    for release in releases() {
+        let directory = unpacked(&release, "customers");
+        for backup in ["ledger-after", "cluster-after"] {
+            let data = format!("restored-{backup}");
+            run(directory.path(), &format!("exec --data {data}"));
+            restore(directory.path(), backup, &data);
+            assert_records(&release.join("customers-restored.txt"), directory.path(), &["--data", &data]);
+        }
+    }
+}
+
+#[test]
+fn every_node_of_a_released_cluster_returns_its_customer_records() {
+    for release in releases() {
+        let directory = unpacked(&release, "customers");
+        let _cluster = Dev::start(directory.path(), &PORT.to_string());
+        for port in PORT..PORT + 3 {
+            let target = ["--endpoint", &format!("127.0.0.1:{port}")];
+            assert_records(&release.join("customers-cluster.txt"), directory.path(), &target);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! A standby written by a release resumes following its archive and can be promoted. `compat/make/standby` writes the fixture.
+
+use super::recorded::{assert_matches, mismatches, query, releases};
+use super::unpacked;
+use crate::nodes::fen;
+use serde_json::Value;
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Child, Stdio};
+use std::time::{Duration, Instant};
+
+/// The standby's client addresses, which are stored in the fixture.
+const TARGET: [&str; 2] = ["--endpoint", "127.0.0.1:21641,127.0.0.1:21642,127.0.0.1:21643"];
+const CATCH_UP_TIMEOUT: Duration = Duration::from_mins(1);
+const PAYMENT: &str = "pay 9000 0x10000000000000001 1.00 --id 99 --json";
+
+/// A node process, killed on drop.
+struct Node(Child);
+
+impl Node {
+    /// The fixture stores its archive path as `/proc/self/cwd/archive`, so the node runs in the fixture directory.
+    fn start(directory: &Path, id: u64) -> Self {
+        let child = fen()
+            .current_dir(directory)
+            .args(["start", "--until-stdin-closes", "--config", &format!("node-{id}.toml")])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn();
+        let mut node = Self(child.unwrap());
+        let mut line = String::new();
+        BufReader::new(node.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+        assert!(!line.is_empty(), "node {id} exited during startup");
+        node
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        drop(self.0.kill());
+        drop(self.0.wait());
+    }
+}
+
+fn run(directory: &Path, command: &str) -> Value {
+    let output = fen().current_dir(directory).args(command.split(' ')).args(TARGET).output().unwrap();
+    assert!(output.status.success(), "{command}: {output:?}");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+fn standby_status(directory: &Path) -> Value {
+    let status: Value = serde_json::from_str(&query(directory, "cluster status --json", &TARGET)).unwrap();
+    status["standby"].clone()
+}
+
+#[test]
+fn a_released_standby_resumes_following_and_is_promoted() {
+    for release in releases() {
+        let fixture = unpacked(&release, "standby");
+        let (directory, balances) = (fixture.path(), release.join("standby.txt"));
+        let _nodes = [1, 2, 3].map(|id| Node::start(directory, id));
+
+        // The recorded balances include payments that are only in the archive.
+        let deadline = Instant::now() + CATCH_UP_TIMEOUT;
+        loop {
+            let found = mismatches(&balances, directory, &TARGET);
+            if found.is_empty() {
+                break;
+            }
+            assert!(Instant::now() < deadline, "the standby did not catch up: {found:#?}");
+            std::thread::sleep(Duration::from_millis(200));
+        }
+        assert_eq!(standby_status(directory)["site"], "north");
+
+        run(directory, "cluster promote --confirm north --json");
+        assert_eq!(standby_status(directory), Value::Null);
+        assert_matches(&balances, directory, &TARGET);
+        assert_eq!(run(directory, PAYMENT)["status"], "created");
+        run(directory, "verify --json");
+    }
+}
