@@ -7,12 +7,15 @@ use crate::fault::ClientFault;
 use crate::nodes::Nodes;
 use crate::records::{self, PackedResult};
 use crate::refusal::{refusal, wants_certificates};
+use crate::retried_chains;
 use crate::security::ClientSecurity;
 use crate::services::{cluster, ledger};
 use crate::silent::{DOUBT_PATIENCE, DOUBT_PATIENCE_MAX, FirstAnswer, answers, hangs, words};
-use crate::together::{self, Carrier, Together};
+use crate::together::{self, MergedAttempt, Submitted, Together, TransferSender};
 use crate::token::{Token, Way};
-use crate::{AGE_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, RETRY_KEY, wire};
+use crate::{
+    ACCEPTS_MERGED_KEY, AGE_KEY, LEADER_KEY, MERGED_KEY, MESSAGE_BYTES_MAX, RETRIED_KEY, RETRY_KEY, wire,
+};
 use bytes::Bytes;
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, BusinessDate, CreateAccountStatus, CreateTransferStatus,
@@ -24,14 +27,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::codegen::http::HeaderValue;
+use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
-use tonic::{Code, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 /// How long a call may take that adds up or copies whole books: a node gives up after a minute.
 const LONG_ATTEMPT: Duration = Duration::from_secs(65);
 const LONG_PATIENCE: Duration = Duration::from_mins(3);
 /// Members read all of their history, some hundred million transfers in some minutes, however often they are asked meanwhile.
 const VERIFY_PATIENCE: Duration = Duration::from_hours(2);
+/// The timeout of a merged request if the cluster may have several shards, one of which could be down. At most a third of the
+/// client's timeout.
+const MERGED_TIMEOUT: Duration = Duration::from_secs(2);
 const BACK_OFF_FIRST: Duration = Duration::from_millis(5);
 const BACK_OFF_LONGEST: Duration = Duration::from_millis(200);
 
@@ -165,21 +172,35 @@ impl Client {
         accounts: &[Account],
     ) -> Result<Vec<Outcome<CreateAccountStatus>>, ClientFault> {
         let packed = records::pack_accounts(accounts);
-        let results = self.submit(wire::RecordKind::Accounts, packed).await?;
-        outcomes(results, accounts.len(), CreateAccountStatus::from_number)
+        let submitted =
+            Box::pin(self.submit_since(Instant::now(), wire::RecordKind::Accounts, packed)).await?;
+        let mut outcomes = outcomes(submitted.results, accounts.len(), CreateAccountStatus::from_number)?;
+        if submitted.was_retried {
+            let look_up = |events: Vec<Account>| async move {
+                let ids: Vec<AccountId> = events.into_iter().map(|event| event.id).collect();
+                self.lookup_accounts(&ids).await
+            };
+            Box::pin(retried_chains::correct(accounts, &mut outcomes, look_up)).await;
+        }
+        Ok(outcomes)
     }
 
-    /// Posts transfers; one outcome for each. Few of them travel with what others ask of this client meanwhile.
+    /// Posts at most 8,189 transfers and returns one outcome for each. Concurrent small calls share a request if that cannot change
+    /// their results. Dropping the future cancels the call; transfers that were already sent may still be posted.
     pub async fn create_transfers(
         &self,
         transfers: &[Transfer],
     ) -> Result<Vec<Outcome<CreateTransferStatus>>, ClientFault> {
-        let results = if together::may_travel(transfers) {
-            together::submit(self, transfers).await?
-        } else {
-            self.carry(transfers).await?
-        };
-        outcomes(results, transfers.len(), CreateTransferStatus::from_number)
+        let submitted = together::submit(self, transfers).await?;
+        let mut outcomes = outcomes(submitted.results, transfers.len(), CreateTransferStatus::from_number)?;
+        if submitted.was_retried {
+            let look_up = |events: Vec<Transfer>| async move {
+                let ids: Vec<TransferId> = events.into_iter().map(|event| event.id).collect();
+                self.lookup_transfers(&ids).await
+            };
+            Box::pin(retried_chains::correct(transfers, &mut outcomes, look_up)).await;
+        }
+        Ok(outcomes)
     }
 
     /// Sends packed records, at most 8,189.
@@ -188,9 +209,33 @@ impl Client {
         kind: wire::RecordKind,
         records: Bytes,
     ) -> Result<Vec<PackedResult>, ClientFault> {
+        Ok(self.submit_since(Instant::now(), kind, records).await?.results)
+    }
+
+    /// Sends packed records within the timeout that began at `started`.
+    async fn submit_since(
+        &self,
+        started: Instant,
+        kind: wire::RecordKind,
+        records: Bytes,
+    ) -> Result<Submitted, ClientFault> {
         let message = wire::PackedBatch { kind: kind.into(), records };
-        let reply = call!(self.ask, ledger.submit(message)).await?;
-        records::unpack_results(&reply.results).ok_or(ClientFault::Garbled("results of the wrong size"))
+        let mut attempts = 0_u32;
+        let send = |way| {
+            attempts += 1;
+            let (message, is_retry) = (message.clone(), attempts > 1);
+            async move {
+                let response = ledger(way).submit(message).await?;
+                let was_retried = is_retry || response.metadata().contains_key(RETRIED_KEY);
+                Ok(response.map(|reply| (reply, was_retried)))
+            }
+        };
+        let options = &self.shared.options;
+        let timeout = options.patience.saturating_sub(started.elapsed());
+        let (reply, was_retried) = self.ask_within(timeout, options.attempt, send).await?;
+        let results = records::unpack_results(&reply.results)
+            .ok_or(ClientFault::Garbled("results of the wrong size"))?;
+        Ok(Submitted { results, was_retried })
     }
 
     /// The accounts as they are now.
@@ -417,8 +462,7 @@ impl Client {
         let deadline = begun + patience;
         let (mut back_off, mut doubt) = (BACK_OFF_FIRST, DOUBT_PATIENCE);
         loop {
-            let (index, channel) = self.nodes(Nodes::choose);
-            let way = Way { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() };
+            let (index, way) = self.preferred_node();
             let left = deadline.saturating_duration_since(Instant::now());
             let asking = async {
                 // What is asked twice may hear another answer, so a node that was never heard is asked something else first.
@@ -441,7 +485,7 @@ impl Client {
             self.shared.first_answer.note(answer.as_ref());
             let last = match answer {
                 Some(Ok(response)) => {
-                    self.heed_hint(response.metadata());
+                    self.note_response(index, response.metadata());
                     self.tell_age(response.metadata());
                     return Ok(response.into_inner());
                 }
@@ -456,11 +500,16 @@ impl Client {
                     if status.code() == Code::ResourceExhausted {
                         back_off = hint.unwrap_or(back_off);
                     } else {
+                        // Only a transport error has a source; any other status came from the node.
+                        if std::error::Error::source(&status).is_some() {
+                            self.nodes(|nodes| nodes.note_unreachable(index));
+                        }
                         self.nodes(|nodes| nodes.give_up(index));
                     }
                     words(&status)
                 }
                 None => {
+                    self.nodes(|nodes| nodes.note_unreachable(index));
                     self.nodes(|nodes| nodes.give_up(index));
                     (attempt, doubt) = (attempt * 2, (doubt * 2).min(DOUBT_PATIENCE_MAX));
                     "nothing in time".to_owned()
@@ -493,6 +542,17 @@ impl Client {
         act(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
+    fn preferred_node(&self) -> (usize, Way) {
+        let (index, channel) = self.nodes(Nodes::choose);
+        (index, Way { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() })
+    }
+
+    fn note_response(&self, index: usize, metadata: &tonic::metadata::MetadataMap) {
+        let shards = metadata.get(ACCEPTS_MERGED_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
+        self.nodes(|nodes| nodes.note_response(index, shards));
+        self.heed_hint(metadata);
+    }
+
     fn tell_age(&self, metadata: &tonic::metadata::MetadataMap) {
         if let Some(hears_age) = self.shared.hears_age
             && let Some(age_ms) = metadata.get(AGE_KEY).and_then(|value| value.to_str().ok()?.parse().ok())
@@ -512,13 +572,41 @@ impl Client {
     }
 }
 
-impl Carrier for Client {
+impl TransferSender for Client {
     fn together(&self) -> &Together {
         &self.shared.together
     }
 
-    async fn carry(&self, transfers: &[Transfer]) -> Result<Vec<PackedResult>, ClientFault> {
-        self.submit(wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
+    async fn send_alone(&self, transfers: &[Transfer], started: Instant) -> Result<Submitted, ClientFault> {
+        self.submit_since(started, wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
+    }
+
+    async fn send_merged(&self, transfers: &[Transfer]) -> MergedAttempt {
+        let (index, way) = self.preferred_node();
+        // Without an identity there are no approval requests, so a node of any release will do.
+        let shared = &self.shared;
+        let is_anonymous =
+            shared.follows_leader && shared.token.is_none() && shared.options.security.is_none();
+        let (shards, is_known) = self.nodes(|nodes| (nodes.announced_shards(index), nodes.is_known(index)));
+        if shards.is_none() && !(is_anonymous && is_known) {
+            return MergedAttempt::NotSent;
+        }
+        let (kind, records) = (wire::RecordKind::Transfers.into(), records::pack_transfers(transfers));
+        let timeout = if shards == Some(1) { shared.options.attempt } else { MERGED_TIMEOUT };
+        let timeout = timeout.min(shared.options.patience / 3);
+        let mut request = Request::new(wire::PackedBatch { kind, records });
+        request.metadata_mut().insert(MERGED_KEY, MetadataValue::from_static("true"));
+        request.set_timeout(timeout);
+        let mut service = ledger(way);
+        let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
+            return MergedAttempt::Failed;
+        };
+        shared.first_answer.note(Some(&Ok(())));
+        self.note_response(index, response.metadata());
+        let was_retried = response.metadata().contains_key(RETRIED_KEY);
+        records::unpack_results(&response.get_ref().results).map_or(MergedAttempt::Failed, |results| {
+            MergedAttempt::Succeeded(Submitted { results, was_retried })
+        })
     }
 }
 

@@ -25,6 +25,7 @@ mod refusal;
 mod released;
 pub mod report;
 pub mod reports;
+mod retried_chains;
 pub mod search;
 mod security;
 mod services;
@@ -90,6 +91,17 @@ pub const LEADER_KEY: &str = "fen-leader";
 
 /// The metadata key under which a busy node says when to ask again, in milliseconds.
 pub const RETRY_KEY: &str = "fen-retry-ms";
+
+/// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch into an approval request:
+/// it rejects the batch, and the client sends each call alone.
+pub const MERGED_KEY: &str = "fen-merged";
+
+/// The response metadata key by which a node announces that it honours [`MERGED_KEY`] and accepts merged batches from this caller.
+/// The value is the number of shards: with several, a merged batch should time out early, because one of them may be down.
+pub const ACCEPTS_MERGED_KEY: &str = "fen-accepts-merged";
+
+/// The response metadata key by which a node reports that it sent the request to a shard more than once.
+pub const RETRIED_KEY: &str = "fen-retried";
 
 /// The metadata key with which a caller says who may answer a read: `member` is any member of the shard, as it has
 /// the books; without it the leader answers, once a majority has confirmed that it leads.

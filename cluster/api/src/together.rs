@@ -1,14 +1,16 @@
-//! Small requests of one program travel together.
+//! Merges concurrent small calls of one client into one request.
 //!
-//! A call costs some tens of microseconds on either side, whatever it carries. A request that comes while none is under way
-//! goes at once; else it waits for that one's answer, and the next call takes all that have come by then, and those who
-//! come [back at once](crate::batching_delay).
+//! A request costs tens of microseconds on each side, whatever its size. A call that finds no request in flight is sent at once.
+//! Otherwise it is queued, and the next request takes the whole queue, after a short [delay](crate::batching_delay).
 //!
-//! **Invariants.** The events of a request stay together and in their order, and each request has its own results. What
-//! the cluster refuses as a whole is asked again one by one, so that nobody hears of another's mistake. A request on
-//! which its neighbours could bear (a chain that it leaves open, imported events) goes alone.
+//! **Invariants.** Merging does not change the result of a call:
+//! - A call whose result depends on its neighbours (an open chain, imported events) is never merged.
+//! - A merged request is attempted once, with a short timeout. After any failure each caller sends its own events, so an error, an
+//!   approval request or an unavailable shard affects only the call that caused it.
+//! - A slow request delays the queue by at most [`QUEUE_DELAY_MAX`].
+//! - A call that is dropped while it is queued is never sent, and one that is dropped later is not retried.
 //!
-//! Tested below and, with nodes, by `cluster/tests/cluster.rs`.
+//! `cluster/clients/conformance` tests these against a cluster.
 
 use crate::batching_delay::{BATCHING_DELAY_PATIENCE, BatchingDelay};
 use crate::fault::ClientFault;
@@ -16,71 +18,109 @@ use crate::records::PackedResult;
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-/// Events in a request that waits; longer ones are calls of their own.
+/// Longer calls are never merged.
 const EVENTS_SMALL: usize = 256;
+/// How long the queue waits for the request in flight.
+const QUEUE_DELAY_MAX: Duration = Duration::from_millis(50);
+/// How long merging stays off after a merged request has failed.
+const MERGE_PAUSE: Duration = Duration::from_secs(5);
 
-type Results = Result<Vec<PackedResult>, ClientFault>;
-
-/// A client, as far as requests travel by it.
-pub(crate) trait Carrier: Clone + Send + Sync + 'static {
-    /// What waits to travel together.
-    fn together(&self) -> &Together;
-
-    /// One call.
-    fn carry(&self, transfers: &[Transfer]) -> impl Future<Output = Results> + Send;
+/// The results of a request.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) struct Submitted {
+    pub(crate) results: Vec<PackedResult>,
+    /// Whether an earlier attempt, by the client or by the node, may have applied the events.
+    pub(crate) was_retried: bool,
 }
 
-/// The requests of a client that have not set out.
+/// The part of a client that sends transfers.
+pub(crate) trait TransferSender: Clone + Send + Sync + 'static {
+    /// The client's queue.
+    fn together(&self) -> &Together;
+
+    /// Sends the events of one call, with retries until the timeout that began at `started`.
+    fn send_alone(
+        &self,
+        transfers: &[Transfer],
+        started: Instant,
+    ) -> impl Future<Output = Result<Submitted, ClientFault>> + Send;
+
+    /// Makes one attempt to send the events of several calls.
+    fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedAttempt> + Send;
+}
+
+/// The outcome of [`TransferSender::send_merged`].
+pub(crate) enum MergedAttempt {
+    Succeeded(Submitted),
+    /// The events may have been applied.
+    Failed,
+    /// The node does not accept merged requests; nothing was sent.
+    NotSent,
+}
+
+/// The calls of a client that have not been sent yet.
 #[derive(Default)]
 pub(crate) struct Together {
     queue: Mutex<Queue>,
-    /// Rung when as many wait as the next call expects.
+    /// Notified when the queue has as many calls as the next request expects.
     complete: Notify,
 }
 
 #[derive(Default)]
 struct Queue {
-    waiting: VecDeque<Waiting>,
-    /// Whether a call is under way, or about to be.
-    is_travelling: bool,
+    calls: VecDeque<QueuedCall>,
+    has_dispatcher: bool,
     expected: usize,
     batching_delay: BatchingDelay,
+    paused_until: Option<Instant>,
 }
 
-struct Waiting {
+struct QueuedCall {
     events: Vec<Transfer>,
-    answer: oneshot::Sender<Results>,
+    dispatch: oneshot::Sender<Dispatch>,
 }
 
-impl Waiting {
-    fn tell(self, results: Results) {
-        // A caller that does not wait any more does not want it.
-        let _unwanted = self.answer.send(results);
+/// What the dispatcher did with a queued call.
+enum Dispatch {
+    /// It was part of a merged request.
+    Merged(Submitted),
+    /// It was the only call. The caller sends it, and the queue waits until the sender is dropped.
+    Only(oneshot::Sender<()>),
+    /// The caller sends it alone.
+    Unmerged { was_sent: bool },
+}
+
+impl QueuedCall {
+    fn finish(self, dispatch: Dispatch) {
+        // Fails only if the caller has dropped the call.
+        let _cancelled = self.dispatch.send(dispatch);
     }
 }
 
 impl Queue {
-    /// The requests of the next call: as many as one may carry.
-    fn take(&mut self) -> Vec<Waiting> {
+    /// Removes as many calls as fit in one request, and discards cancelled ones.
+    fn take(&mut self) -> Vec<QueuedCall> {
+        self.calls.retain(|call| !call.dispatch.is_closed());
         let mut events = 0;
-        let fits = |waiting: &&Waiting| {
-            events += waiting.events.len();
+        let fits = |call: &&QueuedCall| {
+            events += call.events.len();
             events <= EVENTS_MAX
         };
-        let count = self.waiting.iter().take_while(fits).count();
-        self.waiting.drain(..count).collect()
+        let count = self.calls.iter().take_while(fits).count();
+        self.calls.drain(..count).collect()
     }
 
-    /// Reckons who will go with the next call, when the last one's answers have come.
+    /// Estimates the number of calls in the next request. Must run before the callers of the last one return.
     fn expect(&mut self) {
-        self.expected = self.batching_delay.expected(self.waiting.len());
+        self.expected = self.batching_delay.expected(self.calls.len());
     }
 
     fn is_complete(&self) -> bool {
-        self.waiting.len() >= self.expected
+        self.calls.len() >= self.expected
     }
 }
 
@@ -88,35 +128,62 @@ impl Together {
     fn queue(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    fn is_paused(&self) -> bool {
+        self.queue().paused_until.is_some_and(|until| Instant::now() < until)
+    }
 }
 
-/// Whether a request may share a call with others.
-pub(crate) fn may_travel(transfers: &[Transfer]) -> bool {
+/// Whether a call may share a request with others.
+fn is_mergeable(transfers: &[Transfer]) -> bool {
     let leaves_open = transfers.last().is_none_or(|last| last.flags.contains(TransferFlags::LINKED));
     let is_imported = |transfer: &Transfer| transfer.flags.contains(TransferFlags::IMPORTED);
     transfers.len() <= EVENTS_SMALL && !leaves_open && !transfers.iter().any(is_imported)
 }
 
-/// Sends a request in a call with others, and waits for its results.
-pub(crate) async fn submit(client: &impl Carrier, transfers: &[Transfer]) -> Results {
-    let (answer, answered) = oneshot::channel();
-    let sets_out = {
+/// Sends one call, merged with concurrent ones if that cannot change its result.
+pub(crate) async fn submit(
+    client: &impl TransferSender,
+    transfers: &[Transfer],
+) -> Result<Submitted, ClientFault> {
+    let started = Instant::now();
+    let dispatch = if is_mergeable(transfers) && !client.together().is_paused() {
+        enqueue(client, transfers).await.unwrap_or(Dispatch::Unmerged { was_sent: true })
+    } else {
+        Dispatch::Unmerged { was_sent: false }
+    };
+    let (in_flight, was_sent) = match dispatch {
+        Dispatch::Merged(submitted) => return Ok(submitted),
+        Dispatch::Only(in_flight) => (Some(in_flight), false),
+        Dispatch::Unmerged { was_sent } => (None, was_sent),
+    };
+    // Boxed, because the retry loop's future is large and would be part of every caller's.
+    let submitted = Box::pin(client.send_alone(transfers, started)).await?;
+    if in_flight.is_some() {
+        client.together().queue().expect();
+    }
+    Ok(Submitted { was_retried: submitted.was_retried || was_sent, ..submitted })
+}
+
+fn enqueue(client: &impl TransferSender, transfers: &[Transfer]) -> oneshot::Receiver<Dispatch> {
+    let (dispatch, dispatched) = oneshot::channel();
+    let needs_dispatcher = {
         let mut queue = client.together().queue();
-        queue.waiting.push_back(Waiting { events: transfers.to_vec(), answer });
+        queue.calls.push_back(QueuedCall { events: transfers.to_vec(), dispatch });
         if queue.is_complete() {
             client.together().complete.notify_one();
         }
-        !std::mem::replace(&mut queue.is_travelling, true)
+        !std::mem::replace(&mut queue.has_dispatcher, true)
     };
-    if sets_out {
-        // Not in the caller's own time: it may stop waiting, and the others' answers must come.
-        tokio::spawn(carry(client.clone()));
+    if needs_dispatcher {
+        // A task of its own, because this caller may be cancelled while others wait.
+        tokio::spawn(drain(client.clone()));
     }
-    answered.await.unwrap_or(Err(ClientFault::Garbled("the client was stopped before there was one")))
+    dispatched
 }
 
-/// One call after the other until nobody waits.
-async fn carry(client: impl Carrier) {
+/// Sends one request after another until the queue is empty.
+async fn drain(client: impl TransferSender) {
     let together = client.together();
     loop {
         let until = Instant::now() + BATCHING_DELAY_PATIENCE;
@@ -125,45 +192,56 @@ async fn carry(client: impl Carrier) {
                 break;
             }
         }
-        let taken = {
+        let mut calls = {
             let mut queue = together.queue();
-            let (taken, expected) = (queue.take(), std::mem::take(&mut queue.expected));
-            queue.batching_delay.sets_out(taken.len(), expected);
-            if taken.is_empty() {
-                queue.is_travelling = false;
+            let (calls, expected) = (queue.take(), std::mem::take(&mut queue.expected));
+            queue.batching_delay.sets_out(calls.len(), expected);
+            if calls.is_empty() {
+                queue.has_dispatcher = false;
                 return;
             }
-            taken
+            calls
         };
-        send(&client, taken).await;
-    }
-}
-
-async fn send(client: &impl Carrier, taken: Vec<Waiting>) {
-    let events: Vec<Transfer> = taken.iter().flat_map(|waiting| &waiting.events).copied().collect();
-    let results = client.carry(&events).await;
-    // Before they are told: from then on they may come back.
-    client.together().queue().expect();
-    match results {
-        Ok(results) => deal(taken, &results),
-        Err(ClientFault::Refused(_)) if taken.len() > 1 => {
-            for waiting in taken {
-                let results = client.carry(&waiting.events).await;
-                waiting.tell(results);
-            }
+        let (in_flight, finished) = oneshot::channel();
+        if calls.len() == 1 {
+            calls.remove(0).finish(Dispatch::Only(in_flight));
+        } else {
+            let client = client.clone();
+            tokio::spawn(async move {
+                merge(&client, calls).await;
+                drop(in_flight);
+            });
         }
-        Err(fault) => taken.into_iter().for_each(|waiting| waiting.tell(Err(fault.clone()))),
+        let _finished_or_slow = tokio::time::timeout(QUEUE_DELAY_MAX, finished).await;
     }
 }
 
-/// Each request's own part of a call's results.
-fn deal(taken: Vec<Waiting>, mut results: &[PackedResult]) {
-    for waiting in taken {
-        let own = results.split_at_checked(waiting.events.len());
-        let (own, rest) = own.unwrap_or((results, &[]));
-        // Fewer than there are events are found wrong by the caller.
-        waiting.tell(Ok(own.to_vec()));
-        results = rest;
+async fn merge(client: &impl TransferSender, calls: Vec<QueuedCall>) {
+    let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.events).copied().collect();
+    let was_sent = match client.send_merged(&events).await {
+        MergedAttempt::Succeeded(submitted) if submitted.results.len() == events.len() => {
+            client.together().queue().expect();
+            return distribute(calls, &submitted);
+        }
+        MergedAttempt::Succeeded(_) | MergedAttempt::Failed => {
+            client.together().queue().paused_until = Some(Instant::now() + MERGE_PAUSE);
+            true
+        }
+        MergedAttempt::NotSent => false,
+    };
+    for call in calls {
+        call.finish(Dispatch::Unmerged { was_sent });
+    }
+}
+
+/// Gives each call its part of the results, of which there is one for each event.
+fn distribute(calls: Vec<QueuedCall>, submitted: &Submitted) {
+    let mut rest = submitted.results.as_slice();
+    for call in calls {
+        let (own, others) = rest.split_at(call.events.len());
+        let was_retried = submitted.was_retried;
+        call.finish(Dispatch::Merged(Submitted { results: own.to_vec(), was_retried }));
+        rest = others;
     }
 }
 
@@ -172,42 +250,42 @@ mod tests {
     use super::*;
     use fen_book::{CreateTransferStatus, Stamp};
 
-    fn request(events: usize) -> (Waiting, oneshot::Receiver<Results>) {
-        let (answer, answered) = oneshot::channel();
-        (Waiting { events: vec![Transfer::default(); events], answer }, answered)
+    fn call(events: usize) -> (QueuedCall, oneshot::Receiver<Dispatch>) {
+        let (dispatch, dispatched) = oneshot::channel();
+        (QueuedCall { events: vec![Transfer::default(); events], dispatch }, dispatched)
     }
 
     #[test]
-    fn a_call_takes_what_it_may_carry_in_the_order_of_asking() {
-        let mut queue = Queue::default();
-        for _ in 0..40 {
-            queue.waiting.push_back(request(EVENTS_SMALL).0);
-        }
-        queue.waiting.push_back(request(1).0);
+    fn a_request_takes_the_calls_that_fit_and_no_cancelled_one() {
+        let (calls, mut callers): (VecDeque<_>, Vec<_>) = (0..42).map(|_| call(EVENTS_SMALL)).unzip();
+        let mut queue = Queue { calls, ..Queue::default() };
+        drop(callers.remove(3));
         assert_eq!(queue.take().len(), EVENTS_MAX / EVENTS_SMALL);
         assert_eq!(queue.take().len(), 41 - EVENTS_MAX / EVENTS_SMALL);
         assert!(queue.take().is_empty());
     }
 
     #[test]
-    fn each_request_has_its_own_results() {
+    fn each_call_gets_its_own_results() {
         let result =
             |at| PackedResult { timestamp: Stamp::new(at), status: CreateTransferStatus::Created.number() };
-        let (one, mut hears_one) = request(1);
-        let (two, mut hears_two) = request(2);
-        let (three, mut hears_three) = request(3);
-        deal(vec![one, two, three], &[result(1), result(2), result(3), result(4)]);
-        assert_eq!(hears_one.try_recv().unwrap().unwrap(), [result(1)]);
-        assert_eq!(hears_two.try_recv().unwrap().unwrap(), [result(2), result(3)]);
-        assert_eq!(hears_three.try_recv().unwrap().unwrap(), [result(4)], "found too short by its caller");
+        let ((one, first), (two, second)) = (call(1), call(2));
+        let results = vec![result(1), result(2), result(3)];
+        distribute(vec![one, two], &Submitted { results, was_retried: true });
+        for (mut caller, results) in [(first, vec![result(1)]), (second, vec![result(2), result(3)])] {
+            let Ok(Dispatch::Merged(submitted)) = caller.try_recv() else { panic!("no results") };
+            assert_eq!(submitted, Submitted { results, was_retried: true });
+        }
     }
 
     #[test]
-    fn chains_left_open_and_imports_go_alone() {
+    fn open_chains_and_imports_are_not_merged() {
         let flagged = |flags| Transfer { flags, ..Transfer::default() };
         let (plain, linked) = (flagged(TransferFlags::default()), flagged(TransferFlags::LINKED));
-        assert!(may_travel(&[linked, plain]) && !may_travel(&[plain, linked]) && !may_travel(&[]));
-        assert!(!may_travel(&[flagged(TransferFlags::IMPORTED), plain]));
-        assert!(!may_travel(&vec![plain; EVENTS_SMALL + 1]));
+        assert!(is_mergeable(&[linked, plain]));
+        assert!(!is_mergeable(&[plain, linked]));
+        assert!(!is_mergeable(&[]));
+        assert!(!is_mergeable(&[flagged(TransferFlags::IMPORTED), plain]));
+        assert!(!is_mergeable(&vec![plain; EVENTS_SMALL + 1]));
     }
 }

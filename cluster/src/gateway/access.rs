@@ -14,7 +14,7 @@ use crate::shard::books::grants::SINCE as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use fen_access::access::AccessOrder;
 use fen_access::audit::{AuditEntry, AuditQuery};
-use fen_access::check::{Eyes, needs_second};
+use fen_access::check::{Eyes, Powers, needs_second};
 use fen_access::principal::PrincipalKind;
 use fen_access::proposal::{Proposal, waits_as};
 use fen_access::request::{AccessReply, Request as Asked};
@@ -37,6 +37,17 @@ const LINES_MAX: usize = 10_000;
 fn bounded(query: AuditQuery) -> AuditQuery {
     let limit = if query.limit == 0 { LINES_MAX } else { query.limit.min(LINES_MAX) };
     AuditQuery { limit, ..query }
+}
+
+/// Why a merged batch is rejected.
+const SEND_SEPARATELY: &str =
+    "a merged batch cannot wait for approval or count towards a daily limit: send each call separately";
+
+/// Whether a client may merge this caller's calls. A daily limit is charged per request, so a call that is sent first in a merged
+/// batch and then alone would be charged twice.
+pub(super) fn may_merge(directory: &Directory, caller: &Caller) -> bool {
+    let powers = caller.who.as_ref().and_then(|who| directory.access.holders().get(who));
+    !powers.is_some_and(Powers::has_day_sum)
 }
 
 impl Gateway {
@@ -92,6 +103,9 @@ impl Gateway {
         if mode == Mode::Open || caller.is_released {
             caller.note(operation, String::new);
             return Ok(());
+        }
+        if caller.is_merged && !may_merge(&directory, &caller) {
+            return Err(forbidden(SEND_SEPARATELY));
         }
         // What programs pay is in the books; of people the audit stream tells it, too.
         let is_person = caller.who.as_ref().is_some_and(|who| who.kind() == PrincipalKind::Person);
@@ -154,6 +168,10 @@ impl Gateway {
         call: &Call,
     ) -> Result<Principal, ServeFault> {
         let caller = Caller::current();
+        // No single caller would receive the proposal's id, and approving it would post the transfers of all of them.
+        if caller.as_ref().is_some_and(|caller| caller.is_merged) {
+            return Err(forbidden(SEND_SEPARATELY));
+        }
         let who = caller.as_ref().and_then(|caller| caller.who.clone()).ok_or_else(|| forbidden(why))?;
         let directory = self.office.router.directory();
         if let Some(powers) = directory.access.holders().get(&who)

@@ -10,6 +10,7 @@
 //!
 //! What is done inside the node, without a caller, is not judged.
 
+use super::access::may_merge;
 use super::call_operations::{self, NamedCall};
 use super::door::outcome;
 use super::{Gateway, rest, sites};
@@ -22,8 +23,8 @@ use axum::middleware::Next;
 use axum::response::Response;
 use fen_access::token::TokenFault;
 use fen_access::{Mode, Principal};
-use fen_api::REASON_KEY;
 use fen_api::report::EventKind;
+use fen_api::{ACCEPTS_MERGED_KEY, MERGED_KEY, REASON_KEY, RETRIED_KEY};
 use fen_net::CertificateId;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -154,7 +155,10 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
         identified = identify(&office, request.extensions().get(), headers);
     }
     let caller = match identified {
-        Ok(caller) => Arc::new(caller.named_in_log(known_grants(&directory)).giving(reason_in(headers))),
+        Ok(caller) => {
+            let caller = caller.named_in_log(known_grants(&directory)).giving(reason_in(headers));
+            Arc::new(caller.merged(headers.contains_key(MERGED_KEY)))
+        }
         Err(Stranger { reason, .. }) => {
             let nobody = Caller::new(None, "", request.extensions().get::<Peer>().map(|peer| peer.from));
             nobody.note_refusal(reason.clone());
@@ -173,6 +177,12 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
         Err(reason) => refused(headers, StatusCode::FORBIDDEN, &reason),
     };
     sites::note_age(&office, &mut response);
+    if may_merge(&directory, &caller) {
+        response.headers_mut().insert(ACCEPTS_MERGED_KEY, HeaderValue::from(directory.shards.len()));
+    }
+    if caller.was_retried() {
+        response.headers_mut().insert(RETRIED_KEY, HeaderValue::from_static("true"));
+    }
     control.remember(&caller, mode, call, outcome(&response));
     if let Some(refusal) = control.news_of(&caller) {
         office.router.recent().note(EventKind::Refusal, refusal);

@@ -16,6 +16,7 @@ use crate::ask::{self, Ask, ShardQuestion};
 use crate::clock::ProposalClock;
 use crate::directory::{Directory, DirectoryChange, DirectoryMachine};
 use crate::fault::ServeFault;
+use crate::shard::caller::Caller;
 use crate::shard::passed_over::FailureBoard;
 use crate::shard::proposer::Proposer;
 use crate::traces;
@@ -347,6 +348,7 @@ impl Router {
         let hands_over_until = Instant::now() + ROOM_PATIENCE;
         loop {
             let target = hint.take().unwrap_or_else(|| self.next_holder(group, &mut turn));
+            let sent_at = Instant::now();
             let asking = tokio::time::timeout_at(deadline, self.ask_leader(target, group, question));
             let fault = match asking.await {
                 Ok(Ok(bytes)) => {
@@ -390,6 +392,12 @@ impl Router {
                     | ServeFault::Forbidden(_)
                     | ServeFault::Unavailable(_) => fault,
                 });
+            }
+            // A follower redirects at once. A late `NotLeader` comes from a deposed leader, which may have replicated the command.
+            let may_be_applied =
+                matches!(fault, ServeFault::Unavailable(_)) || sent_at.elapsed() >= LOOK_EVERY;
+            if may_be_applied && matches!(question, Ask::Submit(_) | Ask::Cross(_)) {
+                Caller::note_retry();
             }
             if !pause.is_zero() {
                 tokio::time::sleep(pause).await;

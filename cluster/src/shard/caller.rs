@@ -11,6 +11,7 @@ use fen_access::{Operation, Principal};
 use fen_net::CertificateId;
 use std::future::Future;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// What naming a caller takes in an entry of the log, at most: a name or two, two heads, and what fills up to 16.
@@ -50,6 +51,10 @@ pub(crate) struct Caller {
     pub(crate) certificate: Option<CertificateId>,
     /// Why they ask, in their words: for who may have to approve it.
     pub(crate) reason: String,
+    /// Whether the request is a batch that the client merged from independent calls.
+    pub(crate) is_merged: bool,
+    /// Whether a command of this request was sent to its shard more than once.
+    was_retried: AtomicBool,
     /// What their command was allowed of a sum of the day.
     allowed: Mutex<Option<AllowedMove>>,
     /// As the books' log names them; not where it does not know callers yet.
@@ -99,8 +104,20 @@ pub(crate) struct Notes {
 
 impl Caller {
     pub(crate) fn new(who: Option<Principal>, known_by: &'static str, from: Option<IpAddr>) -> Self {
-        let (reason, allowed, written, notes) = Default::default();
-        Self { who, known_by, from, is_released: false, certificate: None, reason, allowed, written, notes }
+        let (reason, is_merged, was_retried, allowed, written, notes) = Default::default();
+        Self {
+            who,
+            known_by,
+            from,
+            is_released: false,
+            certificate: None,
+            reason,
+            is_merged,
+            was_retried,
+            allowed,
+            written,
+            notes,
+        }
     }
 
     /// The same, to be named in the books' log, where that knows callers: then it says how many changes of the grants are known.
@@ -119,6 +136,23 @@ impl Caller {
     /// The same, who says why.
     pub(crate) fn giving(self, reason: String) -> Self {
         Self { reason, ..self }
+    }
+
+    /// Sets whether the request is a merged batch.
+    pub(crate) fn merged(self, is_merged: bool) -> Self {
+        Self { is_merged, ..self }
+    }
+
+    /// Records that the current request's command is sent again after an attempt that may have applied it.
+    pub(crate) fn note_retry() {
+        if let Some(caller) = Self::current() {
+            caller.was_retried.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// See [`Self::note_retry`].
+    pub(crate) fn was_retried(&self) -> bool {
+        self.was_retried.load(Ordering::Relaxed)
     }
 
     /// The same, known by this certificate.

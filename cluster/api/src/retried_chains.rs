@@ -1,0 +1,134 @@
+//! Corrects the results of linked chains after a retry.
+//!
+//! A chain that is sent a second time returns `exists` for its first event and `linked_event_failed` for the others, although all of
+//! them are in the ledger. If the client or the node made that retry, the caller must not see a rejection. The other events are
+//! looked up, and are reported as `exists` if the ledger has all of them as they were sent.
+
+use crate::fault::ClientFault;
+use fen_book::{
+    Account, AccountFlags, CreateAccountStatus, CreateTransferStatus, Outcome, Stamp, Transfer, TransferFlags,
+};
+use std::ops::Range;
+use std::time::Duration;
+
+/// The timeout of the lookup that confirms a retried chain.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// An account or a transfer.
+pub(crate) trait ChainEvent: Copy + Send + Sync {
+    type Status: Copy + PartialEq + Send;
+    const EXISTS: Self::Status;
+    const LINKED_EVENT_FAILED: Self::Status;
+
+    fn is_linked(&self) -> bool;
+
+    /// The timestamp of `stored`, if it is what this event creates.
+    fn created(&self, stored: &Self) -> Option<Stamp>;
+}
+
+impl ChainEvent for Account {
+    type Status = CreateAccountStatus;
+    const EXISTS: Self::Status = CreateAccountStatus::Exists;
+    const LINKED_EVENT_FAILED: Self::Status = CreateAccountStatus::LinkedEventFailed;
+
+    fn is_linked(&self) -> bool {
+        self.flags.contains(AccountFlags::LINKED)
+    }
+
+    fn created(&self, stored: &Self) -> Option<Stamp> {
+        let fields =
+            |of: &Self| (of.user_data_128, of.user_data_64, of.user_data_32, of.ledger, of.code, of.flags);
+        (fields(self) == fields(stored)).then_some(stored.timestamp)
+    }
+}
+
+impl ChainEvent for Transfer {
+    type Status = CreateTransferStatus;
+    const EXISTS: Self::Status = CreateTransferStatus::Exists;
+    const LINKED_EVENT_FAILED: Self::Status = CreateTransferStatus::LinkedEventFailed;
+
+    fn is_linked(&self) -> bool {
+        self.flags.contains(TransferFlags::LINKED)
+    }
+
+    fn created(&self, stored: &Self) -> Option<Stamp> {
+        fen_book::first_difference(self, stored).is_none().then_some(stored.timestamp)
+    }
+}
+
+/// For each chain that has the results of a repeated one, the positions of all events but the first.
+fn repeated_tails<E: ChainEvent>(events: &[E], outcomes: &[Outcome<E::Status>]) -> Vec<Range<usize>> {
+    let (mut tails, mut first) = (Vec::new(), 0);
+    for last in (0..events.len()).filter(|index| !events[*index].is_linked()) {
+        let tail = first + 1..last + 1;
+        let has_failed =
+            outcomes[tail.clone()].iter().all(|outcome| outcome.status == E::LINKED_EVENT_FAILED);
+        if !tail.is_empty() && outcomes[first].status == E::EXISTS && has_failed {
+            tails.push(tail);
+        }
+        first = last + 1;
+    }
+    tails
+}
+
+/// Corrects `outcomes`, which has one entry for each of `events`. `look_up` returns the stored record of each event that it is given.
+pub(crate) async fn correct<E, F>(
+    events: &[E],
+    outcomes: &mut [Outcome<E::Status>],
+    look_up: impl FnOnce(Vec<E>) -> F,
+) where
+    E: ChainEvent,
+    F: Future<Output = Result<Vec<Option<E>>, ClientFault>>,
+{
+    let tails = repeated_tails(events, outcomes);
+    let wanted: Vec<E> = tails.iter().flat_map(|tail| &events[tail.clone()]).copied().collect();
+    if wanted.is_empty() {
+        return;
+    }
+    let Ok(Ok(found)) = tokio::time::timeout(LOOKUP_TIMEOUT, look_up(wanted)).await else {
+        // A lookup needs read permission and every shard. Without it, the first event stands for its chain, which is atomic.
+        for tail in tails {
+            let first = outcomes[tail.start - 1];
+            outcomes[tail].fill(first);
+        }
+        return;
+    };
+    let mut found = found.into_iter();
+    for tail in tails {
+        let stored: Vec<Option<E>> = found.by_ref().take(tail.len()).collect();
+        let pairs = events[tail.clone()].iter().zip(&stored);
+        let timestamps: Vec<Stamp> =
+            pairs.filter_map(|(event, stored)| event.created(stored.as_ref()?)).collect();
+        if timestamps.len() == tail.len() {
+            for (outcome, timestamp) in outcomes[tail].iter_mut().zip(timestamps) {
+                *outcome = Outcome { timestamp, status: E::EXISTS };
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use CreateTransferStatus::{ExceedsCredits, Exists, LinkedEventChainOpen, LinkedEventFailed};
+
+    #[test]
+    fn only_closed_chains_whose_first_event_exists_are_looked_up() {
+        let batch = [
+            (false, Exists),
+            (true, Exists),
+            (true, LinkedEventFailed),
+            (false, LinkedEventFailed),
+            (true, ExceedsCredits),
+            (false, LinkedEventFailed),
+            (true, Exists),
+            (false, LinkedEventFailed),
+            (true, Exists),
+            (true, LinkedEventChainOpen),
+        ];
+        let flags = |is_linked| if is_linked { TransferFlags::LINKED } else { TransferFlags::NONE };
+        let events = batch.map(|(is_linked, _)| Transfer { flags: flags(is_linked), ..Transfer::default() });
+        let outcomes = batch.map(|(_, status)| Outcome { timestamp: Stamp::ZERO, status });
+        assert_eq!(repeated_tails(&events, &outcomes), [2..4, 7..8]);
+    }
+}
