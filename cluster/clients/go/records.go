@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/big"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,8 @@ import (
 const (
 	recordBytes = 128
 	resultBytes = 16
+	// The most decimals that a 128-bit amount can have.
+	digitsMax = 38
 )
 
 // Uint128 is an id or an amount.
@@ -21,7 +24,7 @@ type Uint128 struct {
 	High, Low uint64
 }
 
-// ToID is a small number as an id or an amount.
+// ToID converts a uint64 to an id or an amount.
 func ToID(number uint64) Uint128 {
 	return Uint128{Low: number}
 }
@@ -30,13 +33,13 @@ func ToID(number uint64) Uint128 {
 func ParseID(text string) (Uint128, error) {
 	number, ok := new(big.Int).SetString(text, 10)
 	if !ok || number.Sign() < 0 || number.BitLen() > 128 {
-		return Uint128{}, fmt.Errorf("'%s' is no whole number of at most 128 bits", text)
+		return Uint128{}, fmt.Errorf("'%s' is not an unsigned integer of at most 128 bits", text)
 	}
 	low := new(big.Int).And(number, new(big.Int).SetUint64(^uint64(0)))
 	return Uint128{High: new(big.Int).Rsh(number, 64).Uint64(), Low: low.Uint64()}, nil
 }
 
-// Big is the same number, to reckon with.
+// Big converts the number for arithmetic.
 func (number Uint128) Big() *big.Int {
 	high := new(big.Int).Lsh(new(big.Int).SetUint64(number.High), 64)
 	return high.Or(high, new(big.Int).SetUint64(number.Low))
@@ -54,7 +57,7 @@ func (number Uint128) MarshalJSON() ([]byte, error) {
 	return []byte(`"` + number.String() + `"`), nil
 }
 
-// UnmarshalJSON reads digits, in quotes or without.
+// UnmarshalJSON reads decimal digits, quoted or not.
 func (number *Uint128) UnmarshalJSON(text []byte) error {
 	read, err := ParseID(strings.Trim(string(text), `"`))
 	*number = read
@@ -66,11 +69,11 @@ var (
 	lastID Uint128
 )
 
-// NewID is a number that nobody else draws: 48 bits of milliseconds, then 80 random bits. Within a millisecond it rises by one.
+// NewID returns a unique id: 48 bits of milliseconds, then 80 random bits. Ids generated within one millisecond are consecutive.
 func NewID() Uint128 {
 	var random [10]byte
 	if _, err := rand.Read(random[:]); err != nil {
-		panic("the system gives no random numbers: " + err.Error())
+		panic("cannot read random numbers: " + err.Error())
 	}
 	now := uint64(time.Now().UnixMilli())
 	fresh := Uint128{High: now<<16 | uint64(binary.LittleEndian.Uint16(random[8:])), Low: binary.LittleEndian.Uint64(random[:8])}
@@ -86,18 +89,23 @@ func NewID() Uint128 {
 	return fresh
 }
 
-// ToMinor reads a decimal amount as a whole number in minor units: "250.00" is 25000. Digits says how many decimals the currency has: 0
-// for the yen, 3 for the Kuwaiti dinar.
+var decimalAmount = regexp.MustCompile(`^\+?[0-9]+(\.[0-9]*)?$`)
+
+// ToMinor converts a decimal amount to minor units exactly: "250.00" is 25000. Digits is the currency's number of decimals: 0 for the
+// yen, 3 for the Kuwaiti dinar.
 func ToMinor(amount string, digits int) (Uint128, error) {
+	if digits < 0 || digits > digitsMax {
+		return Uint128{}, fmt.Errorf("digits must be 0 to %d", digitsMax)
+	}
 	whole, decimals, _ := strings.Cut(amount, ".")
 	decimals = strings.TrimRight(decimals, "0")
-	if len(decimals) > digits || whole == "" {
-		return Uint128{}, fmt.Errorf("'%s' is no amount with at most %d decimals", amount, digits)
+	if !decimalAmount.MatchString(amount) || len(decimals) > digits {
+		return Uint128{}, fmt.Errorf("'%s' is not an amount with at most %d decimals", amount, digits)
 	}
 	return ParseID(whole + decimals + strings.Repeat("0", digits-len(decimals)))
 }
 
-// AccountFlags say what an account is and may do.
+// AccountFlags are the options of an account.
 type AccountFlags uint16
 
 // The flags of accounts.
@@ -110,7 +118,7 @@ const (
 	AccountClosed
 )
 
-// TransferFlags say what a transfer is and does.
+// TransferFlags are the options of a transfer.
 type TransferFlags uint16
 
 // The flags of transfers.
@@ -164,7 +172,7 @@ func flagBits(text []byte, known []string) (uint16, error) {
 	return bits, nil
 }
 
-// Account has its balances in minor units; they are zero in a request.
+// Account is an account. Its balances are in minor units; they are zero in a request.
 type Account struct {
 	ID             Uint128      `json:"id"`
 	DebitsPending  Uint128      `json:"debits_pending"`
@@ -175,7 +183,7 @@ type Account struct {
 	UserData64     uint64       `json:"user_data_64"`
 	UserData32     uint32       `json:"user_data_32"`
 	Ledger         uint32       `json:"ledger"` // Currency or asset, such as 156 for yuan.
-	Code           uint16       `json:"code"`   // Kind of account, in the bank's own chart.
+	Code           uint16       `json:"code"`   // The account type in the bank's chart of accounts.
 	Flags          AccountFlags `json:"flags"`
 	Timestamp      uint64       `json:"timestamp"` // Nanoseconds since 1970.
 }
@@ -186,13 +194,13 @@ type Transfer struct {
 	DebitAccountID  Uint128       `json:"debit_account_id"`
 	CreditAccountID Uint128       `json:"credit_account_id"`
 	Amount          Uint128       `json:"amount"`
-	PendingID       Uint128       `json:"pending_id"` // The pending transfer that a post or a void ends.
+	PendingID       Uint128       `json:"pending_id"` // The pending transfer to post or void.
 	UserData128     Uint128       `json:"user_data_128"`
 	UserData64      uint64        `json:"user_data_64"`
 	UserData32      uint32        `json:"user_data_32"`
-	Timeout         uint32        `json:"timeout"` // Seconds for which a pending transfer holds the money; zero is for ever.
+	Timeout         uint32        `json:"timeout"` // Seconds until a pending transfer expires; zero means never.
 	Ledger          uint32        `json:"ledger"`
-	Code            uint16        `json:"code"` // The reason, in the bank's own list.
+	Code            uint16        `json:"code"` // The transfer type, defined by the bank.
 	Flags           TransferFlags `json:"flags"`
 	Timestamp       uint64        `json:"timestamp"` // Nanoseconds since 1970.
 }
@@ -225,25 +233,31 @@ func packRest(to []byte, data uint64, middle [3]uint32, code, flags uint16, time
 	return binary.LittleEndian.AppendUint64(to, timestamp)
 }
 
-// Result is what became of one event.
+// Result is the result of one event.
 type Result struct {
 	Timestamp uint64
 	Status    string
 }
 
-// IsDone is whether the event is in the books: by this call, or by an earlier one with the same id.
+// IsDone reports whether the event is in the ledger, through this call or an earlier one with the same id.
 func (result Result) IsDone() bool {
 	return result.Status == "created" || result.Status == "exists"
 }
 
-func unpackResults(results []Result, packed []byte, names map[string]string) []Result {
-	for ; len(packed) >= resultBytes; packed = packed[resultBytes:] {
-		number := fmt.Sprint(binary.LittleEndian.Uint16(packed[8:]))
+// unpackResults reads the response to records.
+func unpackResults(records, packed []byte, names map[uint16]string) ([]Result, error) {
+	count := len(records) / recordBytes
+	if len(packed) != count*resultBytes {
+		return nil, fmt.Errorf("the response to %d events has %d bytes", count, len(packed))
+	}
+	results := make([]Result, 0, count)
+	for ; len(packed) > 0; packed = packed[resultBytes:] {
+		number := binary.LittleEndian.Uint16(packed[8:])
 		status, known := names[number]
 		if !known {
-			status = "status_" + number
+			status = fmt.Sprint("status_", number)
 		}
 		results = append(results, Result{binary.LittleEndian.Uint64(packed), status})
 	}
-	return results
+	return results, nil
 }

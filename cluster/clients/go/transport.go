@@ -21,172 +21,255 @@ import (
 )
 
 const (
-	// A node that has not answered by then is given up: longer than a node takes to give up by itself.
-	attemptPatience = 12 * time.Second
-	connectPatience = 2 * time.Second
-	// A node that is silent for so long is asked something else: one with much to do says so, one that hangs is given up.
-	doubtPatience = 2 * time.Second
-	// A feed shows a sign of life every two seconds; without one for so long its node is given up.
-	silencePatience = 8 * time.Second
-	// Where no node has ever answered, a wrong address or certificate is likelier than a cluster without a leader.
-	firstContactPatience = 5 * time.Second
-	pauseFirst           = 5 * time.Millisecond
-	pauseLongest         = 200 * time.Millisecond
-	lineBytesMax         = 1 << 20
-	// As Go tells it that a node which wants certificates has answered who shows none.
-	tlsAlert = `malformed HTTP response "\x15`
+	// The timeout of one attempt. It exceeds a node's own default timeout.
+	attemptTimeout = 12 * time.Second
+	// The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout.
+	mergedTimeout  = 2 * time.Second
+	connectTimeout = 2 * time.Second
+	// A node that has not responded for this long is probed, to tell a busy node from a hung one.
+	probeTimeout = 2 * time.Second
+	// The interval between two probes of a node that Fen-Leader names.
+	hintInterval = 5 * time.Second
+	// The read timeout of a feed, which sends a heartbeat every two seconds.
+	silenceTimeout = 8 * time.Second
+	// The timeout until a node has responded once. Before that, a wrong address or certificate is the likely cause.
+	firstContactTimeout   = 5 * time.Second
+	backoffFirst          = 5 * time.Millisecond
+	backoffMax            = 200 * time.Millisecond
+	connectionsPerNodeMax = 256
+	lineBytesMax          = 1 << 20
+	// The first byte of a TLS alert record.
+	tlsAlert = 0x15
 )
 
-// Unreachable says that no node answered in time. What was sent may have been done: send it again under the same ids, which does nothing
-// twice.
-type Unreachable struct{ reason string }
+var (
+	errTLSRequired  = errors.New("the node requires certificates")
+	statusesRequest = request{method: http.MethodGet, path: "/v1/records/statuses"}
+)
 
-func (fault *Unreachable) Error() string { return fault.reason }
-
-// RequestError says that the request as a whole was refused; nothing of it was done.
-type RequestError struct {
-	// Status is that of HTTP: 400 for a mistake in the request, 401 and 403 for what the caller may not do, 507 for a full disk.
-	Status int `json:"-"`
-	// Field is where the mistake is, such as events[0].amount; empty where it is the whole.
-	Field  string `json:"field"`
-	Reason string `json:"reason"`
+type request struct {
+	method, path       string
+	body               []byte
+	isPacked, isMerged bool
 }
 
-func (fault *RequestError) Error() string {
-	if fault.Field == "" {
-		return fault.Reason
-	}
-	return fault.Field + ": " + fault.Reason
+// call is the state of one call across its attempts.
+type call struct {
+	started time.Time
+	// Whether an earlier attempt, by the client or by the node, may have applied the request.
+	wasRetried bool
 }
 
-// transport calls a cluster over HTTP: it finds a node that answers, stays with the leader, and asks again until there is an answer. That
-// is safe, for each event bears an id: what was done the first time answers "exists".
+func newCall() *call { return &call{started: time.Now()} }
+
+// transport sends HTTP requests to a cluster, with failover between nodes, leader hints, and retries until the timeout. Retries are safe
+// because each event's id is an idempotency key: an event that was already applied returns "exists".
 type transport struct {
-	http        *http.Client
-	scheme      string
-	addresses   []string
-	token       func() string
-	timeout     time.Duration
-	lock        sync.Mutex
-	preferred   string
-	hasAnswered bool
+	http      *http.Client
+	scheme    string
+	addresses []string
+	token     func() string
+	timeout   time.Duration
+
+	lock         sync.Mutex
+	preferred    string
+	hasResponded bool
+	lastError    string
+	// Each node's last Fen-Accepts-Merged, which is the number of shards.
+	acceptsMerged map[string]string
+	nextProbe     map[string]time.Time
 }
 
 func newTransport(addresses string, options Options) (*transport, error) {
-	own := &transport{scheme: "http://", token: options.Token, timeout: options.Timeout}
+	t := &transport{
+		scheme: "http://", token: options.Token, timeout: options.Timeout,
+		lastError: "no request was sent", acceptsMerged: map[string]string{}, nextProbe: map[string]time.Time{},
+	}
 	for _, address := range strings.Split(addresses, ",") {
 		if address = strings.TrimSpace(address); address != "" {
-			own.addresses = append(own.addresses, address)
+			t.addresses = append(t.addresses, address)
 		}
 	}
-	if len(own.addresses) == 0 {
-		return nil, errors.New("name a node's client address, as host:port")
+	if len(t.addresses) == 0 {
+		return nil, errors.New("at least one node address is required, as host:port")
 	}
-	if own.timeout == 0 {
-		own.timeout = 30 * time.Second
+	if t.timeout == 0 {
+		t.timeout = 30 * time.Second
 	}
-	own.preferred = own.addresses[0]
-	connections := &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: connectPatience}).DialContext,
-		MaxIdleConnsPerHost: 16,
+	t.preferred = t.addresses[0]
+	pool := &http.Transport{
+		DialContext:         dialPlaintext,
+		MaxIdleConnsPerHost: 64,
+		MaxConnsPerHost:     connectionsPerNodeMax,
 		IdleConnTimeout:     20 * time.Second,
 	}
 	if options.Certificates != "" {
-		own.scheme = "https://"
-		security, err := security(options.Certificates)
+		config, err := tlsConfig(options.Certificates)
 		if err != nil {
 			return nil, err
 		}
-		connections.TLSClientConfig = security
+		t.scheme, pool.TLSClientConfig = "https://", config
+		pool.DialContext = (&net.Dialer{Timeout: connectTimeout}).DialContext
 	}
-	own.http = &http.Client{Transport: connections}
-	return own, nil
+	t.http = &http.Client{Transport: pool}
+	return t, nil
 }
 
-func security(folder string) (*tls.Config, error) {
-	authority, err := os.ReadFile(filepath.Join(folder, "authority.pem"))
+// plaintextConn fails with errTLSRequired if the first byte from the node starts a TLS alert.
+type plaintextConn struct {
+	net.Conn
+	hasRead bool
+}
+
+func dialPlaintext(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
-	security := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-	if !security.RootCAs.AppendCertsFromPEM(authority) {
-		return nil, fmt.Errorf("%s has no certificate", filepath.Join(folder, "authority.pem"))
+	return &plaintextConn{Conn: conn}, nil
+}
+
+func (conn *plaintextConn) Read(buffer []byte) (int, error) {
+	count, err := conn.Conn.Read(buffer)
+	if count > 0 && !conn.hasRead && buffer[0] == tlsAlert {
+		return 0, errTLSRequired
 	}
-	own, err := tls.LoadX509KeyPair(filepath.Join(folder, "client.pem"), filepath.Join(folder, "client.key"))
+	conn.hasRead = conn.hasRead || count > 0
+	return count, err
+}
+
+func tlsConfig(directory string) (*tls.Config, error) {
+	authority, err := os.ReadFile(filepath.Join(directory, "authority.pem"))
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	if !config.RootCAs.AppendCertsFromPEM(authority) {
+		return nil, fmt.Errorf("%s contains no certificate", filepath.Join(directory, "authority.pem"))
+	}
+	identity, err := tls.LoadX509KeyPair(filepath.Join(directory, "client.pem"), filepath.Join(directory, "client.key"))
 	if err == nil {
-		security.Certificates = []tls.Certificate{own}
+		config.Certificates = []tls.Certificate{identity}
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	return security, nil
+	return config, nil
 }
 
-func (own *transport) call(ctx context.Context, method, path string, body []byte, kind string) ([]byte, error) {
-	own.lock.Lock()
-	address, patience := own.preferred, own.timeout
-	if !own.hasAnswered && patience > firstContactPatience {
-		patience = firstContactPatience
-	}
-	own.lock.Unlock()
-	until, pause, last := time.Now().Add(patience), pauseFirst, "no node was asked"
-	for time.Now().Before(until) {
-		attempt, cancel := context.WithTimeout(ctx, minimum(time.Until(until), attemptPatience))
-		doubt := time.AfterFunc(doubtPatience, func() { own.watch(attempt, address, cancel) })
-		response, answer, err := own.exchange(attempt, address, method, path, body, kind)
-		doubt.Stop()
-		cancel()
-		switch {
-		case ctx.Err() != nil:
-			return nil, ctx.Err()
-		case isCertificate(err):
-			return nil, fmt.Errorf("%s: the certificates do not fit: %w", address, err)
-		case err != nil && strings.Contains(err.Error(), tlsAlert):
-			return nil, fmt.Errorf("%s: the node wants certificates", address)
-		case err != nil:
-			last, address = err.Error(), own.next(address)
-		case response.StatusCode == http.StatusServiceUnavailable || response.StatusCode == http.StatusTooManyRequests:
-			own.answered(address)
-			last = address + ": " + refusal(response.StatusCode, answer).Reason
-			if retry, err := strconv.Atoi(response.Header.Get("Fen-Retry-Ms")); err == nil {
-				pause = time.Duration(retry) * time.Millisecond
-			}
-			if response.StatusCode == http.StatusServiceUnavailable {
-				address = own.next(address)
-			}
-		default:
-			if leader := response.Header.Get("Fen-Leader"); leader != "" {
-				address = leader
-			}
-			own.answered(address)
-			if response.StatusCode == http.StatusOK {
-				return answer, nil
-			}
-			return nil, refusal(response.StatusCode, answer)
+// send returns the response body, retrying until the timeout.
+func (t *transport) send(ctx context.Context, req request, state *call) ([]byte, error) {
+	address, backoff := t.preferredAddress(), backoffFirst
+	for ctx.Err() == nil {
+		timeout := t.retryTime(t.timeout)
+		deadline := state.started.Add(timeout)
+		if !time.Now().Before(deadline) {
+			t.lock.Lock()
+			defer t.lock.Unlock()
+			return nil, &Unreachable{fmt.Sprintf("no response within %s; %s", timeout, t.lastError)}
 		}
-		if err := sleep(ctx, pause); err != nil {
-			return nil, err
+		header, body, err := t.exchange(ctx, address, req, state, minimum(time.Until(deadline), attemptTimeout))
+		if err == nil {
+			return body, nil
 		}
-		pause = minimum(pause*2, pauseLongest)
+		if ctx.Err() != nil {
+			break
+		}
+		if permanent := permanentError(address, err); permanent != nil {
+			return nil, permanent
+		}
+		var network *net.OpError
+		if !errors.As(err, &network) || network.Op != "dial" {
+			state.wasRetried = true
+		}
+		if milliseconds, err := strconv.Atoi(header.Get("Fen-Retry-Ms")); err == nil {
+			backoff = time.Duration(milliseconds) * time.Millisecond
+		}
+		address = t.failOver(address, err)
+		sleep(ctx, minimum(backoff, time.Until(deadline)))
+		backoff = minimum(backoff*2, backoffMax)
 	}
-	return nil, &Unreachable{fmt.Sprintf("no answer within %s; %s", patience, last)}
+	return nil, ctx.Err()
 }
 
-// watch gives up an attempt at a node that says nothing at all while another one does. Where all are slow they have much to do, and asking
-// again would only add to it.
-func (own *transport) watch(attempt context.Context, address string, giveUp func()) {
-	for len(own.addresses) > 1 && attempt.Err() == nil {
-		if !own.isThere(attempt, address) && own.isThere(attempt, own.next(address)) {
-			giveUp()
+// mergeTarget returns the preferred node, and whether it is certain not to turn a merged batch into an approval request.
+func (t *transport) mergeTarget() (string, bool) {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	// Without an identity there are no approval requests, so a node of any release will do.
+	isAnonymous := t.scheme == "http://" && t.token == nil
+	return t.preferred, isAnonymous || t.acceptsMerged[t.preferred] != ""
+}
+
+// sendMerged makes one short attempt.
+func (t *transport) sendMerged(address string, req request, state *call) ([]byte, error) {
+	req.isMerged = true
+	timeout := mergedTimeout
+	t.lock.Lock()
+	if t.acceptsMerged[address] == "1" {
+		timeout = attemptTimeout
+	}
+	t.lock.Unlock()
+	_, body, err := t.exchange(context.Background(), address, req, state, minimum(timeout, t.timeout/3))
+	return body, err
+}
+
+// exchange makes one attempt. A status other than 200 is a *RequestError.
+func (t *transport) exchange(ctx context.Context, address string, req request, state *call, timeout time.Duration) (http.Header, []byte, error) {
+	attempt, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	probe := time.AfterFunc(probeTimeout, func() { t.cancelIfHung(attempt, address, cancel) })
+	defer probe.Stop()
+	response, err := t.open(attempt, address, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return nil, nil, err
+	}
+	state.wasRetried = state.wasRetried || response.Header.Get("Fen-Retried") != ""
+	if leader := response.Header.Get("Fen-Leader"); leader != "" {
+		t.followHint(leader)
+	}
+	if response.StatusCode != http.StatusOK {
+		return response.Header, nil, requestError(response.StatusCode, body)
+	}
+	return response.Header, body, nil
+}
+
+// followHint prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable from here.
+func (t *transport) followHint(leader string) {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	if leader == t.preferred || time.Now().Before(t.nextProbe[leader]) {
+		return
+	}
+	t.nextProbe[leader] = time.Now().Add(hintInterval)
+	go func() {
+		if t.responds(context.Background(), leader) {
+			t.lock.Lock()
+			defer t.lock.Unlock()
+			t.preferred = leader
+		}
+	}()
+}
+
+// cancelIfHung ends an attempt if its node is silent while another one responds. If all nodes are slow, a retry would only add load.
+func (t *transport) cancelIfHung(attempt context.Context, address string, cancel func()) {
+	for len(t.addresses) > 1 && attempt.Err() == nil {
+		if !t.responds(attempt, address) && t.responds(attempt, t.next(address)) {
+			cancel()
 			return
 		}
-		_ = sleep(attempt, doubtPatience)
+		sleep(attempt, probeTimeout)
 	}
 }
 
-func (own *transport) isThere(ctx context.Context, address string) bool {
-	word, cancel := context.WithTimeout(ctx, doubtPatience)
+func (t *transport) responds(ctx context.Context, address string) bool {
+	probe, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	response, err := own.open(word, address, http.MethodGet, "/v1/records/statuses", nil, "application/json")
+	response, err := t.open(probe, address, statusesRequest)
 	if err != nil {
 		return false
 	}
@@ -194,32 +277,29 @@ func (own *transport) isThere(ctx context.Context, address string) bool {
 	return true
 }
 
-// lines hands over each line of an answer without end, and says whether there was one.
-func (own *transport) lines(ctx context.Context, path string, each func([]byte) error) (begun bool, err error) {
-	own.lock.Lock()
-	address := own.preferred
-	own.lock.Unlock()
+// lines passes each line of a streamed response to each. It returns whether the stream began, and nil only if it ended properly.
+func (t *transport) lines(ctx context.Context, address, path string, each func([]byte) error) (began bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(silencePatience, cancel)
+	silence := time.AfterFunc(silenceTimeout, cancel)
 	defer silence.Stop()
-	response, err := own.open(ctx, address, http.MethodGet, path, nil, "application/json")
+	response, err := t.open(ctx, address, request{method: http.MethodGet, path: path})
 	if err != nil {
 		return false, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		answer, _ := io.ReadAll(response.Body)
-		return false, refusal(response.StatusCode, answer)
+		body, _ := io.ReadAll(response.Body)
+		return false, requestError(response.StatusCode, body)
 	}
-	lines := bufio.NewScanner(&heardReader{response.Body, silence})
+	lines := bufio.NewScanner(&watchedReader{response.Body, silence})
 	lines.Buffer(nil, lineBytesMax)
 	for lines.Scan() {
 		if line := bytes.TrimSpace(lines.Bytes()); len(line) > 0 {
-			// Whoever deals with a change may take his time.
+			// Time spent in the callback is not silence.
 			silence.Stop()
 			err := each(line)
-			silence.Reset(silencePatience)
+			silence.Reset(silenceTimeout)
 			if err != nil {
 				return true, err
 			}
@@ -228,100 +308,133 @@ func (own *transport) lines(ctx context.Context, path string, each func([]byte) 
 	return true, lines.Err()
 }
 
-// heardReader puts off a timer with all that comes.
-type heardReader struct {
+// watchedReader resets a timer whenever it reads data.
+type watchedReader struct {
 	io.Reader
 	silence *time.Timer
 }
 
-func (own *heardReader) Read(into []byte) (int, error) {
-	read, err := own.Reader.Read(into)
-	if read > 0 {
-		own.silence.Reset(silencePatience)
+func (reader *watchedReader) Read(buffer []byte) (int, error) {
+	count, err := reader.Reader.Read(buffer)
+	if count > 0 {
+		reader.silence.Reset(silenceTimeout)
 	}
-	return read, err
+	return count, err
 }
 
-func (own *transport) answered(address string) {
-	own.lock.Lock()
-	own.preferred, own.hasAnswered = address, true
-	own.lock.Unlock()
+// retryTime returns how long to retry: usual, or less if no node has ever responded.
+func (t *transport) retryTime(usual time.Duration) time.Duration {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	if t.hasResponded {
+		return usual
+	}
+	return minimum(t.timeout, firstContactTimeout)
 }
 
-func (own *transport) stepToNext() {
-	own.lock.Lock()
-	own.preferred = own.next(own.preferred)
-	own.lock.Unlock()
+func (t *transport) preferredAddress() string {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	return t.preferred
 }
 
-func (own *transport) next(address string) string {
-	for place, known := range own.addresses {
+// failOver records a retryable error and returns the node to try next.
+func (t *transport) failOver(address string, err error) string {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	t.lastError = address + ": " + err.Error()
+	var rejection *RequestError
+	if errors.As(err, &rejection) && rejection.Status == http.StatusTooManyRequests {
+		return address
+	}
+	delete(t.acceptsMerged, address)
+	if t.preferred == address {
+		t.preferred = t.next(address)
+	}
+	return t.next(address)
+}
+
+func (t *transport) next(address string) string {
+	for index, known := range t.addresses {
 		if known == address {
-			return own.addresses[(place+1)%len(own.addresses)]
+			return t.addresses[(index+1)%len(t.addresses)]
 		}
 	}
-	return own.addresses[0]
+	return t.addresses[0]
 }
 
-func (own *transport) open(ctx context.Context, address, method, path string, body []byte, kind string) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, method, own.scheme+address+path, bytes.NewReader(body))
+func (t *transport) open(ctx context.Context, address string, req request) (*http.Response, error) {
+	outgoing, err := http.NewRequestWithContext(ctx, req.method, t.scheme+address+req.path, bytes.NewReader(req.body))
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("Content-Type", kind)
-	if deadline, is := ctx.Deadline(); is {
-		request.Header.Set("Fen-Timeout-Ms", strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))
+	outgoing.Header.Set("Content-Type", "application/json")
+	if req.isPacked {
+		outgoing.Header.Set("Content-Type", "application/octet-stream")
 	}
-	if own.token != nil {
-		request.Header.Set("Authorization", "Bearer "+own.token())
+	if req.isMerged {
+		outgoing.Header.Set("Fen-Merged", "true")
 	}
-	return own.http.Do(request)
+	if deadline, ok := ctx.Deadline(); ok {
+		outgoing.Header.Set("Fen-Timeout-Ms", strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))
+	}
+	if t.token != nil {
+		outgoing.Header.Set("Authorization", "Bearer "+t.token())
+	}
+	response, err := t.http.Do(outgoing)
+	if err == nil {
+		t.lock.Lock()
+		defer t.lock.Unlock()
+		t.hasResponded, t.acceptsMerged[address] = true, response.Header.Get("Fen-Accepts-Merged")
+	}
+	return response, err
 }
 
-func (own *transport) exchange(
-	ctx context.Context, address, method, path string, body []byte, kind string,
-) (*http.Response, []byte, error) {
-	response, err := own.open(ctx, address, method, path, body, kind)
-	if err != nil {
-		return nil, nil, err
+// permanentError returns the error for the caller if no retry can succeed, and nil otherwise.
+func permanentError(address string, err error) error {
+	var rejection *RequestError
+	var network *net.OpError
+	switch {
+	case errors.As(err, &rejection):
+		// A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown.
+		switch rejection.Status {
+		case 429, 500, 502, 503, 504:
+			return nil
+		}
+		return rejection
+	case errors.Is(err, errTLSRequired):
+		return fmt.Errorf("%s: %w", address, errTLSRequired)
+	case errors.As(err, &x509.UnknownAuthorityError{}), errors.As(err, &x509.HostnameError{}),
+		errors.As(err, &x509.CertificateInvalidError{}), errors.As(err, &tls.RecordHeaderError{}),
+		// crypto/tls reports an alert from the peer under this operation.
+		errors.As(err, &network) && network.Op == "remote error":
+		return fmt.Errorf("%s: TLS failed, check the certificates: %w", address, err)
 	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
-	return response, answer, err
+	return nil
 }
 
-func isCertificate(err error) bool {
-	var unknown x509.UnknownAuthorityError
-	var wrongName x509.HostnameError
-	var invalid x509.CertificateInvalidError
-	var noTLS tls.RecordHeaderError
-	return errors.As(err, &unknown) || errors.As(err, &wrongName) || errors.As(err, &invalid) || errors.As(err, &noTLS) ||
-		err != nil && strings.Contains(err.Error(), "remote error: tls")
-}
-
-func refusal(status int, answer []byte) *RequestError {
-	var told struct{ Error RequestError }
-	if json.Unmarshal(answer, &told) != nil || told.Error.Reason == "" {
-		told.Error.Reason = fmt.Sprintf("status %d: %.200s", status, answer)
+func requestError(status int, body []byte) *RequestError {
+	var response struct{ Error RequestError }
+	if json.Unmarshal(body, &response) != nil || response.Error.Reason == "" {
+		response.Error.Reason = fmt.Sprintf("status %d: %.200s", status, body)
 	}
-	told.Error.Status = status
-	return &told.Error
+	response.Error.Status = status
+	return &response.Error
 }
 
-func minimum(one, other time.Duration) time.Duration {
-	if one < other {
-		return one
+func minimum[T int | time.Duration](a, b T) T {
+	if a < b {
+		return a
 	}
-	return other
+	return b
 }
 
-func sleep(ctx context.Context, pause time.Duration) error {
-	timer := time.NewTimer(pause)
+// sleep returns early if the context ends.
+func sleep(ctx context.Context, duration time.Duration) {
+	timer := time.NewTimer(duration)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		return nil
 	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

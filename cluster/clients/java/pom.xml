@@ -5,7 +5,7 @@
   <artifactId>fen-client</artifactId>
   <version>0.3.0</version>
   <name>fen-client</name>
-  <description>Client of Fen, a core-banking ledger; needs the Java platform alone</description>
+  <description>Client for Fen, a core-banking ledger, with no dependencies</description>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>

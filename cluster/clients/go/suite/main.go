@@ -1,4 +1,4 @@
-// The common suite for one library: suite ADDRESSES FIRST_ID. Says "ready" when somebody may kill a node, and "right" at the end.
+// End-to-end test, run by check.py: suite ADDRESSES FIRST_ID [cost]. Prints "ready" when a node may be killed, and "right" on success.
 package main
 
 import (
@@ -19,9 +19,9 @@ const (
 	batch  = 20000
 )
 
-func must(is bool, what ...any) {
-	if !is {
-		log.Panicln(what...)
+func must(condition bool, details ...any) {
+	if !condition {
+		log.Panicln(details...)
 	}
 }
 
@@ -44,7 +44,7 @@ func paySingles(client *fen.Client, from, to uint64, pay func(uint64) fen.Transf
 	threads.Wait()
 }
 
-// As in the suite for Python: check.py looks at the processor time.
+// cost is the benchmark: check.py samples the CPU time after each printed line.
 func cost(client *fen.Client, pay func(uint64) fen.Transfer) {
 	for first := uint64(0); first < 10_000; first += 5_000 {
 		paySingles(client, first, first+5_000, pay)
@@ -95,9 +95,9 @@ func main() {
 	var refused *fen.Refused
 	err = fen.Check(client.CreateTransfers(ctx, []fen.Transfer{pay(single+batch, fen.ToID(first+9))}))
 	must(errors.As(err, &refused) && refused.Refusals[0].Status == "credit_account_not_found", err)
-	var wrong *fen.RequestError
+	var invalid *fen.RequestError
 	err = client.Execute(ctx, "create_transfers", fen.Fields{"events": []fen.Fields{{"id": -1}}}, &struct{}{})
-	must(errors.As(err, &wrong) && wrong.Status == 400 && wrong.Field == "events[0].id", err)
+	must(errors.As(err, &invalid) && invalid.Status == 400 && invalid.Field == "events[0].id", err)
 
 	accounts, err := client.LookupAccounts(ctx, []fen.Uint128{payee, fen.ToID(first + 9)})
 	must(err == nil && len(accounts) == 1 && accounts[0].CreditsPosted == fen.ToID(single+batch), accounts, err)
@@ -117,7 +117,7 @@ func main() {
 	must(err == nil && transfers == single+batch, transfers, err)
 	enough := errors.New("enough")
 	err = client.Feed(ctx, positions[7], fen.Fields{"code": code}, func(change fen.Change) error {
-		must(change.Position == positions[8], "a feed goes on from a position")
+		must(change.Position == positions[8], "a feed resumes at a position")
 		return enough
 	})
 	must(err == enough, err)
@@ -126,8 +126,8 @@ func main() {
 	must(fen.Check(client.CreateTransfers(ctx, []fen.Transfer{large})) == nil, "a large payment")
 	found, err := client.LookupTransfers(ctx, []fen.Uint128{large.ID})
 	must(err == nil && found[0].Amount == large.Amount && found[0].UserData64 == large.UserData64, found, err)
-	nobody, _ := fen.NewClient("127.0.0.1:1", fen.Options{})
-	_, err = nobody.LookupAccounts(ctx, []fen.Uint128{payee})
+	offline, _ := fen.NewClient("127.0.0.1:1", fen.Options{})
+	_, err = offline.LookupAccounts(ctx, []fen.Uint128{payee})
 	var unreachable *fen.Unreachable
 	must(errors.As(err, &unreachable), err)
 	fmt.Println("right")

@@ -1,21 +1,23 @@
-/** Whatever can go wrong. */
+import type { Results } from "./records.js";
+
+/** The base class of all errors that a call can throw. Invalid arguments throw `RangeError` or `TypeError` instead. */
 export class FenError extends Error {
   override name = "FenError";
 }
 
-/** No node answered in time. What was sent may have been done: send it again under the same ids, which does nothing twice. */
+/** No node responded in time. The request may have been applied; it is safe to send it again with the same ids. */
 export class Unreachable extends FenError {
   override name = "Unreachable";
 }
 
-/** The request as a whole was refused, and nothing of it was done. */
+/** The request was rejected as a whole. */
 export class RequestError extends FenError {
   override name = "RequestError";
 
   constructor(
-    /** The HTTP status: 400 for a mistake in the request, 401 and 403 for what the caller may not do, 507 for a full disk. */
+    /** The HTTP status: 400 for an invalid request, 401 or 403 for missing permission, 507 for a full disk. */
     readonly status: number,
-    /** Where the mistake is, such as `events[0].amount`; empty where it is the whole. */
+    /** The path of the invalid field, such as `events[0].amount`; empty if the error is not about one field. */
     readonly field: string,
     readonly reason: string,
   ) {
@@ -23,17 +25,31 @@ export class RequestError extends FenError {
   }
 }
 
-/** The books refused events. */
+/** A long list was split into several requests, and one was rejected after earlier ones had been applied. */
+export class Incomplete extends FenError {
+  override name = "Incomplete";
+
+  constructor(
+    /** The results of the events before the rejected request. */
+    readonly results: Results,
+    /** The rejection. */
+    readonly error: RequestError,
+  ) {
+    super(`the first ${results.length} events were processed, then a request was rejected: ${error.message}`);
+  }
+}
+
+/** The ledger rejected events. */
 export class Refused extends FenError {
   override name = "Refused";
 
-  /** The place of each in its batch, and its status. */
+  /** `refusals` has the index (`place`) and the status of each rejected event. */
   constructor(readonly refusals: { place: number; status: string }[]) {
     super(refusals.slice(0, 3).map(({ place, status }) => `event ${place}: ${status}`).join(", ") +
       (refusals.length > 3 ? ` and ${refusals.length - 3} more` : ""));
   }
 
-  /** The status of the first one. */
+  /** The status of the first rejected event. */
   get status(): string {
     return this.refusals[0]?.status ?? "";
   }

@@ -1,28 +1,62 @@
 import { randomBytes } from "node:crypto";
 
+/** The most decimals that a 128-bit amount can have. */
+const DIGITS_MAX = 38;
+/** Every decimal of up to 15 significant digits survives the conversion to a double. */
+const EXACT_DOUBLE_LIMIT = 10n ** 15n;
+
 let last = 0n;
 
-/** An id that nobody else draws: 48 bits of milliseconds, then 80 random bits. Within a millisecond it rises by one. */
+/** A unique id: 48 bits of milliseconds, then 80 random bits. Ids generated within one millisecond are consecutive. */
 export function newId(): bigint {
-  const fresh = (BigInt(Date.now()) << 80n) | BigInt("0x" + randomBytes(10).toString("hex"));
+  const fresh = (BigInt(Date.now()) << 80n) | BigInt(`0x${randomBytes(10).toString("hex")}`);
   last = fresh >> 80n > last >> 80n ? fresh : last + 1n;
   return last;
 }
 
-/** `toMinor("250.00")` is `25000n`. `digits` says how many decimals the currency has: 0 for the yen, 3 for the Kuwaiti dinar. */
+/**
+ * `toMinor("250.00")` is `25000n`. `digits` is the currency's number of decimals: 0 for the yen, 3 for the Kuwaiti dinar. Throws if the
+ * amount has more decimals or does not fit in 128 bits.
+ */
 export function toMinor(amount: string, digits = 2): bigint {
+  checkDigits(digits);
+  if (!["string", "number", "bigint"].includes(typeof amount) && !isDecimalObject(amount)) {
+    throw new TypeError("an amount must be a string, such as \"250.00\"");
+  }
   const parts = /^(-?)(\d+)(?:\.(\d+))?$/.exec(amount);
   const decimals = (parts?.[3] ?? "").replace(/0+$/, "");
   if (!parts || decimals.length > digits) {
-    throw new RangeError(`'${amount}' is no amount with at most ${digits} decimals, such as 250.00`);
+    throw new RangeError(`'${amount}' is not an amount with at most ${digits} decimals, such as 250.00`);
   }
   const minor = BigInt(parts[2] + decimals.padEnd(digits, "0"));
+  if (typeof amount === "number" && minor >= EXACT_DOUBLE_LIMIT) {
+    throw new RangeError(`the number ${amount} may have been rounded; use a string`);
+  }
+  if (minor >> 128n) {
+    throw new RangeError(`'${amount}' does not fit in 128 bits`);
+  }
   return parts[1] ? -minor : minor;
 }
 
 /** `fromMinor(25000n)` is `"250.00"`. */
 export function fromMinor(amount: bigint, digits = 2): string {
-  const whole = (amount < 0n ? -amount : amount).toString().padStart(digits + 1, "0");
-  const point = whole.length - digits;
-  return (amount < 0n ? "-" : "") + whole.slice(0, point) + (digits > 0 ? "." + whole.slice(point) : "");
+  checkDigits(digits);
+  if ((typeof amount === "number" && !Number.isSafeInteger(amount)) || !/^-?\d+$/.test(String(amount))) {
+    throw new RangeError(`${amount} is not an exact integer`);
+  }
+  const minor = BigInt(amount);
+  const text = (minor < 0n ? -minor : minor).toString().padStart(digits + 1, "0");
+  const point = text.length - digits;
+  return (minor < 0n ? "-" : "") + text.slice(0, point) + (digits > 0 ? `.${text.slice(point)}` : "");
+}
+
+/** Decimal libraries have objects whose `toString` is exact. */
+function isDecimalObject(value: unknown): boolean {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Number);
+}
+
+function checkDigits(digits: number): void {
+  if (!Number.isInteger(digits) || digits < 0 || digits > DIGITS_MAX) {
+    throw new RangeError(`digits must be an integer from 0 to ${DIGITS_MAX}`);
+  }
 }

@@ -1,11 +1,12 @@
 import { Refused } from "./errors.js";
+import { unsigned } from "./exact.js";
 
 export const RECORD_BYTES = 128;
 export const RESULT_BYTES = 16;
-/** Events of one call, at most; longer lists travel in several. */
+/** The maximum number of events in one request. Longer lists are split between linked chains. */
 export const BATCH_MAX = 8189;
 
-/** What an account is and may do. */
+/** The options of an account. */
 export const AccountFlags = {
   linked: 1 << 0,
   debits_must_not_exceed_credits: 1 << 1,
@@ -15,7 +16,7 @@ export const AccountFlags = {
   closed: 1 << 5,
 } as const;
 
-/** What a transfer is and does. */
+/** The options of a transfer. */
 export const TransferFlags = {
   linked: 1 << 0,
   pending: 1 << 1,
@@ -32,7 +33,7 @@ interface Common {
   id: bigint;
   /** Currency or asset, such as 156 for yuan. */
   ledger: number;
-  /** Kind of account, or reason of the transfer, in the bank's own list. */
+  /** The account type or transfer type, defined by the bank. */
   code: number;
   /** Bits of `AccountFlags` or `TransferFlags`. */
   flags: number;
@@ -56,28 +57,28 @@ export interface Transfer extends Common {
   debit_account_id: bigint;
   credit_account_id: bigint;
   amount: bigint;
-  /** The pending transfer that a post or a void ends. */
+  /** The pending transfer to post or void. */
   pending_id: bigint;
-  /** Seconds for which a pending transfer holds the money; zero is for ever. */
+  /** Seconds until a pending transfer expires; zero means never. */
   timeout: number;
 }
 
-/** An account to open: what is left out is zero. */
+/** An account to create. Omitted fields are zero. */
 export type AccountInit = Pick<Account, "id"> & Partial<Account>;
-/** A transfer to post: what is left out is zero. */
+/** A transfer to post. Omitted fields are zero. */
 export type TransferInit = Pick<Transfer, "id"> & Partial<Transfer>;
 
-/** What became of one event. */
+/** The result of one event. */
 export interface Result {
   timestamp: bigint;
   status: string;
-  /** Whether it is in the books: by this call, or by an earlier one with the same id. */
+  /** Whether the event is in the ledger, through this call or an earlier one with the same id. */
   isDone: boolean;
 }
 
 /** One result for each event, in order. */
 export class Results extends Array<Result> {
-  /** Throws `Refused` unless each event is in the books. */
+  /** Throws `Refused` unless every event is in the ledger. */
   check(): this {
     const refusals = [...this.entries()].filter(([, result]) => !result.isDone);
     if (refusals.length > 0) {
@@ -87,82 +88,97 @@ export class Results extends Array<Result> {
   }
 }
 
-const LOW = (1n << 64n) - 1n;
+export type Kind = "accounts" | "transfers";
 
-class Writer {
-  readonly bytes: Buffer;
-  private at = 0;
+/** The byte offset and the width in bits of each field. */
+type Layout = Map<string, [number, number]>;
 
-  constructor(count: number) {
-    this.bytes = Buffer.alloc(count * RECORD_BYTES);
+const COMMON_FIELDS: [string, [number, number]][] = [
+  ["id", [0, 128]], ["user_data_128", [80, 128]], ["user_data_64", [96, 64]], ["user_data_32", [104, 32]], ["ledger", [112, 32]],
+  ["code", [116, 16]], ["flags", [118, 16]], ["timestamp", [120, 64]],
+];
+const LAYOUTS: Record<Kind, Layout> = {
+  accounts: new Map([
+    ...COMMON_FIELDS,
+    ["debits_pending", [16, 128]], ["debits_posted", [32, 128]], ["credits_pending", [48, 128]], ["credits_posted", [64, 128]],
+  ]),
+  transfers: new Map([
+    ...COMMON_FIELDS,
+    ["debit_account_id", [16, 128]], ["credit_account_id", [32, 128]], ["amount", [48, 128]], ["pending_id", [64, 128]],
+    ["timeout", [108, 32]],
+  ]),
+};
+const FLAGS: Record<Kind, Map<unknown, number>> = {
+  accounts: new Map(Object.entries(AccountFlags)),
+  transfers: new Map(Object.entries(TransferFlags)),
+};
+
+/** Packs a batch. Throws for an unknown field, and for a value that its field cannot hold exactly. */
+export function pack(kind: Kind, events: readonly object[]): Buffer {
+  const [layout, records] = [LAYOUTS[kind], Buffer.alloc(events.length * RECORD_BYTES)];
+  const view = new DataView(records.buffer, records.byteOffset, records.length);
+  for (let index = 0; index < events.length; index += 1) {
+    const event = events[index] as Record<string, unknown>;
+    if (typeof event !== "object" || event === null || event.id === undefined) {
+      throw new TypeError(`${kind}[${index}]: expected an object with an id`);
+    }
+    // A misspelt field would otherwise be sent as zero.
+    for (const name in event) {
+      if (!layout.has(name) && event[name] !== undefined && typeof event[name] !== "function") {
+        throw new TypeError(`${kind}[${index}].${name}: unknown field`);
+      }
+    }
+    for (const [name, [offset, bits]] of layout) {
+      const value = event[name];
+      if (value === undefined) {
+        continue;
+      }
+      try {
+        const integer = unsigned(name === "flags" && Array.isArray(value) ? flagBits(kind, value) : value, bits, name);
+        write(view, index * RECORD_BYTES + offset, bits, integer);
+      } catch (error) {
+        (error as Error).message = `${kind}[${index}].${(error as Error).message}`;
+        throw error;
+      }
+    }
   }
+  return records;
+}
 
-  wide(value: bigint | number = 0n): void {
-    const whole = BigInt(value);
-    this.u64(whole & LOW);
-    this.u64(whole >> 64n);
+/** Converts flag names, the form that REST uses. */
+function flagBits(kind: Kind, names: unknown[]): number {
+  let bits = 0;
+  for (const name of names) {
+    const bit = FLAGS[kind].get(name);
+    if (bit === undefined) {
+      throw new RangeError(`flags: unknown flag '${String(name)}'`);
+    }
+    bits |= bit;
   }
+  return bits;
+}
 
-  u64(value: bigint | number = 0n): void {
-    this.at = this.bytes.writeBigUInt64LE(BigInt(value), this.at);
-  }
-
-  u32(value = 0): void {
-    this.at = this.bytes.writeUInt32LE(value, this.at);
-  }
-
-  u16(value = 0): void {
-    this.at = this.bytes.writeUInt16LE(value, this.at);
+function write(view: DataView, offset: number, bits: number, value: bigint): void {
+  if (bits === 16) {
+    view.setUint16(offset, Number(value), true);
+  } else if (bits === 32) {
+    view.setUint32(offset, Number(value), true);
+  } else {
+    // Writes the low 64 bits.
+    view.setBigUint64(offset, value, true);
+    if (bits === 128) {
+      view.setBigUint64(offset + 8, value >> 64n, true);
+    }
   }
 }
 
-export function packAccounts(accounts: readonly AccountInit[]): Buffer {
-  const out = new Writer(accounts.length);
-  for (const account of accounts) {
-    out.wide(account.id);
-    out.wide(account.debits_pending);
-    out.wide(account.debits_posted);
-    out.wide(account.credits_pending);
-    out.wide(account.credits_posted);
-    out.wide(account.user_data_128);
-    out.u64(account.user_data_64);
-    out.u32(account.user_data_32);
-    out.u32(0);
-    out.u32(account.ledger);
-    out.u16(account.code);
-    out.u16(account.flags);
-    out.u64(account.timestamp);
-  }
-  return out.bytes;
-}
-
-export function packTransfers(transfers: readonly TransferInit[]): Buffer {
-  const out = new Writer(transfers.length);
-  for (const transfer of transfers) {
-    out.wide(transfer.id);
-    out.wide(transfer.debit_account_id);
-    out.wide(transfer.credit_account_id);
-    out.wide(transfer.amount);
-    out.wide(transfer.pending_id);
-    out.wide(transfer.user_data_128);
-    out.u64(transfer.user_data_64);
-    out.u32(transfer.user_data_32);
-    out.u32(transfer.timeout);
-    out.u32(transfer.ledger);
-    out.u16(transfer.code);
-    out.u16(transfer.flags);
-    out.u64(transfer.timestamp);
-  }
-  return out.bytes;
-}
-
-export function unpackResults(packed: Buffer, names: Record<string, string>): Result[] {
-  const results: Result[] = [];
-  for (let at = 0; at < packed.length; at += RESULT_BYTES) {
-    const number = packed.readUInt16LE(at + 8);
+export function unpackResults(packed: Buffer, names: Record<string, string>): Results {
+  const results = new Results();
+  for (let offset = 0; offset < packed.length; offset += RESULT_BYTES) {
+    const number = packed.readUInt16LE(offset + 8);
     const status = names[number] ?? `status_${number}`;
     results.push({
-      timestamp: packed.readBigUInt64LE(at),
+      timestamp: packed.readBigUInt64LE(offset),
       status,
       isDone: status === "created" || status === "exists",
     });
@@ -170,17 +186,17 @@ export function unpackResults(packed: Buffer, names: Record<string, string>): Re
   return results;
 }
 
-type Answer = Record<string, string | number | string[]>;
+export type JsonRecord = Record<string, string | number | string[]>;
 
-const SMALL = new Set(["ledger", "code", "user_data_32", "timeout"]);
+const NUMBER_FIELDS = new Set(["ledger", "code", "user_data_32", "timeout"]);
 
-/** An account or a transfer, as an answer in JSON tells it. */
-export function read<T extends Account | Transfer>(answer: Answer, known: Record<string, number>): T {
-  const fields = Object.entries(answer).map(([name, value]) => {
+/** Reads an account or a transfer from a JSON response. */
+export function read<T extends Account | Transfer>(kind: Kind, record: JsonRecord): T {
+  const fields = Object.entries(record).map(([name, value]) => {
     if (Array.isArray(value)) {
-      return [name, value.reduce((flags, flag) => flags | (known[flag] ?? 0), 0)];
+      return [name, value.reduce((flags, flag) => flags | (FLAGS[kind].get(flag) ?? 0), 0)];
     }
-    return [name, SMALL.has(name) ? Number(value) : BigInt(value)];
+    return [name, NUMBER_FIELDS.has(name) ? Number(value) : BigInt(value)];
   });
   return Object.fromEntries(fields) as T;
 }

@@ -1,247 +1,336 @@
-import { readFileSync, existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import * as http from "node:http";
 import * as https from "node:https";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { FenError, RequestError, Unreachable } from "./errors.js";
 
-/** A node that has not answered by then is given up: longer than a node takes to give up by itself. */
+/** The timeout of one attempt. It exceeds a node's own default timeout. */
 const ATTEMPT_MS = 12_000;
+/** The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout. */
+const MERGED_MS = 2_000;
 const CONNECT_MS = 2_000;
-/** A node that is silent for so long is asked something else: one with much to do says so, one that hangs is given up. */
-const DOUBT_MS = 2_000;
-/** A feed shows a sign of life every two seconds; without one for so long its node is given up. */
+/** A node that has not responded for this long is probed, to tell a busy node from a hung one. */
+const PROBE_MS = 2_000;
+/** The interval between two probes of a node that `Fen-Leader` names. */
+const HINT_MS = 5_000;
+/** The read timeout of a feed, which sends a heartbeat every two seconds. */
 const SILENCE_MS = 8_000;
-/** Where no node has ever answered, a wrong address or certificate is likelier than a cluster without a leader. */
+/** The timeout until a node has responded once. Before that, a wrong address or certificate is the likely cause. */
 const FIRST_CONTACT_MS = 5_000;
-const PAUSE_FIRST_MS = 5;
-const PAUSE_LONGEST_MS = 200;
+const BACKOFF_FIRST_MS = 5;
+const BACKOFF_MAX_MS = 200;
+const CONNECTIONS_PER_NODE_MAX = 256;
+/** The first byte of a TLS alert record, which a node that requires certificates sends to a plaintext client. */
+const TLS_ALERT = 0x15;
+/** Error codes of TLS configuration errors, which no retry can fix. */
+const TLS_ERROR_CODE = /CERT|SSL|TLS|SELF_SIGNED|ALTNAME|UNABLE_TO|EPROTO/;
+
+/** A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown. */
+export const RETRYABLE_STATUSES = [429, 500, 502, 503, 504];
 
 export interface Security {
-  /** The folder that `fen cluster issue` makes, with `authority.pem`, `client.pem` and `client.key`. */
+  /** The directory written by `fen cluster issue`, with `authority.pem`, `client.pem` and `client.key`. */
   certificates?: string;
-  /** A bearer token, or what gives one. */
+  /** A bearer token, or a function that returns the current token of one principal. */
   token?: string | (() => string);
 }
 
-interface Reply {
+export interface Request {
+  method: string;
+  path: string;
+  body?: Buffer | string;
+  contentType?: string;
+  isMerged?: boolean;
+}
+
+interface Response {
   status: number;
   headers: http.IncomingHttpHeaders;
   body: Buffer;
 }
 
-/** With which a node that wants certificates answers who shows none. */
-const TLS_ALERT = 0x15;
-/** What the certificates are wrong for will not change by asking again. */
-const IS_CERTIFICATE = /CERT|SSL|TLS|SELF_SIGNED|ALTNAME|UNABLE_TO|EPROTO/;
+/** The state of one call across its attempts. */
+export class Call {
+  started = performance.now();
+  /** Whether an earlier attempt, by the client or by the node, may have applied the request. */
+  wasRetried = false;
+
+  /** No attempt starts once `signal` is aborted. `timeoutMs` applies if it is shorter than the client's timeout. */
+  constructor(readonly signal?: AbortSignal, readonly timeoutMs = Number.POSITIVE_INFINITY) {}
+}
 
 /**
- * Calls to a cluster over HTTP: finds a node that answers, stays with the leader, asks again until there is an answer. That is safe, for
- * each event bears an id: what was done the first time answers `exists`.
+ * HTTP requests to a cluster: failover between nodes, leader hints, and retries until the timeout. Retries are safe because each event's
+ * id is an idempotency key: an event that was already applied returns `exists`.
  */
 export class Transport {
   private readonly addresses: string[];
   private readonly agent: http.Agent | https.Agent;
-  private readonly isSecure: boolean;
+  private readonly usesTls: boolean;
+  /** Each node's last `Fen-Accepts-Merged`, which is the number of shards. */
+  private readonly acceptsMerged = new Map<string, unknown>();
+  private readonly nextProbe = new Map<string, number>();
   private preferred: string;
-  private hasAnswered = false;
+  private hasResponded = false;
+  private lastError = "no request was sent";
 
   constructor(addresses: string | string[], private readonly security: Security, private readonly timeoutMs: number) {
     const listed = typeof addresses === "string" ? addresses.split(",") : addresses;
     this.addresses = listed.map((address) => address.trim()).filter((address) => address !== "");
     const [first] = this.addresses;
     if (first === undefined) {
-      throw new FenError("name a node's client address, as host:port");
+      throw new FenError("at least one node address is required, as host:port");
     }
     this.preferred = first;
-    const folder = security.certificates;
-    this.isSecure = folder !== undefined;
-    if (folder === undefined) {
-      this.agent = new http.Agent({ keepAlive: true });
-    } else {
-      this.agent = new https.Agent({ keepAlive: true, ...read(folder) });
-    }
+    const [directory, pool] = [security.certificates, { keepAlive: true, maxSockets: CONNECTIONS_PER_NODE_MAX }];
+    this.usesTls = directory !== undefined;
+    this.agent = directory === undefined ? new http.Agent(pool) : new https.Agent({ ...pool, ...readCertificates(directory) });
   }
 
   close(): void {
     this.agent.destroy();
   }
 
-  /** One call, asked again until a node answers it. */
-  async call(method: string, path: string, body?: Buffer | string, kind = "application/json"): Promise<Buffer> {
-    const began = Date.now();
-    let [address, wait, last] = [this.preferred, PAUSE_FIRST_MS, "no node was asked"];
+  /** Returns the response body, retrying until the timeout. */
+  async send(request: Request, call = new Call()): Promise<Buffer> {
+    let [address, backoff] = [this.preferred, BACKOFF_FIRST_MS];
     for (;;) {
-      const patience = this.hasAnswered ? this.timeoutMs : Math.min(this.timeoutMs, FIRST_CONTACT_MS);
-      const left = began + patience - Date.now();
-      if (left <= 0) {
-        throw new Unreachable(`no answer within ${patience / 1000} s; ${last}`);
+      call.signal?.throwIfAborted();
+      const timeout = Math.min(call.timeoutMs, this.retryMs(this.timeoutMs));
+      const remaining = () => call.started + timeout - performance.now();
+      if (remaining() <= 0) {
+        throw new Unreachable(`no response within ${timeout / 1000} s; ${this.lastError}`);
       }
       try {
-        const reply = await this.exchange(address, method, path, body, kind, Math.min(left, ATTEMPT_MS));
-        this.hasAnswered = true;
-        if (reply.status !== 429 && reply.status !== 503) {
-          this.preferred = (reply.headers["fen-leader"] as string | undefined) ?? address;
-          return checked(reply);
+        const response = await this.exchange(address, request, call, Math.min(remaining(), ATTEMPT_MS));
+        if (!RETRYABLE_STATUSES.includes(response.status)) {
+          return checked(response);
         }
-        last = `${address}: ${reasonOf(reply.body).reason}`;
-        wait = Math.max(wait, Number(reply.headers["fen-retry-ms"] ?? 0));
-        if (reply.status === 503) {
-          address = this.next(address);
+        call.wasRetried = true;
+        this.lastError = `${address}: ${errorDetails(response.body).reason}`;
+        backoff = Math.max(backoff, Number(response.headers["fen-retry-ms"] ?? 0));
+        if (response.status !== 429) {
+          address = this.failOver(address);
         }
       } catch (error) {
-        if (error instanceof FenError) {
-          throw error;
-        }
-        const { code = "", message } = error as NodeJS.ErrnoException;
-        if (IS_CERTIFICATE.test(code)) {
-          throw new FenError(`${address}: the certificates do not fit: ${message.trim()}`);
-        }
-        if ((error as { rawPacket?: Buffer }).rawPacket?.[0] === TLS_ALERT) {
-          throw new FenError(`${address}: the node wants certificates`);
-        }
-        last = `${address}: ${message || code}`;
-        address = this.next(address);
+        throwIfPermanent(address, error);
+        const { code, message } = error as NodeJS.ErrnoException;
+        call.wasRetried ||= code !== "ECONNREFUSED";
+        this.lastError = `${address}: ${message || code}`;
+        address = this.failOver(address);
       }
-      await pause(Math.min(wait, Math.max(left, 0)));
-      wait = Math.min(wait * 2, PAUSE_LONGEST_MS);
+      await sleep(Math.max(0, Math.min(backoff, remaining())));
+      backoff = Math.min(backoff * 2, BACKOFF_MAX_MS);
     }
   }
 
-  /** An answer without end, in pieces, until it breaks off. */
-  async pieces(path: string, signal?: AbortSignal): Promise<http.IncomingMessage> {
-    const reply = await this.open(this.preferred, "GET", path, undefined, "application/json", SILENCE_MS, signal);
-    if (reply.statusCode !== 200) {
-      checked({ status: reply.statusCode ?? 0, headers: reply.headers, body: await whole(reply) });
-    }
-    return reply;
+  /** Whether the preferred node is certain not to turn a merged batch into an approval request. */
+  mayMerge(): boolean {
+    // Without an identity there are no approval requests, so a node of any release will do.
+    return (!this.usesTls && this.security.token === undefined) || this.acceptsMerged.get(this.preferred) !== undefined;
   }
 
-  /** Prefers another node from now on. */
-  stepToNext(): void {
-    this.preferred = this.next(this.preferred);
+  /** Makes one short attempt. The caller has checked `mayMerge` in the same tick. */
+  async sendMerged(request: Request, call: Call): Promise<Buffer> {
+    const ms = this.acceptsMerged.get(this.preferred) === "1" ? ATTEMPT_MS : MERGED_MS;
+    return checked(await this.exchange(this.preferred, { ...request, isMerged: true }, call, Math.min(ms, this.timeoutMs / 3)));
+  }
+
+  /** Streams a response as text. Throws unless the stream ends properly. */
+  async *stream(path: string, signal?: AbortSignal): AsyncGenerator<string> {
+    const address = this.preferred;
+    try {
+      const response = await this.open(address, { method: "GET", path }, new Call(signal), SILENCE_MS);
+      this.hasResponded = true;
+      if (response.statusCode !== 200) {
+        checked({ status: response.statusCode ?? 0, headers: response.headers, body: await readAll(response) });
+      }
+      yield* response.setEncoding("utf8");
+    } catch (error) {
+      if (!(error instanceof RequestError && RETRYABLE_STATUSES.includes(error.status))) {
+        throwIfPermanent(address, error);
+      }
+      this.failOver(address);
+      throw error;
+    }
+  }
+
+  /** How long to retry: `usualMs`, or less if no node has ever responded. */
+  retryMs(usualMs: number): number {
+    return this.hasResponded ? usualMs : Math.min(this.timeoutMs, FIRST_CONTACT_MS);
   }
 
   private next(address: string): string {
     return this.addresses[(this.addresses.indexOf(address) + 1) % this.addresses.length] ?? address;
   }
 
-  private async exchange(
-    address: string, method: string, path: string, body: Buffer | string | undefined, kind: string, ms: number,
-  ): Promise<Reply> {
-    const given = new AbortController();
-    const late = setTimeout(() => given.abort(), ms);
-    const doubt = setInterval(() => {
-      void this.hangs(address).then((hangs) => hangs && given.abort());
-    }, DOUBT_MS);
-    try {
-      const reply = await this.open(address, method, path, body, kind, ms, given.signal);
-      return { status: reply.statusCode ?? 0, headers: reply.headers, body: await whole(reply) };
-    } catch (error) {
-      throw given.signal.aborted ? new Error("no answer") : error;
-    } finally {
-      clearTimeout(late);
-      clearInterval(doubt);
+  private failOver(address: string): string {
+    this.acceptsMerged.delete(address);
+    if (this.preferred === address) {
+      this.preferred = this.next(address);
+    }
+    return this.next(address);
+  }
+
+  /** Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable from here. */
+  private async followHint(leader: string): Promise<void> {
+    if (leader !== this.preferred && performance.now() >= (this.nextProbe.get(leader) ?? 0)) {
+      this.nextProbe.set(leader, performance.now() + HINT_MS);
+      if (await this.responds(leader)) {
+        this.preferred = leader;
+      }
     }
   }
 
-  /** Whether a node says nothing at all while another one does. Where all are slow, asking again would only add to what they have to do. */
-  private async hangs(address: string): Promise<boolean> {
-    return this.addresses.length > 1 && !(await this.isThere(address)) && this.isThere(this.next(address));
+  private async exchange(address: string, request: Request, call: Call, ms: number): Promise<Response> {
+    const controller = new AbortController();
+    const attempt = new Call(controller.signal);
+    const abort = () => controller.abort();
+    const timeout = setTimeout(abort, ms);
+    const probe = setInterval(() => void this.hangs(address).then((hangs) => hangs && abort()), PROBE_MS);
+    call.signal?.addEventListener("abort", abort);
+    try {
+      const response = await this.open(address, request, attempt, ms);
+      const [{ headers }, body] = [response, await readAll(response)];
+      this.hasResponded = true;
+      this.acceptsMerged.set(address, headers["fen-accepts-merged"]);
+      call.wasRetried ||= attempt.wasRetried || "fen-retried" in headers;
+      if (typeof headers["fen-leader"] === "string") {
+        void this.followHint(headers["fen-leader"]);
+      }
+      return { status: response.statusCode ?? 0, headers, body };
+    } catch (error) {
+      call.wasRetried ||= attempt.wasRetried;
+      throw controller.signal.aborted ? new Error("timed out") : error;
+    } finally {
+      clearTimeout(timeout);
+      clearInterval(probe);
+      call.signal?.removeEventListener("abort", abort);
+    }
   }
 
-  private async isThere(address: string): Promise<boolean> {
+  /** Whether a node is silent while another one responds. If all nodes are slow, a retry would only add load. */
+  private async hangs(address: string): Promise<boolean> {
+    return this.addresses.length > 1 && !(await this.responds(address)) && this.responds(this.next(address));
+  }
+
+  private async responds(address: string): Promise<boolean> {
     try {
-      const signal = AbortSignal.timeout(DOUBT_MS);
-      (await this.open(address, "GET", "/v1/records/statuses", undefined, "application/json", DOUBT_MS, signal)).resume();
+      const call = new Call(AbortSignal.timeout(PROBE_MS));
+      const response = await this.open(address, { method: "GET", path: "/v1/records/statuses" }, call, PROBE_MS);
+      this.acceptsMerged.set(address, response.headers["fen-accepts-merged"]);
+      await readAll(response);
       return true;
     } catch {
       return false;
     }
   }
 
-  private open(
-    address: string, method: string, path: string, body: Buffer | string | undefined, kind: string, ms: number,
-    signal?: AbortSignal,
-  ): Promise<http.IncomingMessage> {
-    const colon = address.lastIndexOf(":");
+  private headers({ body, contentType = "application/json", isMerged }: Request, ms: number): http.OutgoingHttpHeaders {
     const { token } = this.security;
-    const headers: http.OutgoingHttpHeaders = { "content-type": kind, "fen-timeout-ms": Math.floor(ms), "fen-numbers": "text" };
-    if (token !== undefined) {
-      headers["authorization"] = `Bearer ${typeof token === "string" ? token : token()}`;
-    }
-    if (body !== undefined) {
-      headers["content-length"] = Buffer.byteLength(body);
-    }
+    return {
+      "content-type": contentType,
+      "fen-timeout-ms": Math.floor(ms),
+      "fen-numbers": "text",
+      ...(isMerged && { "fen-merged": "true" }),
+      ...(token !== undefined && { authorization: `Bearer ${typeof token === "string" ? token : token()}` }),
+      ...(body !== undefined && { "content-length": Buffer.byteLength(body) }),
+    };
+  }
+
+  private open(address: string, request: Request, call: Call, ms: number): Promise<http.IncomingMessage> {
+    const colon = address.lastIndexOf(":");
+    const [host, port] = [address.slice(0, colon).replace(/^\[|\]$/g, ""), address.slice(colon + 1)];
+    const [{ method, path }, { signal }] = [request, call];
     return new Promise((resolve, reject) => {
-      const host = address.slice(0, colon).replace(/^\[|\]$/g, "");
-      const options = { host, port: address.slice(colon + 1), method, path, headers, agent: this.agent, ...(signal && { signal }) };
-      const request = (this.isSecure ? https : http).request(options, (reply) => {
-        clearTimeout(connecting);
-        resolve(reply);
+      const options = { host, port, method, path, headers: this.headers(request, ms), agent: this.agent, ...(signal && { signal }) };
+      let hasResponse = false;
+      const outgoing = (this.usesTls ? https : http).request(options, (response) => {
+        hasResponse = true;
+        resolve(response);
       });
-      const connecting = setTimeout(() => {
-        if (request.socket?.connecting ?? true) {
-          request.destroy(new Error("no connection"));
+      // A request that waits for a free connection emits no error until it has one.
+      const abort = () => reject(new Error("aborted"));
+      signal?.addEventListener("abort", abort);
+      outgoing.once("close", () => signal?.removeEventListener("abort", abort));
+      outgoing.once("socket", (socket) => {
+        if (socket.connecting) {
+          const timer = setTimeout(() => outgoing.destroy(new Error("connection timed out")), CONNECT_MS);
+          socket.once(this.usesTls ? "secureConnect" : "connect", () => clearTimeout(timer)).once("close", () => clearTimeout(timer));
         }
-      }, CONNECT_MS);
-      request.setTimeout(ms, () => request.destroy(new Error("no answer")));
-      request.on("error", (error: NodeJS.ErrnoException) => {
-        clearTimeout(connecting);
-        // The node has closed a connection that nobody used for long; that says nothing of the node.
-        if (request.reusedSocket && error.code === "ECONNRESET") {
-          this.open(address, method, path, body, kind, ms, signal).then(resolve, reject);
+      });
+      outgoing.setTimeout(ms, () => outgoing.destroy(new Error("timed out")));
+      outgoing.on("error", (error: NodeJS.ErrnoException) => {
+        // A node closes idle connections, so a reset of a reused one is no reason to fail over. A merged request is never sent again:
+        // some of its calls may have been cancelled.
+        if (outgoing.reusedSocket && !request.isMerged && !hasResponse && error.code === "ECONNRESET") {
+          call.wasRetried = true;
+          this.open(address, request, call, ms).then(resolve, reject);
         } else {
           reject(error);
         }
       });
-      request.end(body);
+      outgoing.end(request.body);
     });
   }
 }
 
-function read(folder: string): https.AgentOptions {
+/** Parses a response body. */
+export function parseJson<T>(body: Buffer): T {
   try {
-    const own = existsSync(join(folder, "client.pem"));
+    return JSON.parse(body.toString()) as T;
+  } catch {
+    throw new FenError(`the response is not JSON, so it is not from a Fen node: ${body.toString().slice(0, 60)}`);
+  }
+}
+
+function throwIfPermanent(address: string, error: unknown): void {
+  if (error instanceof FenError) {
+    throw error;
+  }
+  const { code = "", message, rawPacket } = error as NodeJS.ErrnoException & { rawPacket?: Buffer };
+  if (TLS_ERROR_CODE.test(code)) {
+    throw new FenError(`${address}: TLS failed, check the certificates: ${message.trim()}`);
+  }
+  if (rawPacket?.[0] === TLS_ALERT) {
+    throw new FenError(`${address}: the node requires certificates`);
+  }
+}
+
+function readCertificates(directory: string): https.AgentOptions {
+  try {
+    const hasIdentity = existsSync(join(directory, "client.pem"));
     return {
-      ca: readFileSync(join(folder, "authority.pem")),
-      ...(own && { cert: readFileSync(join(folder, "client.pem")), key: readFileSync(join(folder, "client.key")) }),
+      ca: readFileSync(join(directory, "authority.pem")),
+      ...(hasIdentity && { cert: readFileSync(join(directory, "client.pem")), key: readFileSync(join(directory, "client.key")) }),
     };
   } catch (error) {
-    throw new FenError(`the certificates cannot be read: ${(error as Error).message}`);
+    throw new FenError(`cannot read the certificates: ${(error as Error).message}`);
   }
 }
 
-/** An answer in JSON. */
-export function json<T>(answer: Buffer): T {
-  try {
-    return JSON.parse(answer.toString()) as T;
-  } catch {
-    throw new FenError(`an answer is no JSON, so no node gave it: ${answer.toString().slice(0, 60)}`);
+async function readAll(response: http.IncomingMessage): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of response) {
+    chunks.push(chunk as Buffer);
   }
+  return Buffer.concat(chunks);
 }
 
-async function whole(reply: http.IncomingMessage): Promise<Buffer> {
-  const pieces: Buffer[] = [];
-  for await (const piece of reply) {
-    pieces.push(piece as Buffer);
-  }
-  return Buffer.concat(pieces);
-}
-
-function reasonOf(body: Buffer): { field: string; reason: string } {
+function errorDetails(body: Buffer): { field: string; reason: string } {
   try {
     const { field, reason } = (JSON.parse(body.toString()) as { error: { field: string; reason: string } }).error;
     return { field, reason };
   } catch {
-    return { field: "", reason: body.toString().slice(0, 200) || "it says nothing" };
+    return { field: "", reason: body.toString().slice(0, 200) || "empty response" };
   }
 }
 
-function checked(reply: Reply): Buffer {
-  if (reply.status === 200) {
-    return reply.body;
+function checked(response: Response): Buffer {
+  if (response.status === 200) {
+    return response.body;
   }
-  const { field, reason } = reasonOf(reply.body);
-  throw new RequestError(reply.status, field, reason);
+  const { field, reason } = errorDetails(response.body);
+  throw new RequestError(response.status, field, reason);
 }

@@ -1,4 +1,4 @@
-// The common suite for one library: suite.mjs ADDRESSES FIRST_ID. Says "ready" when somebody may kill a node, and "right" at the end.
+// End-to-end test, run by check.py: suite.mjs ADDRESSES FIRST_ID [cost]. Prints "ready" when a node may be killed, and "right" on success.
 import assert from "node:assert/strict";
 import { Client, Refused, RequestError, Unreachable, fromMinor, toMinor } from "../dist/index.js";
 
@@ -18,7 +18,7 @@ const paySingles = (end) => Promise.all(Array.from({ length: 32 }, async () => {
     (await fen.createTransfers([pay(next++)])).check();
   }
 }));
-// As in the suite for Python: check.py looks at the processor time.
+// The benchmark: check.py samples the CPU time after each printed line.
 if (process.argv[4] === "cost") {
   for (const end of [5_000, 10_000]) {
     await paySingles(end);
@@ -50,7 +50,7 @@ const changes = [];
 for await (const change of fen.feed({ follow: false, code })) changes.push(change);
 assert.equal(changes.filter(({ change }) => change === "transfer").length, SINGLE + BATCH);
 for await (const change of fen.feed({ position: changes[7].position, code })) {
-  assert.deepEqual(change, changes[8], "a feed goes on from a position");
+  assert.deepEqual(change, changes[8], "a feed resumes at a position");
   break;
 }
 const large = { ...pay(0), id: 2n ** 127n + first, amount: 2n ** 100n, code: 9, user_data_64: 2n ** 64n - 1n };

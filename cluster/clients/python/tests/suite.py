@@ -1,7 +1,7 @@
-"""The common suite for one library: suite.py ADDRESSES FIRST_ID. "ready": a node may be killed; "right": the end.
+"""End-to-end test, run by check.py: suite.py ADDRESSES FIRST_ID [cost].
 
-With `cost` behind them it pays 5,000 singles twice, then 10 batches twice, and says so each time, for check.py to look at its
-processor time.
+Prints "ready" when a node may be killed, and "right" on success. With `cost` it is a benchmark: it sends 5,000 single transfers
+twice, then 10 batches twice, and prints a line after each run, at which check.py samples the CPU time.
 """
 
 import asyncio
@@ -40,12 +40,12 @@ def main(addresses, first):
         assert {result.status for result in fen.create_transfers(batch)} == {"exists"}
         try:
             fen.create_transfers([pay(SINGLE + BATCH, to=first + 9)]).check()
-            raise AssertionError("a payee that is not there")
+            raise AssertionError("a transfer to a missing account was accepted")
         except Refused as refused:
             assert refused.status == "credit_account_not_found", refused
         try:
             fen.execute("create_transfers", events=[{"id": -1}])
-            raise AssertionError("no id")
+            raise AssertionError("a negative id was accepted")
         except RequestError as error:
             assert error.status == 400 and error.field == "events[0].id", error
         (account,) = fen.lookup_accounts([payee, first + 9])
@@ -55,34 +55,34 @@ def main(addresses, first):
         assert lines == SINGLE + BATCH, lines
         changes = list(fen.feed(follow=False, code=code))
         assert [change["change"] for change in changes].count("transfer") == SINGLE + BATCH, len(changes)
-        assert next(iter(fen.feed(changes[7]["position"], code=code))) == changes[8], "a feed goes on from a position"
+        assert next(iter(fen.feed(changes[7]["position"], code=code))) == changes[8], "a feed resumes at a position"
         large = Transfer(id=2**127 + first, debit_account_id=payer, credit_account_id=payee, amount=2**100, ledger=156, code=9)
         large.user_data_64 = 2**64 - 1
         fen.create_transfers([large]).check()
         (found,) = fen.lookup_transfers([large.id])
         assert (found.amount, found.user_data_64) == (2**100, 2**64 - 1), found
     with Client(addresses) as fen, first_handshake_cut():
-        assert len(fen.lookup_accounts([payee])) == 1, "a node with too much to do has refused no certificate"
+        assert len(fen.lookup_accounts([payee])) == 1, "a closed handshake is retried"
     try:
         Client("127.0.0.1:1").lookup_accounts([1])
-        raise AssertionError("nobody is there")
+        raise AssertionError("a closed port responded")
     except Unreachable:
         print("right", flush=True)
 
 
 def first_handshake_cut():
-    connect, faults = http.client.HTTPConnection.connect, [ssl.SSLEOFError()]
+    connect, errors = http.client.HTTPConnection.connect, [ssl.SSLEOFError()]
 
     def cut_once(connection):
-        if faults:
-            raise faults.pop()
+        if errors:
+            raise errors.pop()
         connect(connection)
 
     return patch.object(http.client.HTTPConnection, "connect", cut_once)
 
 
 async def pay_awaited(addresses, pay, numbers):
-    """One by one, 32 under way."""
+    """Single transfers, 32 in flight."""
     async with AsyncClient(addresses) as fen:
 
         async def pay_some(some):

@@ -1,4 +1,4 @@
-"""Client of Fen, a core-banking ledger.
+"""Client for Fen, a core-banking ledger.
 
     from fen_client import Account, Client, Transfer, new_id
 
@@ -7,12 +7,12 @@
         salary = Transfer(id=new_id(), debit_account_id=1, credit_account_id=1001, amount=25000, ledger=156, code=10)
         fen.create_transfers([salary]).check()
 
-Amounts are whole numbers in minor units; `to_minor` and `from_minor` turn decimals into them and back, exactly.
+Amounts are integers in minor units. `to_minor` and `from_minor` convert from and to decimals exactly.
 """
 
 from .aio import AsyncClient
 from .client import Client
-from .errors import FenError, Refused, RequestError, Unreachable
+from .errors import FenError, Incomplete, Refused, RequestError, Unreachable
 from .ids import new_id
 from .money import from_minor, to_minor
 from .records import Account, AccountFlags, Result, Results, Transfer, TransferFlags
@@ -23,6 +23,7 @@ __all__ = [
     "AsyncClient",
     "Client",
     "FenError",
+    "Incomplete",
     "Refused",
     "RequestError",
     "Result",

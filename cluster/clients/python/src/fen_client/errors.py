@@ -1,38 +1,54 @@
-"""What can go wrong, as exceptions."""
+"""The exceptions of this package."""
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .records import Results
+
 
 class FenError(Exception):
-    """Any of these."""
+    """The base class of all errors that a call can raise. Invalid arguments raise `ValueError` or `TypeError` instead."""
 
 
 class Unreachable(FenError):
-    """No node answered in time. What was sent may have been done: send it again under the same ids, which does nothing twice."""
+    """No node responded in time. The request may have been applied; it is safe to send it again with the same ids."""
 
 
 class RequestError(FenError):
-    """The request as a whole was refused, and nothing of it was done."""
+    """The request was rejected as a whole."""
 
     def __init__(self, status: int, field: str, reason: str) -> None:
         super().__init__(f"{field}: {reason}" if field else reason)
         self.status = status
-        """The HTTP status: 400 for a mistake in the request, 401 and 403 for what the caller may not do, 507 for a full disk."""
+        """The HTTP status: 400 for an invalid request, 401 or 403 for missing permission, 507 for a full disk."""
         self.field = field
-        """Where the mistake is, such as `events[0].amount`; empty where it is the whole."""
+        """The path of the invalid field, such as `events[0].amount`; empty if the error is not about one field."""
         self.reason = reason
 
 
+class Incomplete(FenError):
+    """A long list was split into several requests, and one was rejected after earlier ones had been applied."""
+
+    def __init__(self, results: Results, error: RequestError) -> None:
+        super().__init__(f"the first {len(results)} events were processed, then a request was rejected: {error}")
+        self.results = results
+        """The results of the events before the rejected request."""
+        self.error = error
+        """The rejection."""
+
+
 class Refused(FenError):
-    """The books refused events; `refusals` has the place of each in its batch, and its status."""
+    """The ledger rejected events. `refusals` has the index and the status of each."""
 
     def __init__(self, refusals: list[tuple[int, str]]) -> None:
-        first = ", ".join(f"event {place}: {status}" for place, status in refusals[:3])
+        first = ", ".join(f"event {index}: {status}" for index, status in refusals[:3])
         more = f" and {len(refusals) - 3} more" if len(refusals) > 3 else ""
         super().__init__(first + more)
         self.refusals = refusals
 
     @property
     def status(self) -> str:
-        """The status of the first one."""
+        """The status of the first rejected event."""
         return self.refusals[0][1]

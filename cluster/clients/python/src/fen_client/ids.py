@@ -1,4 +1,4 @@
-"""Ids of 128 bits that rise with time, which the ledger's indexes like best."""
+"""Time-ordered 128-bit ids, which keep the ledger's indexes compact."""
 
 from __future__ import annotations
 
@@ -6,14 +6,23 @@ import secrets
 import threading
 import time
 
-_lock = threading.Lock()
-_last = 0
+from .process import PerProcess
+
+
+class _Sequence:
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self.last = 0
+
+
+# A forked child that continued its parent's sequence would generate the same ids as its siblings.
+_sequence = PerProcess(_Sequence)
 
 
 def new_id() -> int:
-    """A number that nobody else draws: 48 bits of milliseconds, then 80 random bits. Within a millisecond it rises by one."""
-    global _last
+    """A unique id: 48 bits of milliseconds, then 80 random bits. Ids generated within one millisecond are consecutive."""
     fresh = (time.time_ns() // 1_000_000) << 80 | secrets.randbits(80)
-    with _lock:
-        _last = fresh if fresh >> 80 > _last >> 80 else _last + 1
-        return _last
+    sequence = _sequence.get()
+    with sequence.lock:
+        sequence.last = fresh if fresh >> 80 > sequence.last >> 80 else sequence.last + 1
+        return sequence.last

@@ -1,4 +1,4 @@
-"""Accounts and transfers, and their packed form of 128 bytes."""
+"""Accounts and transfers, and their packed 128-byte records."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .errors import Refused
 RECORD_BYTES = 128
 RESULT_BYTES = 16
 BATCH_MAX = 8189
-"""Events of one call, at most; longer lists travel in several."""
+"""The maximum number of events in one request. Longer lists are split between linked chains."""
 
 _RECORD = struct.Struct("<12QQIIIHHQ")
 _pack_record = _RECORD.pack
@@ -23,7 +23,7 @@ _DONE = ("created", "exists")
 
 
 class AccountFlags(IntFlag):
-    """What an account is and may do."""
+    """The options of an account."""
 
     NONE = 0
     LINKED = 1 << 0
@@ -35,7 +35,7 @@ class AccountFlags(IntFlag):
 
 
 class TransferFlags(IntFlag):
-    """What a transfer is and does."""
+    """The options of a transfer."""
 
     NONE = 0
     LINKED = 1 << 0
@@ -57,7 +57,7 @@ class Account:
     ledger: int = 0
     """Currency or asset, such as 156 for yuan."""
     code: int = 0
-    """Kind of account, in the bank's own chart."""
+    """The account type in the bank's chart of accounts."""
     flags: AccountFlags = AccountFlags.NONE
     user_data_128: int = 0
     user_data_64: int = 0
@@ -67,10 +67,10 @@ class Account:
     credits_pending: int = 0
     credits_posted: int = 0
     timestamp: int = 0
-    """When it was opened, in nanoseconds since 1970."""
+    """Creation time in nanoseconds since 1970."""
 
     def pack(self) -> bytes:
-        """As the ledger has it."""
+        """The packed record."""
         return _pack(
             (
                 self.id,
@@ -85,7 +85,7 @@ class Account:
 
     @classmethod
     def of(cls, answer: dict[str, Any]) -> Account:
-        """As an answer tells it."""
+        """Reads an account from a JSON response."""
         return cls(**_fields(answer, AccountFlags))
 
 
@@ -99,23 +99,25 @@ class Transfer:
     amount: int = 0
     ledger: int = 0
     code: int = 0
-    """The reason, in the bank's own list."""
+    """The transfer type, defined by the bank."""
     flags: TransferFlags = TransferFlags.NONE
     pending_id: int = 0
-    """The pending transfer that a post or a void ends."""
+    """The pending transfer to post or void."""
     timeout: int = 0
-    """Seconds for which a pending transfer holds the money; zero is for ever."""
+    """Seconds until a pending transfer expires; zero means never."""
     user_data_128: int = 0
     user_data_64: int = 0
     user_data_32: int = 0
     timestamp: int = 0
-    """When it was posted, in nanoseconds since 1970."""
+    """Posting time in nanoseconds since 1970."""
 
     def pack(self) -> bytes:
-        """As the ledger has it."""
-        # Written out, for a batch has thousands: a call more for each would cost a third.
+        """The packed record."""
+        # Inlined: an extra function call per transfer makes packing a third slower.
         id_, debit, credit, amount = self.id, self.debit_account_id, self.credit_account_id, self.amount
         pending, reference = self.pending_id, self.user_data_128
+        if bool in (type(id_), type(debit), type(credit), type(amount), type(self.flags)) or type(self.flags) is AccountFlags:
+            raise _wrong_type(id_)
         try:
             return _pack_record(
                 id_ & _LOW,
@@ -143,19 +145,19 @@ class Transfer:
 
     @classmethod
     def of(cls, answer: dict[str, Any]) -> Transfer:
-        """As an answer tells it."""
+        """Reads a transfer from a JSON response."""
         return cls(**_fields(answer, TransferFlags))
 
 
 class Result(NamedTuple):
-    """What became of one event."""
+    """The result of one event."""
 
     timestamp: int
     status: str
 
     @property
     def is_done(self) -> bool:
-        """Whether it is in the books: by this call, or by an earlier one with the same id."""
+        """Whether the event is in the ledger, through this call or an earlier one with the same id."""
         return self.status in _DONE
 
 
@@ -163,8 +165,8 @@ class Results(list[Result]):
     """One result for each event, in order."""
 
     def check(self) -> Results:
-        """Raises `Refused` unless each event is in the books."""
-        refusals = [(place, result.status) for place, result in enumerate(self) if result.status not in _DONE]
+        """Raises `Refused` unless every event is in the ledger."""
+        refusals = [(index, result.status) for index, result in enumerate(self) if result.status not in _DONE]
         if refusals:
             raise Refused(refusals)
         return self
@@ -172,6 +174,8 @@ class Results(list[Result]):
 
 def _pack(wide: tuple[int, ...], rest: tuple[int, ...]) -> bytes:
     id_, second, third, fourth, fifth, sixth = wide
+    if type(id_) is bool or type(rest[-2]) in (bool, TransferFlags):
+        raise _wrong_type(id_)
     try:
         return _RECORD.pack(
             id_ & _LOW,
@@ -193,23 +197,34 @@ def _pack(wide: tuple[int, ...], rest: tuple[int, ...]) -> bytes:
 
 
 def _unpackable(id_: int) -> ValueError:
-    return ValueError(f"the event {id_} has a number that is negative or too large")
+    return ValueError(f"event {id_} has a field that is negative, too large or not an integer")
 
 
-def _fields(answer: dict[str, Any], flags: Callable[[int], IntFlag]) -> dict[str, Any]:
-    names = answer["flags"]
-    fields = {name: int(value) for name, value in answer.items() if name != "flags"}
+def _wrong_type(id_: int) -> TypeError:
+    return TypeError(f"event {id_} has a bool as an id, an amount or flags, or the flags of the other kind of event")
+
+
+def _fields(record: dict[str, Any], flags: Callable[[int], IntFlag]) -> dict[str, Any]:
+    names = record["flags"]
+    fields = {name: int(value) for name, value in record.items() if name != "flags"}
     fields["flags"] = flags(sum(type(flags(0))[name.upper()] for name in names))
     return fields
 
 
 def pack_all(events: Iterable[Account | Transfer]) -> bytes:
-    """A batch."""
+    """Packs a batch."""
     return b"".join([event.pack() for event in events])
 
 
+def pack_only(kind: type[Account] | type[Transfer], events: Iterable[Account | Transfer]) -> bytes:
+    """Packs a batch of one kind. Both kinds have the same size, so the ledger would read one as the other."""
+    listed = list(events)
+    other = Transfer if kind is Account else Account
+    if any(issubclass(found, other) for found in set(map(type, listed))):
+        raise TypeError(f"expected {kind.__name__}, got {other.__name__}")
+    return pack_all(listed)
+
+
 def unpack_results(packed: bytes, names: dict[int, str]) -> list[Result]:
-    """Results by the names of their statuses."""
-    return [
-        Result(timestamp, names.get(number) or f"status_{number}") for timestamp, number in _RESULT.iter_unpack(packed)
-    ]
+    """Unpacks results; `names` maps status numbers to names."""
+    return [Result(timestamp, names.get(number) or f"status_{number}") for timestamp, number in _RESULT.iter_unpack(packed)]

@@ -1,42 +1,76 @@
-"""Calls to a cluster over HTTP: finds a node that answers, stays with the leader, asks again until there is an answer.
+"""HTTP requests to a cluster: failover between nodes, leader hints, and retries until the timeout.
 
-Asking again is safe, for each event bears an id: what was done the first time answers `exists`.
+Retries are safe because each event's id is an idempotency key: an event that was already applied returns `exists`.
 """
 
 from __future__ import annotations
 
 import http.client
 import json
-import queue
+import math
+import os
 import selectors
 import ssl
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from .errors import FenError, RequestError, Unreachable
+from .process import PerProcess
 
 ATTEMPT_SECONDS = 12.0
-"""A node that has not answered by then is given up: longer than a node takes to give up by itself."""
+"""The timeout of one attempt. It exceeds a node's own default timeout."""
+MERGED_SECONDS = 2.0
+"""The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout."""
 CONNECT_SECONDS = 2.0
-DOUBT_SECONDS = 2.0
-"""A node that is silent for so long is asked something else: one with much to do says so, one that hangs is given up."""
+PROBE_SECONDS = 2.0
+"""A node that has not responded for this long is probed, to tell a busy node from a hung one."""
+HINT_SECONDS = 5.0
+"""The interval between two probes of a node that `Fen-Leader` names."""
 SILENCE_SECONDS = 8.0
-"""A feed shows a sign of life every two seconds; without one for so long its node is given up."""
+"""The read timeout of a feed, which sends a heartbeat every two seconds."""
 FIRST_CONTACT_SECONDS = 5.0
-"""Where no node has ever answered, a wrong address or certificate is likelier than a cluster without a leader."""
-PAUSE_FIRST = 0.005
-PAUSE_LONGEST = 0.2
-BROKEN_OFF = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
-"""How a refused certificate may look, but also a node that ends or has too much to do."""
+"""The timeout until a node has responded once. Before that, a wrong address or certificate is the likely cause."""
+BACKOFF_FIRST_SECONDS = 0.005
+BACKOFF_MAX_SECONDS = 0.2
+RETRYABLE_STATUSES = (429, 500, 502, 503, 504)
+"""A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown."""
+NETWORK_ERRORS = (OSError, http.client.HTTPException)
+TLS_CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
+"""The peer closed the connection. It may have rejected the certificate, or it may be stopping or overloaded."""
 
 Token = str | Callable[[], str]
 
 
+class Request(NamedTuple):
+    """An HTTP request."""
+
+    method: str
+    path: str
+    body: bytes | None = None
+    content_type: str = "application/json"
+    is_merged: bool = False
+
+
+@dataclass(slots=True)
+class Call:
+    """The state of one call across its attempts."""
+
+    started: float = field(default_factory=time.monotonic)
+    timeout: float = math.inf
+    """Applies if it is shorter than the client's timeout."""
+    is_cancelled: bool = False
+    """No attempt starts once this is set."""
+    was_retried: bool = False
+    """Whether an earlier attempt, by the client or by the node, may have applied the request."""
+
+
 class Transport:
-    """See the module. Threads may share it; each call under way has a connection of its own."""
+    """Thread-safe and fork-safe. Each request in flight has its own connection."""
 
     def __init__(
         self,
@@ -48,87 +82,129 @@ class Transport:
         listed = addresses.split(",") if isinstance(addresses, str) else addresses
         self._addresses = [address.strip() for address in listed if address.strip()]
         if not self._addresses:
-            raise ValueError("name a node's client address, as host:port")
-        self._security = None if certificates is None else _security(Path(certificates))
+            raise ValueError("at least one node address is required, as host:port")
+        self._tls = None if certificates is None else _tls_context(Path(certificates))
         self._token = token
         self._timeout = timeout
         self._preferred = self._addresses[0]
-        self._idle: dict[str, queue.LifoQueue[http.client.HTTPConnection]] = {}
-        self._has_answered = False
-        self._lock = threading.Lock()
+        self._idle: PerProcess[dict[str, deque[http.client.HTTPConnection]]] = PerProcess(dict)
+        self._accepts_merged: dict[str, str | None] = {}
+        """Each node's last `Fen-Accepts-Merged`, which is the number of shards."""
+        self._next_probe: dict[str, float] = {}
+        self._has_responded = False
+        self._last_error = "no request was sent"
 
     def close(self) -> None:
-        """Closes connections that nobody uses."""
-        with self._lock:
-            idle, self._idle = self._idle, {}
-        for connections in idle.values():
-            while not connections.empty():
-                connections.get_nowait().close()
+        """Closes idle connections."""
+        for address in list(self._idle.get()):
+            while connection := self._take_idle(address):
+                connection.close()
 
-    def call(self, method: str, path: str, body: bytes | None = None, kind: str = "application/json") -> bytes:
-        """One call, asked again until a node answers it."""
-        began, pause, last = time.monotonic(), PAUSE_FIRST, "no node was asked"
-        address = self._preferred
+    def send(self, request: Request, call: Call | None = None) -> bytes:
+        """Returns the response body, retrying until the timeout."""
+        call = call or Call()
+        address, backoff = self._preferred, BACKOFF_FIRST_SECONDS
         while True:
-            patience = self._timeout if self._has_answered else min(self._timeout, FIRST_CONTACT_SECONDS)
-            left = began + patience - time.monotonic()
-            if left <= 0:
-                raise Unreachable(f"no answer within {patience:g} s; {last}")
+            timeout = min(call.timeout, self.retry_seconds(self._timeout))
+            deadline = call.started + timeout
+            if time.monotonic() >= deadline:
+                raise Unreachable(f"no response within {timeout:g} s; {self._last_error}")
             try:
-                response, answer = self._exchange(address, method, path, body, kind, min(left, ATTEMPT_SECONDS))
-            except (OSError, http.client.HTTPException) as error:
-                if reason := self._refusal(error):
-                    raise FenError(f"{address}: {reason}") from error
-                last = f"{address}: {error or type(error).__name__}"
-                if isinstance(error, BROKEN_OFF) and not self._has_answered:
-                    last = f"{address}: it ended the connection: does it take the certificate in client.pem?"
-                address = self._next(address)
+                response, body = self._exchange(address, request, call, min(deadline, time.monotonic() + ATTEMPT_SECONDS))
+            except NETWORK_ERRORS as error:
+                _raise_if_permanent(address, error)
+                self._last_error = f"{address}: {str(error) or type(error).__name__}"
+                if isinstance(error, TLS_CLOSED) and not self._has_responded:
+                    self._last_error = f"{address} closed the connection: does it accept the certificate in client.pem?"
+                address = self._fail_over(address)
             else:
-                self._has_answered = True
-                if response.status not in (429, 503):
-                    self._preferred = response.headers.get("Fen-Leader") or address
-                    return _checked(response, answer)
-                last = f"{address}: {_reason(answer)[1]}"
-                pause = max(pause, int(response.headers.get("Fen-Retry-Ms") or 0) / 1000)
-                if response.status == 503:
-                    address = self._next(address)
-            time.sleep(min(pause, max(left, 0)))
-            pause = min(pause * 2, PAUSE_LONGEST)
+                if response.status not in RETRYABLE_STATUSES:
+                    return _checked(response, body)
+                call.was_retried = True
+                self._last_error = f"{address}: {_error_details(body)[1]}"
+                backoff = max(backoff, int(response.headers.get("Fen-Retry-Ms") or 0) / 1000)
+                if response.status != 429:
+                    address = self._fail_over(address)
+            time.sleep(max(0.0, min(backoff, deadline - time.monotonic())))
+            backoff = min(backoff * 2, BACKOFF_MAX_SECONDS)
 
-    def lines(self, path: str) -> Iterator[dict[str, Any] | None]:
-        """An answer without end, line by line, until it breaks off; `None` when it begins."""
-        connection = self._connect(self._preferred, ATTEMPT_SECONDS)
+    def may_merge(self) -> bool:
+        """Whether the preferred node is certain not to turn a merged batch into an approval request."""
+        return self._may_merge_at(self._preferred)
+
+    def send_merged(self, request: Request, call: Call) -> bytes:
+        """Makes one short attempt."""
+        address = self._preferred
+        if not self._may_merge_at(address):
+            raise FenError(f"{address} does not accept merged batches")
+        seconds = ATTEMPT_SECONDS if self._accepts_merged.get(address) == "1" else MERGED_SECONDS
+        deadline = time.monotonic() + min(seconds, self._timeout / 3)
+        return _checked(*self._exchange(address, request._replace(is_merged=True), call, deadline))
+
+    def lines(self, path: str) -> Iterator[bytes]:
+        """Streams the lines of a response; a heartbeat is an empty line. A truncated stream raises a network error."""
+        address, process = self._preferred, os.getpid()
+        connection = self._connection(address, CONNECT_SECONDS)
         try:
-            if connection.sock is not None:
-                connection.sock.settimeout(SILENCE_SECONDS)
+            connection.connect()
+            connection.sock.settimeout(SILENCE_SECONDS)
             connection.request("GET", path, headers=self._headers())
             response = connection.getresponse()
+            self._has_responded = True
             if response.status != 200:
                 _checked(response, response.read())
-            yield None
-            for line in response:
-                if line.strip():
-                    yield json.loads(line)
+            rest = b""
+            # Iterating over the response would report a truncated body as its end; `read1` raises.
+            while chunk := response.read1(1 << 16):
+                *complete, rest = (rest + chunk).split(b"\n")
+                rest = rest.lstrip()
+                for line in complete or [b""]:
+                    yield line.strip()
+                if os.getpid() != process:
+                    raise ConnectionError("the connection belongs to the parent process")
+            if rest or response.length:
+                raise http.client.IncompleteRead(rest)
+        except NETWORK_ERRORS as error:
+            _raise_if_permanent(address, error)
+            self._fail_over(address)
+            raise
+        except RequestError as error:
+            if error.status in RETRYABLE_STATUSES:
+                self._fail_over(address)
+            raise
         finally:
             connection.close()
 
-    def step_to_next(self) -> None:
-        """Prefers another node from now on."""
-        self._preferred = self._next(self._preferred)
+    def retry_seconds(self, usual: float) -> float:
+        """How long to retry: `usual`, or less if no node has ever responded."""
+        return usual if self._has_responded else min(self._timeout, FIRST_CONTACT_SECONDS)
 
-    def _refusal(self, error: Exception) -> str | None:
-        """Why asking again would not help, where that is so."""
-        if isinstance(error, BROKEN_OFF):
-            return None
-        if isinstance(error, ssl.SSLError):
-            return f"the certificates do not fit: {error}"
-        if isinstance(error, http.client.BadStatusLine) and str(error).startswith("\x15"):
-            return "the node wants certificates"
-        return None
+    def _may_merge_at(self, address: str) -> bool:
+        # Without an identity there are no approval requests, so a node of any release will do.
+        return (self._tls is None and self._token is None) or bool(self._accepts_merged.get(address))
 
     def _next(self, address: str) -> str:
-        place = self._addresses.index(address) if address in self._addresses else -1
-        return self._addresses[(place + 1) % len(self._addresses)]
+        index = self._addresses.index(address) if address in self._addresses else -1
+        return self._addresses[(index + 1) % len(self._addresses)]
+
+    def _fail_over(self, address: str) -> str:
+        self._accepts_merged.pop(address, None)
+        following = self._next(address)
+        if self._preferred == address:
+            self._preferred = following
+        return following
+
+    def _follow_hint(self, leader: str) -> None:
+        """Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable."""
+        if leader == self._preferred or time.monotonic() < self._next_probe.get(leader, 0.0):
+            return
+        self._next_probe[leader] = time.monotonic() + HINT_SECONDS
+
+        def probe() -> None:
+            if self._responds(leader, time.monotonic() + PROBE_SECONDS):
+                self._preferred = leader
+
+        threading.Thread(target=probe, name="fen-client-probe", daemon=True).start()
 
     def _headers(self) -> dict[str, str]:
         if self._token is None:
@@ -136,98 +212,142 @@ class Transport:
         token = self._token() if callable(self._token) else self._token
         return {"Authorization": f"Bearer {token}"}
 
-    def _connect(self, address: str, seconds: float) -> http.client.HTTPConnection:
+    def _connection(self, address: str, seconds: float) -> http.client.HTTPConnection:
         host, _, port = address.rpartition(":")
-        host = host.strip("[]")
-        connection: http.client.HTTPConnection
-        if self._security is None:
-            connection = http.client.HTTPConnection(host, int(port), timeout=min(seconds, CONNECT_SECONDS))
-        else:
-            connection = http.client.HTTPSConnection(
-                host, int(port), timeout=min(seconds, CONNECT_SECONDS), context=self._security
-            )
-        connection.connect()
-        return connection
+        if self._tls is None:
+            return http.client.HTTPConnection(host.strip("[]"), int(port), timeout=seconds)
+        return http.client.HTTPSConnection(host.strip("[]"), int(port), timeout=seconds, context=self._tls)
 
-    def _exchange(
-        self, address: str, method: str, path: str, body: bytes | None, kind: str, seconds: float
-    ) -> tuple[http.client.HTTPResponse, bytes]:
-        with self._lock:
-            idle = self._idle.setdefault(address, queue.LifoQueue())
+    def _take_idle(self, address: str) -> http.client.HTTPConnection | None:
         try:
-            connection, is_fresh = idle.get_nowait(), False
-        except queue.Empty:
-            connection, is_fresh = self._connect(address, seconds), True
-        headers = {**self._headers(), "Content-Type": kind, "Fen-Timeout-Ms": str(int(seconds * 1000))}
-        try:
-            if connection.sock is not None:
-                connection.sock.settimeout(seconds)
-            connection.request(method, path, body, headers)
-            self._wait_for_word(connection, address, seconds)
-            response = connection.getresponse()
-            answer = response.read()
-        except (OSError, http.client.HTTPException) as error:
-            connection.close()
-            if is_fresh or isinstance(error, TimeoutError):
+            return self._idle.get()[address].pop()
+        except LookupError:
+            return None
+
+    def _exchange(self, address: str, request: Request, call: Call, deadline: float) -> tuple[http.client.HTTPResponse, bytes]:
+        while True:
+            idle = self._take_idle(address)
+            if idle is not None and request.is_merged and _is_readable(idle, 0):
+                # The node has closed it.
+                idle.close()
+                continue
+            connection = idle or self._connection(address, min(_remaining(deadline), CONNECT_SECONDS))
+            try:
+                if idle is None:
+                    connection.connect()
+                response, body = self._round_trip(connection, address, request, call, deadline)
+                break
+            except NETWORK_ERRORS as error:
+                connection.close()
+                # A node closes idle connections, so a failure on a reused one is no reason to fail over. A merged request is
+                # never sent again: some of its calls may have been cancelled.
+                if idle is None or request.is_merged or isinstance(error, TimeoutError):
+                    raise
+            except BaseException:
+                connection.close()
                 raise
-            # The node has closed a connection that nobody used for long; that says nothing of the node.
-            return self._exchange(address, method, path, body, kind, seconds)
-        except BaseException:
-            connection.close()
-            raise
         if response.will_close:
             connection.close()
         else:
-            idle.put(connection)
-        return response, answer
+            self._idle.get().setdefault(address, deque()).append(connection)
+        self._has_responded = True
+        self._accepts_merged[address] = response.headers.get("Fen-Accepts-Merged")
+        call.was_retried |= "Fen-Retried" in response.headers
+        if leader := response.headers.get("Fen-Leader"):
+            self._follow_hint(leader)
+        return response, body
 
-    def _wait_for_word(self, connection: http.client.HTTPConnection, address: str, seconds: float) -> None:
-        """Waits for the beginning of an answer, for as long as the node is there."""
-        if connection.sock is None or len(self._addresses) < 2:
-            return
-        until = time.monotonic() + seconds
-        with selectors.DefaultSelector() as selector:
-            selector.register(connection.sock, selectors.EVENT_READ)
-            while not selector.select(max(0.0, min(DOUBT_SECONDS, until - time.monotonic()))):
-                if time.monotonic() >= until:
-                    raise TimeoutError("no answer")
-                # Where all are slow they have much to do, and asking again would only add to it.
-                if not self._is_there(address) and self._is_there(self._next(address)):
-                    raise TimeoutError("it hangs")
-
-    def _is_there(self, address: str) -> bool:
-        """Whether a node says anything at all."""
+    def _round_trip(
+        self, connection: http.client.HTTPConnection, address: str, request: Request, call: Call, deadline: float
+    ) -> tuple[http.client.HTTPResponse, bytes]:
+        seconds = _remaining(deadline)
+        headers = {**self._headers(), "Content-Type": request.content_type, "Fen-Timeout-Ms": str(int(seconds * 1000))}
+        if request.is_merged:
+            headers["Fen-Merged"] = "true"
+        if call.is_cancelled:
+            raise FenError("the call was cancelled")
+        connection.sock.settimeout(seconds)
         try:
-            connection = self._connect(address, DOUBT_SECONDS)
+            connection.request(request.method, request.path, request.body, headers)
+            self._await_response(connection, address, deadline)
+            response = connection.getresponse()
+            return response, response.read()
+        except NETWORK_ERRORS:
+            call.was_retried = True
+            raise
+
+    def _await_response(self, connection: http.client.HTTPConnection, address: str, deadline: float) -> None:
+        """Waits for the first byte of a response. Gives up early if the node hangs while another one responds."""
+        if len(self._addresses) < 2:
+            return
+        while not _is_readable(connection, min(PROBE_SECONDS, _remaining(deadline))):
+            # If all nodes are slow, a retry would only add load.
+            if not self._responds(address, deadline) and self._responds(self._next(address), deadline):
+                raise TimeoutError("the node hangs")
+
+    def _responds(self, address: str, deadline: float) -> bool:
+        try:
+            connection = self._connection(address, min(PROBE_SECONDS, _remaining(deadline)))
             try:
                 connection.request("GET", "/v1/records/statuses", headers=self._headers())
-                connection.getresponse()
+                self._accepts_merged[address] = connection.getresponse().headers.get("Fen-Accepts-Merged")
             finally:
                 connection.close()
-        except (OSError, http.client.HTTPException):
+        except (OSError, ValueError, http.client.HTTPException):
             return False
         return True
 
 
-def _security(folder: Path) -> ssl.SSLContext:
+def parse_json(body: bytes) -> Any:
+    """Parses a response body."""
+    try:
+        return json.loads(body)
+    except ValueError as error:
+        raise FenError(f"the response is not JSON, so it is not from a Fen node: {body[:60]!r}") from error
+
+
+def _is_readable(connection: http.client.HTTPConnection, seconds: float) -> bool:
+    with selectors.DefaultSelector() as selector:
+        selector.register(connection.sock, selectors.EVENT_READ)
+        return bool(selector.select(seconds))
+
+
+def _remaining(deadline: float) -> float:
+    seconds = deadline - time.monotonic()
+    if seconds <= 0:
+        raise TimeoutError("timed out")
+    return seconds
+
+
+def _raise_if_permanent(address: str, error: Exception) -> None:
+    """Raises `FenError` for a TLS configuration error, which no retry can fix."""
+    is_closed = isinstance(error, TLS_CLOSED) or getattr(error, "reason", None) == "UNEXPECTED_EOF_WHILE_READING"
+    if isinstance(error, ssl.SSLError) and not is_closed:
+        raise FenError(f"{address}: TLS failed, check the certificates: {error}") from error
+    # 0x15 is the first byte of a TLS alert record.
+    if isinstance(error, http.client.BadStatusLine) and error.args[0].startswith("\x15"):
+        raise FenError(f"{address}: the node requires certificates") from error
+
+
+def _tls_context(folder: Path) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(cafile=str(folder / "authority.pem"))
         if (folder / "client.pem").exists():
             context.load_cert_chain(folder / "client.pem", folder / "client.key")
     except OSError as error:
-        raise FenError(f"{folder}: the certificates cannot be read: {error}") from error
+        raise FenError(f"{folder}: cannot read the certificates: {error}") from error
     return context
 
 
-def _reason(answer: bytes) -> tuple[str, str]:
+def _error_details(body: bytes) -> tuple[str, str]:
     try:
-        error = json.loads(answer)["error"]
+        error = json.loads(body)["error"]
         return str(error["field"]), str(error["reason"])
     except (ValueError, KeyError, TypeError):
-        return "", answer.decode(errors="replace")[:200] or "it says nothing"
+        return "", body.decode(errors="replace")[:200] or "empty response"
 
 
-def _checked(response: http.client.HTTPResponse, answer: bytes) -> bytes:
+def _checked(response: http.client.HTTPResponse, body: bytes) -> bytes:
     if response.status == 200:
-        return answer
-    raise RequestError(response.status, *_reason(answer))
+        return body
+    raise RequestError(response.status, *_error_details(body))

@@ -17,7 +17,7 @@ import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 
-/** Certificates in PEM, as {@code fen cluster issue} writes them. */
+/** Reads certificates in PEM, as {@code fen cluster issue} writes them. */
 final class Certificates {
     private Certificates() {}
 
@@ -30,20 +30,20 @@ final class Certificates {
             }
             TrustManagerFactory trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
             trust.init(trusted);
-            KeyManagerFactory own = null;
+            KeyManagerFactory identity = null;
             if (Files.exists(folder.resolve("client.pem"))) {
                 KeyStore keys = KeyStore.getInstance("PKCS12");
                 keys.load(null, null);
                 Certificate[] chain = certificates(folder.resolve("client.pem")).toArray(new Certificate[0]);
                 keys.setKeyEntry("client", key(folder.resolve("client.key"), chain[0]), new char[0], chain);
-                own = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
-                own.init(keys, new char[0]);
+                identity = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
+                identity.init(keys, new char[0]);
             }
             SSLContext context = SSLContext.getInstance("TLS");
-            context.init(own == null ? null : own.getKeyManagers(), trust.getTrustManagers(), null);
+            context.init(identity == null ? null : identity.getKeyManagers(), trust.getTrustManagers(), null);
             return context;
-        } catch (IOException | GeneralSecurityException fault) {
-            throw new FenException(folder + ": the certificates cannot be read: " + fault.getMessage(), fault);
+        } catch (IOException | GeneralSecurityException error) {
+            throw new FenException(folder + ": cannot read the certificates: " + error.getMessage(), error);
         }
     }
 

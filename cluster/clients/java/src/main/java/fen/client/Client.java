@@ -1,33 +1,29 @@
 package fen.client;
 
+import fen.client.Records.Kind;
+import fen.client.Transport.Request;
+import java.io.BufferedReader;
 import java.io.IOException;
+import java.io.InputStreamReader;
 import java.math.BigInteger;
 import java.net.URLEncoder;
-import java.nio.ByteBuffer;
-import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayDeque;
-import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.HashMap;
-import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
+import java.util.concurrent.ExecutionException;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 
 /**
- * A cluster of Fen, a core-banking ledger. Threads may share one client; their small calls travel together.
+ * A client for a cluster of Fen, a core-banking ledger. It is thread-safe.
  *
  * <pre>{@code
  * try (Client fen = Client.to("127.0.0.1:7311").connect()) {
@@ -35,40 +31,28 @@ import java.util.stream.Stream;
  * }
  * }</pre>
  *
- * Ids and amounts are {@link BigInteger}s, amounts in minor units. Names and meanings are those of TigerBeetle's client where both have
- * them.
+ * Ids and amounts are {@link BigInteger}s, amounts in minor units. Names and semantics follow TigerBeetle's client.
  */
 public final class Client implements AutoCloseable {
-    /** Batches of small calls under way; what comes meanwhile travels together in the next one. */
-    private static final int CALLS_AT_ONCE = 1;
-    /** Longer lists go by themselves. */
-    private static final int TRAVELS_TOGETHER_MAX = 1024;
-    private static final int BATCH_BYTES_MAX = Records.BATCH_MAX * Records.RECORD_BYTES;
-    private static final long FEED_PATIENCE_NS = 60_000_000_000L;
+    /** How long a feed tries to reconnect. */
+    private static final long FEED_RECONNECT_MS = 60_000;
 
     private final Transport transport;
-    private final ExecutorService carriers = Executors.newFixedThreadPool(CALLS_AT_ONCE, work -> {
-        Thread thread = new Thread(work, "fen-client");
-        thread.setDaemon(true);
-        return thread;
-    });
-    private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
-    private int underWay;
-    private volatile Map<String, Object> names;
-
-    /** Packed records, and who waits for their results. */
-    private record Waiting(byte[] records, CompletableFuture<List<Result>> answer) {}
+    private final Submitter submitter;
+    private final Batcher batcher;
 
     private Client(Transport transport) {
         this.transport = transport;
+        this.submitter = new Submitter(transport);
+        this.batcher = new Batcher(transport, submitter);
     }
 
-    /** Some nodes by their client addresses: {@code "10.0.0.1:7311,10.0.0.2:7311"}. */
+    /** Takes the client addresses of one or more nodes: {@code "10.0.0.1:7311,10.0.0.2:7311"}. */
     public static Builder to(String addresses) {
         return new Builder(addresses);
     }
 
-    /** How a client proves who it is, and how patient it is. */
+    /** Configures authentication and the timeout. */
     public static final class Builder {
         private final String addresses;
         private Path certificates;
@@ -79,25 +63,25 @@ public final class Client implements AutoCloseable {
             this.addresses = addresses;
         }
 
-        /** The folder that {@code fen cluster issue} makes. Without it the connection is not encrypted. */
+        /** The directory written by {@code fen cluster issue}. Without it the connection is not encrypted. */
         public Builder certificates(Path folder) {
             this.certificates = folder;
             return this;
         }
 
-        /** Gives a bearer token for each call. */
+        /** Supplies the current bearer token of one principal. */
         public Builder token(Supplier<String> token) {
             this.token = token;
             return this;
         }
 
-        /** After which a call without an answer ends; 30 seconds unless said. */
+        /** Ends a call that gets no response. The default is 30 seconds. */
         public Builder timeout(Duration timeout) {
             this.timeout = timeout;
             return this;
         }
 
-        /** The client; it connects when it is first asked. */
+        /** Creates the client, which connects on the first call. */
         public Client connect() {
             return new Client(new Transport(addresses, certificates, token, timeout));
         }
@@ -105,107 +89,104 @@ public final class Client implements AutoCloseable {
 
     @Override
     public void close() {
-        carriers.shutdown();
+        batcher.close();
     }
 
-    /** Opens accounts; one result for each. */
+    /** Creates accounts and returns one result for each. */
     public List<Result> createAccounts(List<Account> accounts) {
-        return submit("accounts", pack(accounts, Account::pack));
+        return submitter.sendAlone(Kind.ACCOUNTS, Records.pack(accounts, Account::validateAndPack), new Call());
     }
 
-    /** Posts transfers; one result for each. {@link #check} throws where one was refused. */
+    /** Posts transfers and returns one result for each. {@link #check} throws if any was rejected. An interrupt cancels the call. */
     public List<Result> createTransfers(List<Transfer> transfers) {
+        byte[] records = Records.pack(transfers, Transfer::validateAndPack);
+        if (Thread.interrupted()) {
+            throw Transport.interrupted(new InterruptedException());
+        }
+        CompletableFuture<List<Result>> results = batcher.submit(records, true);
         try {
-            return createTransfersAsync(transfers).join();
-        } catch (CompletionException fault) {
-            throw fault.getCause() instanceof RuntimeException cause ? cause : fault;
+            return results.get();
+        } catch (ExecutionException error) {
+            throw error.getCause() instanceof RuntimeException cause ? cause : new CompletionException(error.getCause());
+        } catch (InterruptedException interrupted) {
+            results.cancel(false);
+            throw Transport.interrupted(interrupted);
         }
     }
 
-    /** The same, to be waited for. */
+    /**
+     * The asynchronous form of {@link #createTransfers}. After the future is cancelled, the call is not sent or retried any more. Transfers
+     * that were already sent may still be posted.
+     */
     public CompletableFuture<List<Result>> createTransfersAsync(List<Transfer> transfers) {
-        // Packed here, so that a number that is too large is its caller's fault alone.
-        byte[] records = pack(transfers, Transfer::pack);
-        if (transfers.isEmpty() || transfers.size() > TRAVELS_TOGETHER_MAX) {
-            return CompletableFuture.supplyAsync(() -> submit("transfers", records));
-        }
-        Waiting asked = new Waiting(records, new CompletableFuture<>());
-        synchronized (waiting) {
-            waiting.add(asked);
-            if (underWay < CALLS_AT_ONCE) {
-                underWay++;
-                carriers.execute(this::carryWaiting);
-            }
-        }
-        return asked.answer;
+        return batcher.submit(Records.pack(transfers, Transfer::validateAndPack), false);
     }
 
-    /** Throws unless each event is in the books, by this call or an earlier one with the same id. */
+    /** Throws unless every event is in the ledger, through this call or an earlier one with the same id. */
     public static List<Result> check(List<Result> results) {
-        List<FenException.Refusal> refusals = IntStream.range(0, results.size()).filter(place -> !results.get(place).isDone())
-                .mapToObj(place -> new FenException.Refusal(place, results.get(place).status())).toList();
+        List<FenException.Refusal> refusals = IntStream.range(0, results.size()).filter(index -> !results.get(index).isDone())
+                .mapToObj(index -> new FenException.Refusal(index, results.get(index).status())).toList();
         if (!refusals.isEmpty()) {
             throw new FenException.Refused(refusals);
         }
         return results;
     }
 
-    /** Those of the accounts that there are. */
+    /** Returns the accounts that exist. */
     public List<Account> lookupAccounts(List<BigInteger> ids) {
-        return found("lookup_accounts", Map.of("ids", texts(ids)), Account::read);
+        return find("lookup_accounts", Map.of("ids", texts(ids)), Account::read);
     }
 
-    /** Those of the transfers that there are. */
+    /** Returns the transfers that exist. */
     public List<Transfer> lookupTransfers(List<BigInteger> ids) {
-        return found("lookup_transfers", Map.of("ids", texts(ids)), Transfer::read);
+        return find("lookup_transfers", Map.of("ids", texts(ids)), Transfer::read);
     }
 
     /**
-     * An account's transfers, oldest first unless the filter says {@code reversed}. It may have limit (100 unless said), debits, credits,
-     * code, timestamp_min, timestamp_max, user_data_128, user_data_64 and user_data_32.
+     * Returns an account's transfers, oldest first unless the filter sets {@code reversed}. Other filters: limit (default 100), debits,
+     * credits, code, timestamp_min, timestamp_max, user_data_128, user_data_64 and user_data_32.
      */
     public List<Transfer> getAccountTransfers(BigInteger accountId, Map<String, Object> filter) {
-        Map<String, Object> whole = filter(filter);
-        whole.putIfAbsent("debits", true);
-        whole.putIfAbsent("credits", true);
-        whole.put("account_id", accountId.toString());
-        return found("get_account_transfers", Map.of("filter", whole), Transfer::read);
+        Map<String, Object> merged = filter(filter);
+        merged.putIfAbsent("debits", true);
+        merged.putIfAbsent("credits", true);
+        merged.put("account_id", accountId.toString());
+        return find("get_account_transfers", Map.of("filter", merged), Transfer::read);
     }
 
-    /** Accounts by ledger, code, user data and stamps; at most {@code limit}, which is 100 unless said. */
+    /** Finds accounts by ledger, code, user data and timestamps; at most {@code limit} (default 100). */
     public List<Account> queryAccounts(Map<String, Object> filter) {
-        return found("query_accounts", Map.of("filter", filter(filter)), Account::read);
+        return find("query_accounts", Map.of("filter", filter(filter)), Account::read);
     }
 
-    /** Transfers by the same. */
+    /** Finds transfers, with the filters of {@link #queryAccounts}. */
     public List<Transfer> queryTransfers(Map<String, Object> filter) {
-        return found("query_transfers", Map.of("filter", filter(filter)), Transfer::read);
+        return find("query_transfers", Map.of("filter", filter(filter)), Transfer::read);
     }
 
-    private static Map<String, Object> filter(Map<String, Object> said) {
-        Map<String, Object> whole = new HashMap<>(Map.of("limit", 100));
-        whole.putAll(said);
-        return whole;
+    private static Map<String, Object> filter(Map<String, Object> given) {
+        Map<String, Object> merged = new HashMap<>(Map.of("limit", 100));
+        merged.putAll(given);
+        return merged;
     }
 
     /**
-     * Any command of {@code fen exec}, such as repay; {@code fen exec --help} lists them. Amounts are in minor units. A refusal by the books
-     * is a status in the answer's results, and no exception.
+     * Runs any command of {@code fen exec}, such as repay. {@code fen exec --help} lists the commands. Amounts are in minor units. A
+     * rejected event is a status in the response's results, not an exception.
      */
     public Map<String, Object> execute(String op, Map<String, Object> fields) {
         Map<String, Object> command = new LinkedHashMap<>();
         command.put("op", op);
         command.putAll(fields);
-        byte[] body = Json.write(command).getBytes(StandardCharsets.UTF_8);
-        return json(transport.call("POST", "/v1/commands", body, "application/json"));
+        return Json.object(transport.send(Request.command(command), new Call()));
     }
 
-    /** An account's statement, read page by page; {@code each} says false to read no further. Options: from, to, by, newest. */
+    /** Passes the lines of an account's statement to {@code each}, until it returns false. Options: from, to, by, newest. */
     public void statement(BigInteger accountId, Map<String, Object> options, Predicate<Map<String, Object>> each) {
         Map<String, Object> query = new LinkedHashMap<>(options);
         while (true) {
             String path = "/v1/accounts/" + accountId + "/statement?" + query(query);
-            Map<String, Object> page = json(transport.call("GET", path, null, "application/json"));
+            Map<String, Object> page = Json.object(transport.send(Request.get(path), new Call()));
             for (Object line : (List<?>) page.get("lines")) {
                 if (!each.test(Json.object(line))) {
                     return;
@@ -219,44 +200,41 @@ public final class Client implements AutoCloseable {
     }
 
     /**
-     * What happened, from a position on ({@code ""} is the beginning), until {@code each} says false; it goes on by itself when a node ends.
-     * Keep the {@code position} of the last change that was dealt with: a later feed from there misses nothing, and may tell a change twice.
-     * Options: follow (true unless said), ledger, code, product.
+     * Passes the changes after {@code position} ({@code ""} is the start) to {@code each}, until it returns false. Reconnects if the
+     * connection is lost. Store the {@code position} of the last change that you processed: a feed that resumes there misses nothing, but
+     * may repeat a change. Options: follow (default true), ledger, code, product.
      */
     public void feed(String position, Map<String, Object> options, Predicate<Map<String, Object>> each) {
         Map<String, Object> query = new LinkedHashMap<>(Map.of("follow", true));
         query.putAll(options);
         query.put("from", position);
-        long heard = System.nanoTime();
+        long lastContactNs = System.nanoTime();
         while (true) {
+            String address = transport.preferred();
             boolean hasBegun = false;
-            try (Stream<String> lines = transport.lines("/v1/feed?" + query(query))) {
+            try (WatchedStream body = transport.stream(address, "/v1/feed?" + query(query))) {
                 hasBegun = true;
-                for (Iterator<String> line = lines.iterator(); line.hasNext(); ) {
-                    String text = line.next();
-                    if (text.isBlank()) {
+                BufferedReader lines = new BufferedReader(new InputStreamReader(body, StandardCharsets.UTF_8));
+                for (String line = lines.readLine(); line != null; line = lines.readLine()) {
+                    if (line.isBlank()) {
                         continue;
                     }
-                    Map<String, Object> change = Json.object(Json.parse(text));
+                    Map<String, Object> change = Json.object(Json.parse(line));
                     if (!each.test(change)) {
                         return;
                     }
                     query.put("from", change.get("position"));
                 }
-                if (query.get("follow").equals(false)) {
+                if (String.valueOf(query.get("follow")).equals("false")) {
                     return;
                 }
-            } catch (FenException.RequestRefused refused) {
-                if (refused.status != 503) {
-                    throw refused;
+            } catch (IOException error) {
+                transport.failOver(address, error);
+                if (!hasBegun && (System.nanoTime() - lastContactNs) / 1_000_000 > transport.retryMs(FEED_RECONNECT_MS)) {
+                    throw new FenException.Unreachable("the feed cannot connect: " + error);
                 }
-            } catch (IOException | java.io.UncheckedIOException broken) {
-                heard = hasBegun ? System.nanoTime() : heard;
-                if (System.nanoTime() - heard > FEED_PATIENCE_NS) {
-                    throw new FenException.Unreachable("the feed broke off a minute ago: " + broken.getMessage());
-                }
-                transport.stepToNext();
             }
+            lastContactNs = hasBegun ? System.nanoTime() : lastContactNs;
             Transport.sleep(100);
         }
     }
@@ -270,97 +248,8 @@ public final class Client implements AutoCloseable {
         return ids.stream().map(BigInteger::toString).toList();
     }
 
-    private static Map<String, Object> json(byte[] answer) {
-        return Json.object(Json.parse(new String(answer, StandardCharsets.UTF_8)));
-    }
-
-    private <T> List<T> found(String op, Map<String, Object> fields, Function<Map<String, Object>, T> read) {
+    private <T> List<T> find(String op, Map<String, Object> fields, Function<Map<String, Object>, T> read) {
         List<?> results = (List<?>) execute(op, fields).get("results");
         return results.stream().filter(one -> one != null).map(one -> read.apply(Json.object(one))).toList();
-    }
-
-    private Map<String, Object> statuses(String kind) {
-        if (names == null) {
-            try {
-                names = json(transport.call("GET", "/v1/records/statuses", null, "application/json"));
-            } catch (FenException.RequestRefused refused) {
-                if (refused.status == 404) {
-                    throw new FenException("the cluster runs a release that this client cannot speak to: upgrade it", refused);
-                }
-                throw refused;
-            }
-        }
-        return Json.object(names.get(kind));
-    }
-
-    private interface Pack<T> {
-        void into(T event, ByteBuffer to);
-    }
-
-    private static <T> byte[] pack(List<T> events, Pack<T> pack) {
-        ByteBuffer records = ByteBuffer.allocate(events.size() * Records.RECORD_BYTES).order(ByteOrder.LITTLE_ENDIAN);
-        events.forEach(event -> pack.into(event, records));
-        return records.array();
-    }
-
-    private List<Result> submit(String kind, byte[] records) {
-        Map<String, Object> statuses = statuses(kind);
-        List<Result> results = new ArrayList<>(records.length / Records.RECORD_BYTES);
-        for (int first = 0; first < records.length; first += BATCH_BYTES_MAX) {
-            byte[] part = first == 0 && records.length <= BATCH_BYTES_MAX ? records
-                    : Arrays.copyOfRange(records, first, Math.min(records.length, first + BATCH_BYTES_MAX));
-            byte[] answer = transport.call("POST", "/v1/records/" + kind, part, "application/octet-stream");
-            int count = part.length / Records.RECORD_BYTES;
-            if (answer.length != count * Records.RESULT_BYTES) {
-                throw new FenException(count + " events were answered by " + answer.length + " bytes");
-            }
-            ByteBuffer packed = ByteBuffer.wrap(answer).order(ByteOrder.LITTLE_ENDIAN);
-            for (int at = 0; at < answer.length; at += Records.RESULT_BYTES) {
-                String number = Integer.toString(Short.toUnsignedInt(packed.getShort(at + 8)));
-                results.add(new Result(packed.getLong(at), (String) statuses.getOrDefault(number, "status_" + number)));
-            }
-        }
-        return results;
-    }
-
-    private void carryWaiting() {
-        while (true) {
-            List<Waiting> together = new ArrayList<>();
-            synchronized (waiting) {
-                int bytes = 0;
-                while (!waiting.isEmpty() && bytes + waiting.peek().records.length <= BATCH_BYTES_MAX) {
-                    bytes += waiting.peek().records.length;
-                    together.add(waiting.poll());
-                }
-                if (together.isEmpty()) {
-                    underWay--;
-                    return;
-                }
-            }
-            carry(together);
-        }
-    }
-
-    private void carry(List<Waiting> together) {
-        try {
-            ByteBuffer records = ByteBuffer.allocate(together.stream().mapToInt(asked -> asked.records.length).sum());
-            together.forEach(asked -> records.put(asked.records));
-            List<Result> results = submit("transfers", records.array());
-            int first = 0;
-            for (Waiting asked : together) {
-                int count = asked.records.length / Records.RECORD_BYTES;
-                asked.answer.complete(List.copyOf(results.subList(first, first + count)));
-                first += count;
-            }
-        } catch (FenException.RequestRefused refused) {
-            // One of them is refused as a whole, perhaps: the others must not hear of it.
-            if (together.size() > 1) {
-                together.forEach(asked -> carry(List.of(asked)));
-            } else {
-                together.get(0).answer.completeExceptionally(refused);
-            }
-        } catch (RuntimeException fault) {
-            together.forEach(asked -> asked.answer.completeExceptionally(fault));
-        }
     }
 }

@@ -2,7 +2,7 @@ package fen.client;
 
 import java.util.List;
 
-/** Whatever can go wrong with a call. */
+/** The base class of all errors of a call. Invalid arguments throw {@link IllegalArgumentException} instead. */
 public class FenException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
@@ -14,7 +14,7 @@ public class FenException extends RuntimeException {
         super(message, cause);
     }
 
-    /** No node answered in time. What was sent may have been done: send it again under the same ids, which does nothing twice. */
+    /** No node responded in time. The request may have been applied; it is safe to send it again with the same ids. */
     public static final class Unreachable extends FenException {
         private static final long serialVersionUID = 1;
 
@@ -23,14 +23,14 @@ public class FenException extends RuntimeException {
         }
     }
 
-    /** The request as a whole was refused, and nothing of it was done. */
+    /** The request was rejected as a whole. */
     public static final class RequestRefused extends FenException {
         private static final long serialVersionUID = 1;
-        /** That of HTTP: 400 for a mistake in the request, 401 and 403 for what the caller may not do, 507 for a full disk. */
+        /** The HTTP status: 400 for an invalid request, 401 or 403 for missing permission, 507 for a full disk. */
         public final int status;
-        /** Where the mistake is, such as {@code events[0].amount}; empty where it is the whole. */
+        /** The path of the invalid field, such as {@code events[0].amount}; empty if the error is not about one field. */
         public final String field;
-        /** What is wrong. */
+        /** The node's explanation. */
         public final String reason;
 
         RequestRefused(int status, String field, String reason) {
@@ -41,13 +41,25 @@ public class FenException extends RuntimeException {
         }
     }
 
-    /** An event that the books refused. */
+    /** A long list was split into several requests, and one was rejected after earlier ones had been applied. */
+    public static final class Incomplete extends FenException {
+        private static final long serialVersionUID = 1;
+        /** The results of the events before the rejected request. The rejection is the cause. */
+        public final transient List<Result> results;
+
+        Incomplete(List<Result> results, RequestRefused rejection) {
+            super("the first " + results.size() + " events were processed, then a request was rejected: " + rejection.getMessage(), rejection);
+            this.results = results;
+        }
+    }
+
+    /** The index ({@code place}) of a rejected event in its batch, and its status. */
     public record Refusal(int place, String status) {}
 
-    /** The books refused events. */
+    /** The ledger rejected events. */
     public static final class Refused extends FenException {
         private static final long serialVersionUID = 1;
-        /** The place of each in its batch, and its status. */
+        /** The rejected events. */
         public final transient List<Refusal> refusals;
 
         Refused(List<Refusal> refusals) {

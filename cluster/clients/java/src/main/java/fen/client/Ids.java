@@ -3,14 +3,14 @@ package fen.client;
 import java.math.BigInteger;
 import java.security.SecureRandom;
 
-/** Ids of 128 bits that rise with time, which the ledger's indexes like best. */
+/** Time-ordered 128-bit ids, which keep the ledger's indexes compact. */
 public final class Ids {
     private static final SecureRandom RANDOM = new SecureRandom();
     private static BigInteger last = BigInteger.ZERO;
 
     private Ids() {}
 
-    /** A number that nobody else draws: 48 bits of milliseconds, then 80 random bits. Within a millisecond it rises by one. */
+    /** A unique id: 48 bits of milliseconds, then 80 random bits. Ids generated within one millisecond are consecutive. */
     public static synchronized BigInteger next() {
         BigInteger now = BigInteger.valueOf(System.currentTimeMillis());
         boolean isLater = now.compareTo(last.shiftRight(80)) > 0;

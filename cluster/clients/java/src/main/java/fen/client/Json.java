@@ -1,6 +1,7 @@
 package fen.client;
 
 import java.math.BigInteger;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -21,12 +22,12 @@ public final class Json {
         Object value = json.value();
         json.space();
         if (json.at < text.length()) {
-            throw json.wrong();
+            throw json.syntaxError();
         }
         return value;
     }
 
-    /** Writes a value; whole numbers of any size stay exact. */
+    /** Writes a value. Integers of any size stay exact; a float or double that may have been rounded to an integer is rejected. */
     public static String write(Object value) {
         StringBuilder out = new StringBuilder();
         write(out, value);
@@ -38,9 +39,14 @@ public final class Json {
         return (Map<String, Object>) value;
     }
 
-    /** A field that is a whole number, in quotes or without. */
-    static BigInteger wide(Map<String, Object> answer, String field) {
-        Object value = answer.get(field);
+    /** Parses a response body. */
+    static Map<String, Object> object(byte[] body) {
+        return object(parse(new String(body, StandardCharsets.UTF_8)));
+    }
+
+    /** Reads an integer field, quoted or not. */
+    static BigInteger wide(Map<String, Object> fields, String field) {
+        Object value = fields.get(field);
         return value instanceof BigInteger number ? number : new BigInteger((String) value);
     }
 
@@ -61,17 +67,22 @@ public final class Json {
                 comma = ",";
             }
             out.append(']');
+        } else if (value instanceof Double number && !(Math.abs(number) < 0x1p53) || value instanceof Float single && !(Math.abs(single) < 0x1p24)) {
+            throw new IllegalArgumentException(value + " is not an exact number: use a BigInteger, a long or a string");
+        } else if (value != null && value.getClass().isArray()) {
+            throw new IllegalArgumentException("an array cannot be written as JSON: use a List");
         } else if (value == null || value instanceof Boolean || value instanceof Number) {
             out.append(value);
         } else {
             out.append('"');
-            value.toString().chars().forEach(letter -> {
-                if (letter == '"' || letter == '\\') {
-                    out.append('\\').append((char) letter);
-                } else if (letter < ' ') {
-                    out.append(String.format("\\u%04x", letter));
+            value.toString().codePoints().forEach(character -> {
+                if (character == '"' || character == '\\') {
+                    out.append('\\').append((char) character);
+                } else if (character < ' ' || Character.getType(character) == Character.SURROGATE) {
+                    // UTF-8 encoding would replace an unpaired surrogate with a question mark.
+                    out.append(String.format("\\u%04x", character));
                 } else {
-                    out.append((char) letter);
+                    out.appendCodePoint(character);
                 }
             });
             out.append('"');
@@ -113,13 +124,13 @@ public final class Json {
                 String number = text.substring(start, at);
                 try {
                     return number.matches("-?\\d+") ? new BigInteger(number) : (Object) Double.valueOf(number);
-                } catch (NumberFormatException wrong) {
-                    throw wrong();
+                } catch (NumberFormatException invalid) {
+                    throw syntaxError();
                 }
         }
     }
 
-    /** Whether a list or an object is over; else its next item follows. */
+    /** Consumes the closing bracket and returns true, or advances to the next item. */
     private boolean ends(char bracket) {
         space();
         if (at < text.length() && text.charAt(at) == bracket) {
@@ -137,18 +148,18 @@ public final class Json {
         take('"');
         StringBuilder out = new StringBuilder();
         while (at < text.length() && text.charAt(at) != '"') {
-            char letter = text.charAt(at++);
-            if (letter == '\\') {
-                letter = text.charAt(at++);
-                int plain = "bfnrt".indexOf(letter);
-                if (letter == 'u') {
-                    letter = (char) Integer.parseInt(text.substring(at, at + 4), 16);
+            char character = text.charAt(at++);
+            if (character == '\\') {
+                character = text.charAt(at++);
+                int plain = "bfnrt".indexOf(character);
+                if (character == 'u') {
+                    character = (char) Integer.parseInt(text.substring(at, at + 4), 16);
                     at += 4;
                 } else if (plain >= 0) {
-                    letter = "\b\f\n\r\t".charAt(plain);
+                    character = "\b\f\n\r\t".charAt(plain);
                 }
             }
-            out.append(letter);
+            out.append(character);
         }
         take('"');
         return out.toString();
@@ -156,15 +167,15 @@ public final class Json {
 
     private Object word(String word, Object value) {
         if (!text.startsWith(word, at)) {
-            throw wrong();
+            throw syntaxError();
         }
         at += word.length();
         return value;
     }
 
-    private void take(char letter) {
-        if (at >= text.length() || text.charAt(at) != letter) {
-            throw wrong();
+    private void take(char character) {
+        if (at >= text.length() || text.charAt(at) != character) {
+            throw syntaxError();
         }
         at++;
     }
@@ -175,7 +186,7 @@ public final class Json {
         }
     }
 
-    private FenException wrong() {
-        return new FenException("an answer is no JSON at character " + at);
+    private FenException syntaxError() {
+        return new FenException("invalid JSON at character " + at);
     }
 }

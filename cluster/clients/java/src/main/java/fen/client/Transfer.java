@@ -5,7 +5,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
 
-/** A debit and a credit of one amount, in minor units. {@link #of} begins one. */
+/** A debit and a credit of one amount, in minor units. The user data fields are unsigned. See {@link #of}. */
 public record Transfer(
         BigInteger id,
         BigInteger debitAccountId,
@@ -35,39 +35,46 @@ public record Transfer(
             "linked", "pending", "post_pending_transfer", "void_pending_transfer", "balancing_debit", "balancing_credit",
             "closing_debit", "closing_credit", "imported");
 
-    /** A transfer to post: {@code code} is the reason, in the bank's own list. */
+    /** A new transfer. {@code code} is the transfer type, defined by the bank. */
     public static Transfer of(BigInteger id, BigInteger debit, BigInteger credit, BigInteger amount, int ledger, int code) {
         return new Transfer(id, debit, credit, amount, BigInteger.ZERO, BigInteger.ZERO, 0, 0, 0, ledger, code, 0, 0);
     }
 
-    /** The same with these flags. */
+    /** A copy with these flags. */
     public Transfer withFlags(int flags) {
         return new Transfer(id, debitAccountId, creditAccountId, amount, pendingId, userData128, userData64, userData32,
                 timeout, ledger, code, flags, timestamp);
     }
 
-    /** The same, pending for so many seconds; zero is for ever. */
+    /** A pending copy that expires after {@code timeout} seconds; zero means never. */
     public Transfer pending(int timeout) {
         return new Transfer(id, debitAccountId, creditAccountId, amount, pendingId, userData128, userData64, userData32,
                 timeout, ledger, code, flags | PENDING, timestamp);
     }
 
-    /** What posts a pending transfer, up to {@code amount}. */
+    /** A transfer that posts a pending one, up to {@code amount}. */
     public static Transfer post(BigInteger id, BigInteger pendingId, BigInteger amount) {
         BigInteger none = BigInteger.ZERO;
         return new Transfer(id, none, none, amount, pendingId, none, 0, 0, 0, 0, 0, POST_PENDING_TRANSFER, 0);
     }
 
-    /** What releases a pending transfer. */
+    /** A transfer that voids a pending one. */
     public static Transfer release(BigInteger id, BigInteger pendingId) {
         BigInteger none = BigInteger.ZERO;
         return new Transfer(id, none, none, none, pendingId, none, 0, 0, 0, 0, 0, VOID_PENDING_TRANSFER, 0);
     }
 
-    /** The same with the bank's own data. */
+    /** A copy with this user data. */
     public Transfer withUserData(BigInteger userData128, long userData64, int userData32) {
         return new Transfer(id, debitAccountId, creditAccountId, amount, pendingId, userData128, userData64, userData32,
                 timeout, ledger, code, flags, timestamp);
+    }
+
+    void validateAndPack(ByteBuffer to) {
+        Records.checkNotNegative("timeout", timeout);
+        Records.checkNotNegative("ledger", ledger);
+        Records.checkNotNegative("timestamp", timestamp);
+        pack(to);
     }
 
     void pack(ByteBuffer to) {
@@ -77,12 +84,12 @@ public record Transfer(
         to.putLong(timestamp);
     }
 
-    static Transfer read(Map<String, Object> answer) {
-        return new Transfer(Json.wide(answer, "id"), Json.wide(answer, "debit_account_id"),
-                Json.wide(answer, "credit_account_id"), Json.wide(answer, "amount"), Json.wide(answer, "pending_id"),
-                Json.wide(answer, "user_data_128"), Json.wide(answer, "user_data_64").longValue(),
-                Json.wide(answer, "user_data_32").intValue(), Json.wide(answer, "timeout").intValue(),
-                Json.wide(answer, "ledger").intValue(), Json.wide(answer, "code").intValue(),
-                Records.flags(answer.get("flags"), FLAGS), Json.wide(answer, "timestamp").longValue());
+    static Transfer read(Map<String, Object> fields) {
+        return new Transfer(Json.wide(fields, "id"), Json.wide(fields, "debit_account_id"),
+                Json.wide(fields, "credit_account_id"), Json.wide(fields, "amount"), Json.wide(fields, "pending_id"),
+                Json.wide(fields, "user_data_128"), Json.wide(fields, "user_data_64").longValue(),
+                Json.wide(fields, "user_data_32").intValue(), Json.wide(fields, "timeout").intValue(),
+                Json.wide(fields, "ledger").intValue(), Json.wide(fields, "code").intValue(),
+                Records.flags(fields.get("flags"), FLAGS), Json.wide(fields, "timestamp").longValue());
     }
 }

@@ -2,18 +2,23 @@ package fen.client;
 
 import java.io.IOException;
 import java.io.InputStream;
+import java.net.ConnectException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
+import java.net.http.HttpTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.security.cert.CertificateException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -22,36 +27,60 @@ import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 
 /**
- * Calls a cluster over HTTP: finds a node that answers, stays with the leader, asks again until there is an answer. That is safe, for each
- * event bears an id: what was done the first time answers {@code exists}.
+ * HTTP requests to a cluster: failover between nodes, leader hints, and retries until the timeout. Retries are safe because each event's
+ * id is an idempotency key: an event that was already applied returns {@code exists}.
  */
 final class Transport {
-    /** A node that has not answered by then is given up: longer than a node takes to give up by itself. */
+    /** The timeout of one attempt. It exceeds a node's own default timeout. */
     private static final long ATTEMPT_MS = 12_000;
+    /** The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout. */
+    private static final long MERGED_MS = 2_000;
     private static final long CONNECT_MS = 2_000;
-    /** A node that is silent for so long is asked something else: one with much to do says so, one that hangs is given up. */
-    private static final long DOUBT_MS = 2_000;
-    /** A feed shows a sign of life every two seconds; without one for so long its node is given up. */
+    /** A node that has not responded for this long is probed, to tell a busy node from a hung one. */
+    private static final long PROBE_MS = 2_000;
+    /** The interval between two probes of a node that {@code Fen-Leader} names. */
+    private static final long HINT_NS = 5_000_000_000L;
+    /** The read timeout of a feed, which sends a heartbeat every two seconds. */
     private static final long SILENCE_MS = 8_000;
-    /** Where no node has ever answered, a wrong address or certificate is likelier than a cluster without a leader. */
+    /** The timeout until a node has responded once. Before that, a wrong address or certificate is the likely cause. */
     private static final long FIRST_CONTACT_MS = 5_000;
-    private static final long PAUSE_FIRST_MS = 5;
-    private static final long PAUSE_LONGEST_MS = 200;
-    /** With which a node that wants certificates answers who shows none. */
-    private static final char TLS_ALERT = 0x15;
+    private static final long BACKOFF_FIRST_MS = 5;
+    private static final long BACKOFF_MAX_MS = 200;
+    /** A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown. */
+    private static final Set<Integer> RETRYABLE_STATUSES = Set.of(429, 500, 502, 503, 504);
+
+    record Request(String method, String path, byte[] body, String contentType, boolean isMerged) {
+        static final Request STATUSES = get("/v1/records/statuses");
+
+        static Request get(String path) {
+            return new Request("GET", path, null, "application/json", false);
+        }
+
+        static Request command(Map<String, Object> command) {
+            return new Request("POST", "/v1/commands", Json.write(command).getBytes(StandardCharsets.UTF_8), "application/json", false);
+        }
+
+        static Request packed(Records.Kind kind, byte[] records, boolean isMerged) {
+            return new Request("POST", "/v1/records/" + kind.path, records, "application/octet-stream", isMerged);
+        }
+    }
 
     private final HttpClient http;
     private final List<String> addresses;
-    private final String scheme;
+    private final boolean usesTls;
     private final Supplier<String> token;
     private final long timeoutMs;
+    /** Each node's last {@code Fen-Accepts-Merged}, which is the number of shards; empty if there was none. */
+    private final Map<String, String> acceptsMerged = new ConcurrentHashMap<>();
+    private final Map<String, Long> probedAtNs = new ConcurrentHashMap<>();
     private volatile String preferred;
-    private volatile boolean hasAnswered;
+    private volatile boolean hasResponded;
+    private volatile String lastError = "no request was sent";
 
     Transport(String addresses, Path certificates, Supplier<String> token, Duration timeout) {
         this.addresses = Stream.of(addresses.split(",")).map(String::trim).filter(one -> !one.isEmpty()).toList();
         if (this.addresses.isEmpty()) {
-            throw new IllegalArgumentException("name a node's client address, as host:port");
+            throw new IllegalArgumentException("at least one node address is required, as host:port");
         }
         HttpClient.Builder builder = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1)
                 .connectTimeout(Duration.ofMillis(CONNECT_MS));
@@ -59,100 +88,104 @@ final class Transport {
             builder.sslContext(Certificates.read(certificates));
         }
         this.http = builder.build();
-        this.scheme = certificates == null ? "http://" : "https://";
+        this.usesTls = certificates != null;
         this.token = token;
         this.timeoutMs = timeout.toMillis();
         this.preferred = this.addresses.get(0);
     }
 
-    byte[] call(String method, String path, byte[] body, String kind) {
-        long began = System.nanoTime();
-        long pause = PAUSE_FIRST_MS;
+    /** Returns the response body, retrying until the timeout. */
+    byte[] send(Request request, Call call) {
+        long backoff = BACKOFF_FIRST_MS;
         String address = preferred;
-        String last = "no node was asked";
-        while (true) {
-            long patience = hasAnswered ? timeoutMs : Math.min(timeoutMs, FIRST_CONTACT_MS);
-            long left = patience - (System.nanoTime() - began) / 1_000_000;
-            if (left <= 0) {
-                throw new FenException.Unreachable("no answer within " + patience / 1000.0 + " s; " + last);
+        while (!call.isCancelled) {
+            long timeout = Math.min(call.timeoutMs, retryMs(timeoutMs));
+            long remaining = timeout - call.elapsedMs();
+            if (remaining <= 0) {
+                throw new FenException.Unreachable("no response within " + timeout / 1000.0 + " s; " + lastError);
             }
             try {
-                HttpResponse<byte[]> answer =
-                        exchange(address, request(address, method, path, body, kind, Math.min(left, ATTEMPT_MS)));
-                hasAnswered = true;
-                if (answer.statusCode() != 429 && answer.statusCode() != 503) {
-                    preferred = answer.headers().firstValue("Fen-Leader").orElse(address);
-                    return checked(answer.statusCode(), answer.body());
+                HttpResponse<byte[]> response = exchange(address, request, call, Math.min(remaining, ATTEMPT_MS));
+                if (!RETRYABLE_STATUSES.contains(response.statusCode())) {
+                    return checked(response);
                 }
-                last = address + ": " + refusal(answer.statusCode(), answer.body()).reason;
-                pause = Math.max(pause, answer.headers().firstValueAsLong("Fen-Retry-Ms").orElse(0));
-                address = answer.statusCode() == 503 ? next(address) : address;
-            } catch (IOException fault) {
-                String reason = fault.getMessage() == null ? "no connection" : fault.getMessage();
-                // A node that ends breaks off as well, which is no refusal.
-                if (fault instanceof SSLException && !(hasAnswered && fault.getCause() instanceof IOException)) {
-                    throw new FenException(address + ": the certificates do not fit: " + reason, fault);
-                }
-                if (reason.contains("status line") && reason.indexOf(TLS_ALERT) >= 0) {
-                    throw new FenException(address + ": the node wants certificates", fault);
-                }
-                last = address + ": " + reason;
-                address = next(address);
-            } catch (InterruptedException interrupted) {
-                throw interrupted(interrupted);
+                call.wasRetried = true;
+                lastError = address + ": " + rejection(response.statusCode(), response.body()).reason;
+                backoff = Math.max(backoff, response.headers().firstValueAsLong("Fen-Retry-Ms").orElse(0));
+                address = response.statusCode() == 429 ? address : failOver(address);
+            } catch (IOException error) {
+                call.wasRetried |= !(error instanceof ConnectException);
+                address = failOver(address, error);
             }
-            sleep(pause);
-            pause = Math.min(pause * 2, PAUSE_LONGEST_MS);
+            sleep(Math.max(0, Math.min(backoff, timeout - call.elapsedMs())));
+            backoff = Math.min(backoff * 2, BACKOFF_MAX_MS);
         }
+        throw new FenException("the call was cancelled");
     }
 
-    /** One attempt. It ends early where the node says nothing at all and another one could be asked. */
-    private HttpResponse<byte[]> exchange(String address, HttpRequest request) throws IOException, InterruptedException {
-        CompletableFuture<HttpResponse<byte[]>> answer = http.sendAsync(request, BodyHandlers.ofByteArray());
-        while (true) {
-            try {
-                return answer.get(DOUBT_MS, TimeUnit.MILLISECONDS);
-            } catch (TimeoutException silent) {
-                // Where all are slow they have much to do, and asking again would only add to it.
-                if (addresses.size() > 1 && !isThere(address) && isThere(next(address))) {
-                    answer.cancel(true);
-                    throw new IOException("it hangs");
-                }
-            } catch (ExecutionException fault) {
-                throw fault.getCause() instanceof IOException cause ? cause : new IOException(fault.getCause());
-            }
-        }
+    /** The preferred node if it is certain not to turn a merged batch into an approval request, otherwise null. */
+    String mergeTarget() {
+        String address = preferred;
+        // Without an identity there are no approval requests, so a node of any release will do.
+        return !usesTls && token == null || !acceptsMerged.getOrDefault(address, "").isEmpty() ? address : null;
     }
 
-    private boolean isThere(String address) throws InterruptedException {
+    /** Makes one short attempt. */
+    byte[] sendMerged(String address, Request request, Call call) {
+        long ms = "1".equals(acceptsMerged.get(address)) ? ATTEMPT_MS : MERGED_MS;
         try {
-            http.send(request(address, "GET", "/v1/records/statuses", null, "application/json", DOUBT_MS), BodyHandlers.discarding());
-            return true;
-        } catch (IOException silent) {
-            return false;
+            return checked(exchange(address, request, call, Math.max(1, Math.min(ms, timeoutMs / 3))));
+        } catch (IOException error) {
+            throw new FenException(address + ": " + error, error);
         }
     }
 
-    /** An answer without end, which whoever reads it closes. It breaks off where the node falls silent. */
-    Stream<String> lines(String path) throws IOException {
+    /** Opens a streamed response, which the caller closes. A retryable status is an {@link IOException}. */
+    WatchedStream stream(String address, String path) throws IOException {
         try {
-            HttpRequest request = request(preferred, "GET", path, null, "application/json", SILENCE_MS);
-            HttpResponse<InputStream> answer = http.send(request, BodyHandlers.ofInputStream());
-            if (answer.statusCode() != 200) {
-                try (InputStream body = answer.body()) {
-                    checked(answer.statusCode(), body.readAllBytes());
-                }
+            HttpResponse<InputStream> response = http.send(build(address, Request.get(path), SILENCE_MS), BodyHandlers.ofInputStream());
+            noteResponse(address, response);
+            WatchedStream body = new WatchedStream(response.body(), SILENCE_MS);
+            if (response.statusCode() == 200) {
+                return body;
             }
-            var body = new WatchedStream(answer.body(), SILENCE_MS);
-            var reader = new java.io.BufferedReader(new java.io.InputStreamReader(body, StandardCharsets.UTF_8));
-            return reader.lines().onClose(body::end);
+            try (body) {
+                FenException rejection = rejection(response.statusCode(), body.readAllBytes());
+                if (RETRYABLE_STATUSES.contains(response.statusCode())) {
+                    throw new IOException(rejection.getMessage());
+                }
+                throw rejection;
+            }
         } catch (InterruptedException interrupted) {
             throw interrupted(interrupted);
         }
     }
 
-    void stepToNext() {
-        preferred = next(preferred);
+    String preferred() {
+        return preferred;
+    }
+
+    /** How long to retry: {@code usualMs}, or less if no node has ever responded. */
+    long retryMs(long usualMs) {
+        return hasResponded ? usualMs : Math.min(timeoutMs, FIRST_CONTACT_MS);
+    }
+
+    /**
+     * Returns the node to try after an I/O error, or throws if the node's certificate is not trusted. Other TLS errors are retried: the
+     * JDK reports a connection that closes during the handshake with the same exception as a rejected client certificate.
+     */
+    String failOver(String address, IOException error) {
+        for (Throwable cause = error; cause != null; cause = cause.getCause()) {
+            if (cause instanceof CertificateException) {
+                throw new FenException(address + ": TLS failed, check the certificates: " + error.getMessage(), error);
+            }
+        }
+        String reason = error.getMessage() == null ? "cannot connect" : error.getMessage().replaceAll("\\p{Cntrl}", "?");
+        if (!hasResponded && !usesTls && !(error instanceof ConnectException || error instanceof HttpTimeoutException)) {
+            reason += " (does the node require certificates?)";
+        }
+        lastError = address + ": " + (error instanceof SSLException ? "TLS: " : "") + reason;
+        return failOver(address);
     }
 
     static void sleep(long ms) {
@@ -163,41 +196,107 @@ final class Transport {
         }
     }
 
-    private static FenException interrupted(InterruptedException interrupted) {
+    static FenException interrupted(InterruptedException interrupted) {
         Thread.currentThread().interrupt();
         return new FenException("the thread was interrupted", interrupted);
+    }
+
+    /** One attempt. It ends early if the node hangs while another one responds. */
+    private HttpResponse<byte[]> exchange(String address, Request request, Call call, long ms) throws IOException {
+        Call attempt = new Call();
+        CompletableFuture<HttpResponse<byte[]>> pending = http.sendAsync(build(address, request, ms), BodyHandlers.ofByteArray());
+        try {
+            // The request's own timeout does not cover the response body.
+            while (attempt.elapsedMs() < ms && !call.isCancelled) {
+                try {
+                    HttpResponse<byte[]> response = pending.get(Math.min(PROBE_MS, ms - attempt.elapsedMs()), TimeUnit.MILLISECONDS);
+                    noteResponse(address, response);
+                    call.wasRetried |= response.headers().firstValue("Fen-Retried").isPresent();
+                    response.headers().firstValue("Fen-Leader").ifPresent(this::followHint);
+                    return response;
+                } catch (TimeoutException silent) {
+                    long probeMs = Math.min(PROBE_MS, (ms - attempt.elapsedMs()) / 2);
+                    // If all nodes are slow, a retry would only add load.
+                    if (addresses.size() > 1 && probeMs > 0 && !responds(address, probeMs).get() && responds(next(address), probeMs).get()) {
+                        throw new HttpTimeoutException("the node hangs");
+                    }
+                }
+            }
+            throw new HttpTimeoutException("timed out");
+        } catch (ExecutionException error) {
+            throw error.getCause() instanceof IOException cause ? cause : new IOException(error.getCause());
+        } catch (InterruptedException interrupted) {
+            throw interrupted(interrupted);
+        } finally {
+            if (!pending.isDone()) {
+                pending.cancel(true);
+            }
+        }
+    }
+
+    private void noteResponse(String address, HttpResponse<?> response) {
+        hasResponded = true;
+        acceptsMerged.put(address, response.headers().firstValue("Fen-Accepts-Merged").orElse(""));
+    }
+
+    /** Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable from here. */
+    private void followHint(String leader) {
+        Long probedAt = probedAtNs.get(leader);
+        if (leader.equals(preferred) || probedAt != null && System.nanoTime() - probedAt < HINT_NS) {
+            return;
+        }
+        probedAtNs.put(leader, System.nanoTime());
+        CompletableFuture.completedFuture(leader).thenCompose(address -> responds(address, PROBE_MS)).thenAccept(responds -> {
+            if (responds) {
+                preferred = leader;
+            }
+        });
+    }
+
+    private CompletableFuture<Boolean> responds(String address, long ms) {
+        return http.sendAsync(build(address, Request.STATUSES, ms), BodyHandlers.discarding())
+                .thenAccept(response -> noteResponse(address, response))
+                .orTimeout(ms, TimeUnit.MILLISECONDS).handle((nothing, error) -> error == null);
+    }
+
+    private String failOver(String address) {
+        acceptsMerged.remove(address);
+        if (preferred.equals(address)) {
+            preferred = next(address);
+        }
+        return next(address);
     }
 
     private String next(String address) {
         return addresses.get((addresses.indexOf(address) + 1) % addresses.size());
     }
 
-    private HttpRequest request(String address, String method, String path, byte[] body, String kind, long ms) {
-        HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(scheme + address + path)).header("Content-Type", kind)
-                .method(method, body == null ? BodyPublishers.noBody() : BodyPublishers.ofByteArray(body));
-        if (ms > 0) {
-            request.timeout(Duration.ofMillis(ms)).header("Fen-Timeout-Ms", Long.toString(ms));
+    private HttpRequest build(String address, Request request, long ms) {
+        HttpRequest.Builder builder = HttpRequest.newBuilder(URI.create((usesTls ? "https://" : "http://") + address + request.path))
+                .method(request.method, request.body == null ? BodyPublishers.noBody() : BodyPublishers.ofByteArray(request.body))
+                .header("Content-Type", request.contentType).header("Fen-Timeout-Ms", Long.toString(ms)).timeout(Duration.ofMillis(ms));
+        if (request.isMerged) {
+            builder.header("Fen-Merged", "true");
         }
         if (token != null) {
-            request.header("Authorization", "Bearer " + token.get());
+            builder.header("Authorization", "Bearer " + token.get());
         }
-        return request.build();
+        return builder.build();
     }
 
-    private static byte[] checked(int status, byte[] answer) {
-        if (status == 200) {
-            return answer;
+    private static byte[] checked(HttpResponse<byte[]> response) {
+        if (response.statusCode() == 200) {
+            return response.body();
         }
-        throw refusal(status, answer);
+        throw rejection(response.statusCode(), response.body());
     }
 
-    private static FenException.RequestRefused refusal(int status, byte[] answer) {
-        String text = new String(answer, StandardCharsets.UTF_8);
+    private static FenException.RequestRefused rejection(int status, byte[] body) {
         try {
-            Map<String, Object> error = Json.object(Json.object(Json.parse(text)).get("error"));
+            Map<String, Object> error = Json.object(Json.object(body).get("error"));
             return new FenException.RequestRefused(status, (String) error.get("field"), (String) error.get("reason"));
-        } catch (RuntimeException noJson) {
-            return new FenException.RequestRefused(status, "", "status " + status + ": " + text);
+        } catch (RuntimeException notJson) {
+            return new FenException.RequestRefused(status, "", "status " + status + ": " + new String(body, StandardCharsets.UTF_8));
         }
     }
 }

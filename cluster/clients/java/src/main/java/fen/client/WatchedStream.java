@@ -7,37 +7,37 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
-/** A stream that is closed, and whose reader hears of it, when nothing comes for too long while somebody reads. */
+/** A stream with a read timeout: a read that blocks for too long closes the stream and throws. */
 final class WatchedStream extends FilterInputStream {
-    private final Executor later;
-    /** When the read under way began; zero while nobody reads. */
+    private final Executor timer;
+    private final long timeoutNs;
+    /** When the current read began; zero between reads. */
     private volatile long readingSince;
-    private volatile boolean hasEnded;
-    private final long silenceNs;
+    private volatile boolean isClosed;
 
-    WatchedStream(InputStream stream, long silenceMs) {
+    WatchedStream(InputStream stream, long timeoutMs) {
         super(stream);
-        this.silenceNs = silenceMs * 1_000_000;
-        this.later = CompletableFuture.delayedExecutor(silenceMs / 4, TimeUnit.MILLISECONDS);
-        later.execute(this::watch);
+        this.timeoutNs = timeoutMs * 1_000_000;
+        this.timer = CompletableFuture.delayedExecutor(timeoutMs / 4, TimeUnit.MILLISECONDS);
+        timer.execute(this::watch);
     }
 
     private void watch() {
         long since = readingSince;
-        if (since != 0 && System.nanoTime() - since > silenceNs) {
-            end();
-        } else if (!hasEnded) {
-            later.execute(this::watch);
+        if (since != 0 && System.nanoTime() - since > timeoutNs) {
+            close();
+        } else if (!isClosed) {
+            timer.execute(this::watch);
         }
     }
 
-    /** Closes it, whatever state it is in. */
-    void end() {
-        hasEnded = true;
+    @Override
+    public void close() {
+        isClosed = true;
         try {
             in.close();
-        } catch (IOException closed) {
-            // It is closed.
+        } catch (IOException ignored) {
+            // The stream is not used again.
         }
     }
 
@@ -46,8 +46,8 @@ final class WatchedStream extends FilterInputStream {
         readingSince = System.nanoTime() | 1;
         int read = super.read(into, offset, length);
         readingSince = 0;
-        if (read < 0 && hasEnded) {
-            throw new IOException("no word from the node");
+        if (read < 0 && isClosed) {
+            throw new IOException("read timed out");
         }
         return read;
     }

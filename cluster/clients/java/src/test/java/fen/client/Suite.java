@@ -9,16 +9,16 @@ import java.util.concurrent.Future;
 import java.util.function.IntFunction;
 import java.util.stream.IntStream;
 
-/** The common suite for one library: Suite ADDRESSES FIRST_ID. Says "ready" when somebody may kill a node, and "right" at the end. */
+/** End-to-end test, run by check.py: Suite ADDRESSES FIRST_ID [cost]. Prints "ready" when a node may be killed, and "right" on success. */
 public final class Suite {
     private static final int SINGLE = 3000;
     private static final int BATCH = 20000;
 
     private Suite() {}
 
-    private static void must(boolean is, Object what) {
-        if (!is) {
-            throw new AssertionError(what);
+    private static void must(boolean condition, Object details) {
+        if (!condition) {
+            throw new AssertionError(details);
         }
     }
 
@@ -26,7 +26,7 @@ public final class Suite {
         long first = Long.parseLong(arguments[1]);
         BigInteger payer = BigInteger.valueOf(first + 1);
         BigInteger payee = BigInteger.valueOf(first + 2);
-        BigInteger nobody = BigInteger.valueOf(first + 9);
+        BigInteger missing = BigInteger.valueOf(first + 9);
         int code = (int) (first / 1_000_000);
         must(Money.fromMinor(Money.toMinor("250", 2), 2).toString().equals("250.00"), "money");
         try (Client fen = Client.to(arguments[0]).connect()) {
@@ -42,18 +42,18 @@ public final class Suite {
             Client.check(fen.createTransfers(batch));
             must(fen.createTransfers(batch).stream().allMatch(result -> result.status().equals("exists")), "a batch again");
             try {
-                Client.check(fen.createTransfers(List.of(pay(first, SINGLE + BATCH, payer, nobody, code))));
-                throw new AssertionError("a payee that is not there");
+                Client.check(fen.createTransfers(List.of(pay(first, SINGLE + BATCH, payer, missing, code))));
+                throw new AssertionError("a transfer to a missing account was accepted");
             } catch (FenException.Refused refused) {
                 must(refused.refusals.get(0).status().equals("credit_account_not_found"), refused);
             }
             try {
                 fen.execute("create_transfers", Map.of("events", List.of(Map.of("id", -1))));
-                throw new AssertionError("no id");
-            } catch (FenException.RequestRefused wrong) {
-                must(wrong.status == 400 && wrong.field.equals("events[0].id"), wrong);
+                throw new AssertionError("a negative id was accepted");
+            } catch (FenException.RequestRefused invalid) {
+                must(invalid.status == 400 && invalid.field.equals("events[0].id"), invalid);
             }
-            List<Account> accounts = fen.lookupAccounts(List.of(payee, nobody));
+            List<Account> accounts = fen.lookupAccounts(List.of(payee, missing));
             must(accounts.size() == 1 && accounts.get(0).creditsPosted().intValue() == SINGLE + BATCH, accounts);
             must(fen.getAccountTransfers(payee, Map.of("limit", 7)).size() == 7, "seven transfers");
             int[] count = new int[2];
@@ -65,7 +65,7 @@ public final class Suite {
             });
             must(count[0] == SINGLE + BATCH && count[1] == SINGLE + BATCH, count[0] + " and " + count[1]);
             fen.feed((String) positions.get(7), Map.of("code", code), change -> {
-                must(change.get("position").equals(positions.get(8)), "a feed goes on from a position");
+                must(change.get("position").equals(positions.get(8)), "a feed resumes at a position");
                 return false;
             });
             Transfer large = Transfer.of(BigInteger.TWO.pow(127).add(payer), payer, payee, BigInteger.TWO.pow(100), 156, 9)
@@ -76,7 +76,7 @@ public final class Suite {
         }
         try (Client fen = Client.to("127.0.0.1:1").connect()) {
             fen.lookupAccounts(List.of(payee));
-            throw new AssertionError("nobody is there");
+            throw new AssertionError("a closed port responded");
         } catch (FenException.Unreachable unreachable) {
             System.out.println("right");
         }
@@ -95,9 +95,9 @@ public final class Suite {
         threads.shutdown();
     }
 
-    /** As in the suite for Python: check.py looks at the processor time. */
+    /** The benchmark: check.py samples the CPU time after each printed line. */
     private static void cost(Client fen, IntFunction<Transfer> pay) throws Exception {
-        // By then all is compiled that is used often.
+        // Enough for the JIT to compile the hot paths.
         int warm = 20_000;
         int next = warm + 5_000;
         paySingles(fen, 0, warm, pay);
