@@ -5,6 +5,7 @@
 
 mod artifacts;
 mod changed;
+mod clients;
 mod tests;
 
 use std::ffi::OsStr;
@@ -50,8 +51,9 @@ usage: cargo xtask test      all tests, as CI runs them
                              export, and add it up to the trial balance
        cargo xtask messages  the libraries of others (installed into target/python from PyPI) make payment files, and
                              judge and read all answers by the published schemas of ISO 20022
-       cargo xtask clients [--program FILE]
-                             the client libraries in other languages pay on three nodes, one of which is killed
+       cargo xtask clients [--program FILE] [--seed N]
+                             lints the client libraries, runs their tests and README examples, and runs the conformance
+                             suite on all five clients
        cargo xtask relay [--program FILE] [--events N] [--kills N] [--seed N]
                              `fen relay` delivers to an endpoint and to Kafka while all of them are killed by turns; --program
                              is a fen with fen-relay beside it
@@ -121,14 +123,18 @@ fn lint() -> Result<(), ExitCode> {
     take(LINT)
 }
 
+/// The cargo command that builds the tests. Installs the library that their optional features need.
+fn test_command() -> Result<&'static [&'static str], ExitCode> {
+    if std::env::var_os("FEN_TEST_FEATURES").is_none() {
+        return Ok(TEST);
+    }
+    install_kafka_client()?;
+    Ok(TEST_WITH_FEATURES)
+}
+
 /// All tests, or those of what has changed.
 fn test(arguments: &[String]) -> Result<(), ExitCode> {
-    let all = if std::env::var_os("FEN_TEST_FEATURES").is_some() {
-        install_kafka_client()?;
-        TEST_WITH_FEATURES
-    } else {
-        TEST
-    };
+    let all = test_command()?;
     match arguments {
         [] => tests::run(all, None),
         [changed, base @ ..] if changed == "--changed" && base.len() < 2 => {
@@ -296,12 +302,6 @@ fn browse(arguments: &[String]) -> Result<(), ExitCode> {
     Ok(())
 }
 
-/// Has the client libraries pay.
-fn try_clients(arguments: &[String]) -> Result<(), ExitCode> {
-    let (program, _) = program(arguments, &[])?;
-    call("python3", [OsStr::new("cluster/clients/check.py"), program.as_os_str()], None)
-}
-
 /// Has the relay deliver while what it needs is killed.
 fn try_relay(arguments: &[String]) -> Result<(), ExitCode> {
     install_tools("ops/relay/check/requirements.txt")?;
@@ -404,7 +404,7 @@ fn main() -> ExitCode {
         "sim" => simulate(rest),
         "chaos" => torment(rest),
         "fuzz" => fuzz(rest),
-        "clients" => try_clients(rest),
+        "clients" => clients::check(rest),
         "relay" => try_relay(rest),
         "browser" => browse(rest),
         "exports" => read_exports(),

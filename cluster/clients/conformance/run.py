@@ -1,0 +1,209 @@
+#!/usr/bin/env python3
+"""The conformance suite of the five clients.
+
+The rule: batching, splitting and retrying are invisible. Each call gets the result that it would have got alone, and input that
+is not exactly representable is rejected. All clients run each check at the same time, against the same cluster.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import secrets
+import signal
+import sys
+import tempfile
+import time
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import AsyncExitStack, ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+import checks
+import drivers
+from drivers import Driver, Program
+from nodes import Cluster, SecureNode
+from proxy import Proxy
+from random_calls import Workload
+
+LOST_SHARD_TIMEOUT_SECONDS = 9
+
+
+@dataclass
+class Subject:
+    """A client under test, and its connection to the cluster."""
+
+    program: Program
+    proxy: Proxy
+    driver: Driver
+
+
+class Suite:
+    """Runs the checks and counts failures."""
+
+    def __init__(self, cluster: Cluster, subjects: list[Subject], seed: int) -> None:
+        self.cluster, self.subjects, self.seed = cluster, subjects, seed
+        self.passed = self.failed = 0
+
+    async def check(self, title: str, run: Callable[[Subject], Awaitable[None]], excluding: Collection[str] = ()) -> None:
+        """Runs one check for all clients that it applies to."""
+        subjects, started = [subject for subject in self.subjects if subject.program.name not in excluding], time.monotonic()
+        errors = await asyncio.gather(*map(run, subjects), return_exceptions=True)
+        failures = [(subject.program.name, error) for subject, error in zip(subjects, errors, strict=True) if error is not None]
+        print(
+            f"    {title}: {len(subjects) - len(failures)} of {len(subjects)} in {time.monotonic() - started:.1f} s", flush=True
+        )
+        for name, error in failures:
+            print(f"        FAILED {name}: {type(error).__name__}: {str(error)[:400]}", flush=True)
+        self.passed, self.failed = self.passed + len(subjects) - len(failures), self.failed + len(failures)
+        for subject in subjects:
+            subject.proxy.restore()
+
+    async def without_faults(self) -> None:
+        """Random calls have exactly the expected statuses, and are in fact merged."""
+        workload = await asyncio.to_thread(Workload, self.cluster, f"{self.seed}/quiet")
+
+        async def run(subject: Subject) -> None:
+            callers = await asyncio.to_thread(workload.prepare)
+            await workload.run(subject.driver, callers, has_faults=False)
+            await asyncio.to_thread(workload.compare_state, callers)
+
+        async def merges(subject: Subject) -> None:
+            caller = await checks.new_caller(self.cluster)
+            for _ in range(3):
+                await asyncio.gather(*[subject.driver.call("transfers", [caller.pay()]) for _ in range(24)])
+            assert subject.proxy.merged_requests > 0, "no request was marked as merged"
+
+        # The proxy cannot read HTTP/2 headers.
+        await self.check("concurrent calls are merged", merges, ["rust"])
+        await self.check("random calls", run)
+
+    async def with_cuts_and_cancellation(self) -> None:
+        """Random calls while responses are lost and some calls are cancelled."""
+        workload = await asyncio.to_thread(Workload, self.cluster, f"{self.seed}/cuts")
+
+        async def run(subject: Subject) -> None:
+            callers = await asyncio.to_thread(workload.prepare)
+            # A new client, because a failed merged request turns merging off for some seconds.
+            async with drivers.start(subject.program, subject.proxy.addresses) as driver:
+                await driver.call("accounts", callers[0][0].accounts)
+                subject.proxy.cut_probability = 0.1
+                await workload.run(driver, callers, has_faults=True, cancel_probability=0.15)
+            await asyncio.to_thread(workload.compare_state, callers)
+
+        await self.check("random calls, cut connections and cancellation", run)
+
+    async def with_a_killed_leader(self) -> None:
+        """Random calls while the leader of a shard, which is also the clients' first address, is killed."""
+        workload = await asyncio.to_thread(Workload, self.cluster, f"{self.seed}/kill")
+        victim = (await asyncio.to_thread(self.cluster.shards))[1 + self.seed % 2]["leader"]
+        ready = {subject.program.name: asyncio.Event() for subject in self.subjects}
+        halfway = asyncio.Event()
+
+        async def reach_halfway() -> None:
+            halfway.set()
+
+        async def run(subject: Subject) -> None:
+            try:
+                callers, addresses = await asyncio.to_thread(workload.prepare), self.cluster.addresses
+                # Every other client starts at a surviving node, which then retries on its behalf.
+                first = victim - self.subjects.index(subject) % 2
+                async with drivers.start(subject.program, addresses[first:] + addresses[:first]) as driver:
+                    await driver.call("accounts", callers[0][0].accounts)
+                    ready[subject.program.name].set()
+                    await asyncio.gather(*[event.wait() for event in ready.values()])
+                    await workload.run(driver, callers, has_faults=True, halfway=reach_halfway)
+            finally:
+                ready[subject.program.name].set()
+                halfway.set()
+            await asyncio.to_thread(workload.compare_state, callers)
+
+        checking = asyncio.create_task(self.check("random calls, killed leader", run))
+        await halfway.wait()
+        self.cluster.kill(victim)
+        self.cluster.start(victim)
+        await checking
+
+    async def with_a_lost_shard(self) -> None:
+        """Random calls to shard 2 succeed while concurrent calls to shard 1, which has no quorum, time out."""
+        workload = await asyncio.to_thread(Workload, self.cluster, f"{self.seed}/lost", 2)
+        callers = {subject.program.name: await asyncio.to_thread(workload.prepare) for subject in self.subjects}
+        stranded = await checks.new_caller(self.cluster, 1)
+        shards = await asyncio.to_thread(self.cluster.shards)
+        victims = sorted(shards[1]["voters"], key=lambda node: node in shards[2]["voters"])[:2]
+        for node in victims:
+            self.cluster.kill(node)
+        # Waits until shard 2 has a leader again.
+        await asyncio.to_thread(self.cluster.submit, "accounts", [stranded.accounts[-1]])
+
+        async def run(subject: Subject) -> None:
+            own = callers[subject.program.name]
+            async with drivers.start(subject.program, self.cluster.addresses, LOST_SHARD_TIMEOUT_SECONDS) as driver:
+                await driver.call("accounts", own[0][0].accounts[:1])
+                lost = [asyncio.create_task(driver.call("transfers", [stranded.pay()])) for _ in range(4)]
+                try:
+                    await workload.run(driver, own, has_faults=True)
+                finally:
+                    outcomes = await asyncio.gather(*lost)
+            for outcome in outcomes:
+                assert outcome.kind == "unreachable", outcome
+                assert outcome.seconds < 1.5 * LOST_SHARD_TIMEOUT_SECONDS, f"a call outlasted its timeout: {outcome}"
+
+        await self.check("random calls, lost shard", run)
+
+    async def run(self, node: SecureNode) -> None:
+        """Runs all checks. The last one leaves the cluster without a shard."""
+        cluster, lock = self.cluster, asyncio.Lock()
+        await self.without_faults()
+        await self.check("long lists", lambda s: checks.long_lists(cluster, s.driver, splits=s.program.name != "rust"))
+        # Rust's types admit no inexact input.
+        await self.check("inexact input", lambda s: checks.inexact_input(s.driver), ["rust"])
+        await self.check("fork", lambda s: checks.forked_workers(cluster, s.driver), set(drivers.NAMES) - {"python"})
+        await self.check("lost response to a chain", lambda s: checks.lost_response_to_a_chain(cluster, s.driver, s.proxy))
+        # A blocking Python call has no cancellation.
+        await self.check("cancelled calls", lambda s: checks.cancelled_calls(cluster, s.driver, s.proxy), ["python"])
+        await self.check("interrupted feed", lambda s: checks.interrupted_feed(cluster, s.program, s.proxy))
+        await self.check("approval requests", lambda s: checks.approvals(node, s.program, lock))
+        await self.check("closed TLS handshake", lambda s: checks.closed_handshake(node, s.program))
+        await self.check("unreachable leader", lambda s: checks.unreachable_leader(s.program), ["rust"])
+        await self.with_cuts_and_cancellation()
+        await self.with_a_killed_leader()
+        await self.with_a_lost_shard()
+
+
+async def run_suite(options: argparse.Namespace, work: Path, servers: ExitStack) -> int:
+    """Returns the number of failures."""
+    fen, libraries = options.fen.resolve(), options.libraries.resolve()
+    builds = asyncio.gather(
+        *[asyncio.to_thread(drivers.build, name, libraries, options.rust_driver, work) for name in options.clients]
+    )
+    node = await asyncio.to_thread(servers.enter_context, SecureNode(fen, work / "secure").running())
+    cluster = await asyncio.to_thread(servers.enter_context, Cluster(fen, work / "cluster").running())
+    async with AsyncExitStack() as stack:
+        subjects = []
+        for program in await builds:
+            proxy = await stack.enter_async_context(Proxy(f"{options.seed}/{program.name}").serving(cluster.addresses))
+            subjects.append(Subject(program, proxy, await stack.enter_async_context(drivers.start(program, proxy.addresses))))
+        suite = Suite(cluster, subjects, options.seed)
+        await suite.run(node)
+    print(f"{suite.passed} passed, {suite.failed} failed; repeat with --seed {options.seed}")
+    return suite.failed
+
+
+def main() -> int:
+    """Exits with 1 if a check fails."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("fen", type=Path, help="the program that runs the nodes")
+    parser.add_argument("--seed", type=int, default=secrets.randbelow(1 << 32))
+    parser.add_argument("--clients", nargs="+", choices=drivers.NAMES, default=drivers.NAMES)
+    parser.add_argument("--libraries", type=Path, default=drivers.CLIENTS, help="cluster/clients of another release")
+    parser.add_argument("--rust-driver", type=Path, help="the built example conformance_driver of fen-api")
+    options = parser.parse_args()
+    print(f"conformance suite, seed {options.seed}", flush=True)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with tempfile.TemporaryDirectory() as work, ExitStack() as servers:
+        return 1 if asyncio.run(run_suite(options, Path(work), servers)) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,135 @@
+// Driver runs the calls of the conformance suite through the library. conformance/drivers.py describes the protocol.
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	fen "git.example/fen/cluster/clients/go"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Panic(err)
+	}
+	return value
+}
+
+func transfers(argument string) []fen.Transfer {
+	var events []fen.Transfer
+	for _, event := range strings.Split(argument, ";") {
+		var f []fen.Uint128
+		for _, text := range strings.Split(event, ",") {
+			f = append(f, must(fen.ParseID(text)))
+		}
+		events = append(events, fen.Transfer{
+			ID: f[0], DebitAccountID: f[1], CreditAccountID: f[2], Amount: f[3], PendingID: f[4],
+			Ledger: uint32(f[5].Low), Code: uint16(f[6].Low), Flags: fen.TransferFlags(f[7].Low), Timestamp: f[8].Low,
+		})
+	}
+	return events
+}
+
+func statuses(results []fen.Result, err error) ([]string, error) {
+	var names []string
+	for _, result := range results {
+		names = append(names, result.Status)
+	}
+	return names, err
+}
+
+func acceptedInexactInputs(ctx context.Context, client *fen.Client) []string {
+	lookUp := func(ids any) error {
+		return client.Execute(ctx, "lookup_accounts", fen.Fields{"ids": ids}, &struct{}{})
+	}
+	toMinor := func(amount string, digits int) error {
+		_, err := fen.ToMinor(amount, digits)
+		return err
+	}
+	var accepted []string
+	for name, err := range map[string]error{
+		"rounded float64": lookUp([]any{float64(6222020200012345001)}),
+		"rounded float32": lookUp([]float32{16777217}),
+		"fraction":        lookUp([]float64{1.5}),
+		"third decimal":   toMinor("1.001", 2),
+		"negative amount": toMinor("-1", 2),
+		"sign alone":      toMinor("+", 2),
+		"129-bit amount":  toMinor("3402823669209384634633746074317682114.56", 2),
+	} {
+		if err == nil {
+			accepted = append(accepted, name)
+		}
+	}
+	return accepted
+}
+
+func execute(ctx context.Context, client *fen.Client, operation, argument string) ([]string, error) {
+	switch operation {
+	case "transfers":
+		return statuses(client.CreateTransfers(ctx, transfers(argument)))
+	case "accounts":
+		var accounts []fen.Account
+		for _, event := range transfers(argument) {
+			accounts = append(accounts, fen.Account{ID: event.ID, Ledger: event.Ledger, Code: event.Code, Flags: fen.AccountFlags(event.Flags)})
+		}
+		return statuses(client.CreateAccounts(ctx, accounts))
+	case "feed":
+		var ids []string
+		err := client.Feed(ctx, "", fen.Fields{"follow": false, "code": argument}, func(change fen.Change) error {
+			if change.Kind == "transfer" {
+				ids = append(ids, change.Transfer.ID.String())
+			}
+			return nil
+		})
+		return ids, err
+	default:
+		return acceptedInexactInputs(ctx, client), nil
+	}
+}
+
+func serve(client *fen.Client, fields []string) string {
+	limit := time.Hour
+	if fields[2] != "-" {
+		limit = time.Duration(must(strconv.Atoi(fields[2]))) * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	values, err := execute(ctx, client, fields[1], fields[3])
+	var rejection *fen.RequestError
+	var unreachable *fen.Unreachable
+	switch {
+	case err == nil:
+		return "ok " + strings.Join(values, ",")
+	case errors.Is(err, context.DeadlineExceeded):
+		return "cancelled"
+	case errors.As(err, &rejection):
+		return fmt.Sprintf("rejected %q", err)
+	case errors.As(err, &unreachable):
+		return fmt.Sprintf("unreachable %q", err)
+	default:
+		return fmt.Sprintf("error %q", err)
+	}
+}
+
+func main() {
+	options := fen.Options{Timeout: time.Duration(must(strconv.Atoi(os.Args[2]))) * time.Millisecond}
+	if os.Args[3] != "-" {
+		options.Certificates = os.Args[3]
+	}
+	client := must(fen.NewClient(os.Args[1], options))
+	output := log.New(os.Stdout, "", 0)
+	output.Println("ready")
+	lines := bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, 1<<26)
+	for lines.Scan() {
+		fields := strings.Fields(lines.Text())
+		go func() { output.Println(fields[0], serve(client, fields)) }()
+	}
+}

@@ -1,0 +1,74 @@
+//! `cargo xtask clients`: lints and tests the client libraries. A missing tool is installed, or the task fails.
+
+use crate::{built, call, cargo, command, install_packages, program, test_command};
+use std::ffi::OsStr;
+use std::process::ExitCode;
+
+const GO: &str = "cluster/clients/go";
+const NODE: &str = "cluster/clients/node";
+/// The TypeScript linter. It is no dependency of the package, so that users who build the package do not download it.
+const BIOME: &str = "@biomejs/biome@2.6.11";
+const NODE_TOOLS: &str = "target/node-tools";
+/// The example of `fen-api` that connects the Rust client to the conformance suite.
+const RUST_DRIVER: &str = "conformance_driver";
+
+/// Each required program, an argument that makes it exit at once, and its Debian package.
+const TOOLCHAINS: [(&str, &str, &str); 4] = [
+    ("go", "version", "golang-go"),
+    ("node", "--version", "nodejs"),
+    ("npm", "--version", "npm"),
+    ("javac", "--version", "default-jdk-headless"),
+];
+
+pub(crate) fn check(arguments: &[String]) -> Result<(), ExitCode> {
+    install_toolchains()?;
+    lint_go()?;
+    lint_typescript()?;
+    let (program, options) = program(arguments, &[])?;
+    // The packages and features of the tests, so that their build is reused.
+    let selection = test_command()?;
+    cargo(&[&["build"], &selection[1..], &["--example", RUST_DRIVER]].concat())?;
+    call("python3", [OsStr::new("cluster/clients/check.py"), program.as_os_str()], None)?;
+    let driver = built("examples").join(RUST_DRIVER);
+    let suite = ["-B", "cluster/clients/conformance/run.py", "--rust-driver"].map(OsStr::new);
+    call("python3", suite.into_iter().chain([driver.as_os_str(), program.as_os_str()]).chain(options), None)
+}
+
+fn install_toolchains() -> Result<(), ExitCode> {
+    let runs =
+        |name, argument| command(name).arg(argument).output().is_ok_and(|output| output.status.success());
+    let missing = TOOLCHAINS.iter().filter(|(name, argument, _)| !runs(*name, *argument));
+    let packages: Vec<&str> = missing.map(|(_, _, package)| *package).collect();
+    if packages.is_empty() { Ok(()) } else { install_packages(&packages) }
+}
+
+fn lint_go() -> Result<(), ExitCode> {
+    // `gofmt -l` exits with 0 even if it lists files.
+    let format = command("gofmt").args(["-l", GO]).output().map_err(cannot_start)?;
+    if !format.status.success() || !format.stdout.is_empty() {
+        eprintln!("gofmt -l {GO}:\n{}", String::from_utf8_lossy(&[format.stdout, format.stderr].concat()));
+        return Err(ExitCode::FAILURE);
+    }
+    run_in(GO, "go", &["vet", "./..."])
+}
+
+fn lint_typescript() -> Result<(), ExitCode> {
+    call(
+        "npm",
+        ["install", "--no-audit", "--no-fund", "--loglevel=error", "--prefix", NODE_TOOLS, BIOME],
+        None,
+    )?;
+    // Biome reads its configuration from the working directory.
+    let biome = std::path::absolute(format!("{NODE_TOOLS}/node_modules/.bin/biome")).map_err(cannot_start)?;
+    run_in(NODE, &biome.to_string_lossy(), &["lint", "--error-on-warnings"])
+}
+
+fn run_in(directory: &str, program: &str, arguments: &[&str]) -> Result<(), ExitCode> {
+    let status = command(program).args(arguments).current_dir(directory).status().map_err(cannot_start)?;
+    if status.success() { Ok(()) } else { Err(ExitCode::FAILURE) }
+}
+
+fn cannot_start(error: impl std::fmt::Display) -> ExitCode {
+    eprintln!("cannot start a linter: {error}");
+    ExitCode::from(3)
+}
