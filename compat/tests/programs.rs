@@ -6,6 +6,9 @@ mod release_0_1_0;
 #[allow(clippy::wildcard_enum_match_arm, unreachable_pub, reason = "the program is frozen as released")]
 #[path = "../0.2.0/program.rs"]
 mod release_0_2_0;
+#[allow(clippy::wildcard_enum_match_arm, unreachable_pub, reason = "the program is frozen as released")]
+#[path = "../0.3.0/program.rs"]
+mod release_0_3_0;
 
 #[test]
 fn release_0_1_0_program_runs() {
@@ -17,4 +20,10 @@ fn release_0_1_0_program_runs() {
 fn release_0_2_0_program_runs() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     release_0_2_0::run(directory.path()).expect("the program runs to completion");
+}
+
+#[test]
+fn release_0_3_0_program_runs() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    release_0_3_0::run(directory.path()).expect("the program runs to completion");
 }

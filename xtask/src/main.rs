@@ -6,6 +6,7 @@
 
 mod artifacts;
 mod changed;
+mod clients;
 mod tests;
 
 use std::ffi::OsStr;
@@ -51,8 +52,9 @@ usage: cargo xtask test      all tests, as CI runs them
                              export, and add it up to the trial balance
        cargo xtask messages  the libraries of others (installed into target/python from PyPI) make payment files, and
                              judge and read all answers by the published schemas of ISO 20022
-       cargo xtask clients [--program FILE]
-                             the client libraries in other languages pay on three nodes, one of which is killed
+       cargo xtask clients [--program FILE] [--seed N]
+                             lints the client libraries, runs their tests and README examples, and runs the conformance
+                             suite on all five clients
        cargo xtask relay [--program FILE] [--events N] [--kills N] [--seed N]
                              `fen relay` delivers to an endpoint and to Kafka while all of them are killed by turns; --program
                              is a fen with fen-relay beside it
@@ -84,8 +86,8 @@ const TEST: &[&str] = &[
     "--features=fen-loadgen/chaos",
 ];
 
-/// The optional features that CI enables. The simulator's injected bugs are compiled so that they keep building; only the simulator
-/// activates one. Packages export traces, so CI tests that too.
+/// The optional features that CI enables. The simulator's injected bugs are compiled so that they keep
+/// building; only the simulator activates one. Packages export traces, so CI tests that too.
 const CI_FEATURES: &str = "--features=fen-loadgen/chaos,fen-sim/planted,fen/traces,fen-relay/kafka";
 
 /// The tests of every package, with the optional features.
@@ -123,14 +125,18 @@ fn lint() -> Result<(), ExitCode> {
     run_steps(LINT)
 }
 
+/// The cargo command that builds the tests. Installs the library that their optional features need.
+fn test_command() -> Result<&'static [&'static str], ExitCode> {
+    if std::env::var_os("FEN_TEST_FEATURES").is_none() {
+        return Ok(TEST);
+    }
+    install_kafka_client()?;
+    Ok(TEST_WITH_FEATURES)
+}
+
 /// Runs all tests, or only those affected by changes.
 fn test(arguments: &[String]) -> Result<(), ExitCode> {
-    let all = if std::env::var_os("FEN_TEST_FEATURES").is_some() {
-        install_kafka_client()?;
-        TEST_WITH_FEATURES
-    } else {
-        TEST
-    };
+    let all = test_command()?;
     match arguments {
         [] => tests::run(all, None),
         [changed, base @ ..] if changed == "--changed" && base.len() < 2 => {
@@ -315,12 +321,6 @@ fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
     Ok(())
 }
 
-/// Tests payments through the client libraries.
-fn test_clients(arguments: &[String]) -> Result<(), ExitCode> {
-    let (program, _) = program(arguments, &[])?;
-    call("python3", [OsStr::new("cluster/clients/check.py"), program.as_os_str()], None)
-}
-
 /// Tests the relay's delivery while its dependencies are killed.
 fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
     install_tools("ops/relay/check/requirements.txt")?;
@@ -428,7 +428,7 @@ fn main() -> ExitCode {
         "sim" => simulate(rest),
         "chaos" => chaos(rest),
         "fuzz" => fuzz(rest),
-        "clients" => test_clients(rest),
+        "clients" => clients::check(rest),
         "relay" => test_relay(rest),
         "browser" => test_browser(rest),
         "exports" => check_exports(),

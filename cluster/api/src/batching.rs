@@ -1,15 +1,17 @@
-//! Client-side batching of small requests from one program.
+//! Merges concurrent small calls of one client into one request.
 //!
-//! A call costs tens of microseconds on each side, regardless of its size. A request is sent immediately if
-//! no call is in flight. Otherwise it waits for that call's response, and the next call carries all requests
-//! queued by then, plus those of callers that [resubmit immediately](crate::batching_delay).
+//! A request costs tens of microseconds on each side, whatever its size. A call that finds no request in
+//! flight is sent at once. Otherwise it is queued, and the next request takes the whole queue, after a short
+//! [delay](crate::batching_delay).
 //!
-//! **Invariants.** A request's events stay contiguous and in order, and each request gets its own results. If
-//! the cluster rejects a whole batch, its requests are retried individually, so that no caller receives
-//! another's error. A request that its neighbours could affect (an open chain, imported events) is sent
-//! alone.
+//! **Invariants.** Merging does not change the result of a call:
+//! - A call whose result depends on its neighbours (an open chain, imported events) is never merged.
+//! - A merged request is attempted once, with a short timeout. After any failure each caller sends its own
+//!   events, so an error, an approval request or an unavailable shard affects only the call that caused it.
+//! - A slow request delays the queue by at most [`QUEUE_DELAY_MAX`].
+//! - A call that is dropped while it is queued is never sent, and one that is dropped later is not retried.
 //!
-//! Tested below, and against real nodes in `cluster/tests/cluster.rs`.
+//! `cluster/clients/conformance` tests these against a cluster.
 
 use crate::batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 use crate::error::ClientError;
@@ -17,71 +19,109 @@ use crate::records::PackedResult;
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-/// Maximum number of events in a batched request. Larger requests get their own call.
+/// Maximum number of events in a call that can be merged.
 const BATCHED_EVENTS_MAX: usize = 256;
+/// How long the queue waits for the request in flight.
+const QUEUE_DELAY_MAX: Duration = Duration::from_millis(50);
+/// How long merging stays off after a merged request has failed.
+const MERGE_PAUSE: Duration = Duration::from_secs(5);
 
-type Results = Result<Vec<PackedResult>, ClientError>;
-
-/// The part of a client that sends batched requests.
-pub(crate) trait BatchSender: Clone + Send + Sync + 'static {
-    /// Returns the queue of requests waiting to be batched.
-    fn batcher(&self) -> &Batcher;
-
-    /// Makes one call.
-    fn send_batch(&self, transfers: &[Transfer]) -> impl Future<Output = Results> + Send;
+/// The results of a request.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) struct Submitted {
+    pub(crate) results: Vec<PackedResult>,
+    /// Whether an earlier attempt, by the client or by the node, may have applied the events.
+    pub(crate) was_retried: bool,
 }
 
-/// A client's requests that have not been sent yet.
+/// The part of a client that sends transfers.
+pub(crate) trait BatchSender: Clone + Send + Sync + 'static {
+    /// The client's queue.
+    fn batcher(&self) -> &Batcher;
+
+    /// Sends the events of one call, with retries until the timeout that began at `started`.
+    fn send_alone(
+        &self,
+        transfers: &[Transfer],
+        started: Instant,
+    ) -> impl Future<Output = Result<Submitted, ClientError>> + Send;
+
+    /// Makes one attempt to send the events of several calls.
+    fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedAttempt> + Send;
+}
+
+/// The outcome of [`BatchSender::send_merged`].
+pub(crate) enum MergedAttempt {
+    Succeeded(Submitted),
+    /// The events may have been applied.
+    Failed,
+    /// The node does not accept merged requests; nothing was sent.
+    NotSent,
+}
+
+/// The calls of a client that have not been sent yet.
 #[derive(Default)]
 pub(crate) struct Batcher {
     queue: Mutex<Queue>,
-    /// Notified when the queue holds as many requests as the next call expects.
+    /// Notified when the queue has as many calls as the next request expects.
     complete: Notify,
 }
 
 #[derive(Default)]
 struct Queue {
-    waiting: VecDeque<QueuedRequest>,
-    /// Whether a call is in flight or about to be sent.
-    is_sending: bool,
+    calls: VecDeque<QueuedCall>,
+    has_dispatcher: bool,
     expected: usize,
     batching_delay: BatchingDelay,
+    paused_until: Option<Instant>,
 }
 
-struct QueuedRequest {
+struct QueuedCall {
     events: Vec<Transfer>,
-    reply_tx: oneshot::Sender<Results>,
+    dispatch: oneshot::Sender<Dispatch>,
 }
 
-impl QueuedRequest {
-    fn complete(self, results: Results) {
-        // The caller may have stopped waiting.
-        let _ignored = self.reply_tx.send(results);
+/// What the dispatcher did with a queued call.
+enum Dispatch {
+    /// It was part of a merged request.
+    Merged(Submitted),
+    /// It was the only call. The caller sends it, and the queue waits until the sender is dropped.
+    Only(oneshot::Sender<()>),
+    /// The caller sends it alone.
+    Unmerged { was_sent: bool },
+}
+
+impl QueuedCall {
+    fn finish(self, dispatch: Dispatch) {
+        // Fails only if the caller has dropped the call.
+        let _cancelled = self.dispatch.send(dispatch);
     }
 }
 
 impl Queue {
-    /// Removes as many requests as fit in one call.
-    fn take_batch(&mut self) -> Vec<QueuedRequest> {
+    /// Removes as many calls as fit in one request, and discards cancelled ones.
+    fn take_batch(&mut self) -> Vec<QueuedCall> {
+        self.calls.retain(|call| !call.dispatch.is_closed());
         let mut events = 0;
-        let fits = |waiting: &&QueuedRequest| {
-            events += waiting.events.len();
+        let fits = |call: &&QueuedCall| {
+            events += call.events.len();
             events <= EVENTS_MAX
         };
-        let count = self.waiting.iter().take_while(fits).count();
-        self.waiting.drain(..count).collect()
+        let count = self.calls.iter().take_while(fits).count();
+        self.calls.drain(..count).collect()
     }
 
-    /// Estimates the number of requests in the next call, after the previous call's response has arrived.
+    /// Estimates the number of calls in the next request. Must run before the callers of the last one return.
     fn update_expected(&mut self) {
-        self.expected = self.batching_delay.expected(self.waiting.len());
+        self.expected = self.batching_delay.expected(self.calls.len());
     }
 
     fn is_complete(&self) -> bool {
-        self.waiting.len() >= self.expected
+        self.calls.len() >= self.expected
     }
 }
 
@@ -89,35 +129,61 @@ impl Batcher {
     fn queue(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    fn is_paused(&self) -> bool {
+        self.queue().paused_until.is_some_and(|until| Instant::now() < until)
+    }
 }
 
-/// Returns whether a request may share a call with others.
-pub(crate) fn can_batch(transfers: &[Transfer]) -> bool {
+/// Whether a call may share a request with others.
+fn can_batch(transfers: &[Transfer]) -> bool {
     let leaves_open = transfers.last().is_none_or(|last| last.flags.contains(TransferFlags::LINKED));
     let is_imported = |transfer: &Transfer| transfer.flags.contains(TransferFlags::IMPORTED);
     transfers.len() <= BATCHED_EVENTS_MAX && !leaves_open && !transfers.iter().any(is_imported)
 }
 
-/// Sends a request as part of a batch and waits for its results.
-pub(crate) async fn submit(client: &impl BatchSender, transfers: &[Transfer]) -> Results {
-    let (reply_tx, reply_rx) = oneshot::channel();
-    let starts_sender = {
+/// Sends one call, merged with concurrent ones if that cannot change its result.
+pub(crate) async fn submit(
+    client: &impl BatchSender,
+    transfers: &[Transfer],
+) -> Result<Submitted, ClientError> {
+    let started = Instant::now();
+    let dispatch = if can_batch(transfers) && !client.batcher().is_paused() {
+        enqueue(client, transfers).await.unwrap_or(Dispatch::Unmerged { was_sent: true })
+    } else {
+        Dispatch::Unmerged { was_sent: false }
+    };
+    let (in_flight, was_sent) = match dispatch {
+        Dispatch::Merged(submitted) => return Ok(submitted),
+        Dispatch::Only(in_flight) => (Some(in_flight), false),
+        Dispatch::Unmerged { was_sent } => (None, was_sent),
+    };
+    // Boxed, because the retry loop's future is large and would be part of every caller's.
+    let submitted = Box::pin(client.send_alone(transfers, started)).await?;
+    if in_flight.is_some() {
+        client.batcher().queue().update_expected();
+    }
+    Ok(Submitted { was_retried: submitted.was_retried || was_sent, ..submitted })
+}
+
+fn enqueue(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<Dispatch> {
+    let (dispatch, dispatched) = oneshot::channel();
+    let needs_dispatcher = {
         let mut queue = client.batcher().queue();
-        queue.waiting.push_back(QueuedRequest { events: transfers.to_vec(), reply_tx });
+        queue.calls.push_back(QueuedCall { events: transfers.to_vec(), dispatch });
         if queue.is_complete() {
             client.batcher().complete.notify_one();
         }
-        !std::mem::replace(&mut queue.is_sending, true)
+        !std::mem::replace(&mut queue.has_dispatcher, true)
     };
-    if starts_sender {
-        // Runs in its own task: the caller may be cancelled, and the other requests still need their
-        // responses.
+    if needs_dispatcher {
+        // Runs in its own task, because this caller may be cancelled while others wait.
         tokio::spawn(run_batcher(client.clone()));
     }
-    reply_rx.await.unwrap_or(Err(ClientError::Garbled("the client shut down before a response arrived")))
+    dispatched
 }
 
-/// Makes one call after another until the queue is empty.
+/// Sends one request after another until the queue is empty.
 async fn run_batcher(client: impl BatchSender) {
     let batcher = client.batcher();
     loop {
@@ -127,45 +193,56 @@ async fn run_batcher(client: impl BatchSender) {
                 break;
             }
         }
-        let batch = {
+        let mut calls = {
             let mut queue = batcher.queue();
-            let (batch, expected) = (queue.take_batch(), std::mem::take(&mut queue.expected));
-            queue.batching_delay.sets_out(batch.len(), expected);
-            if batch.is_empty() {
-                queue.is_sending = false;
+            let (calls, expected) = (queue.take_batch(), std::mem::take(&mut queue.expected));
+            queue.batching_delay.sets_out(calls.len(), expected);
+            if calls.is_empty() {
+                queue.has_dispatcher = false;
                 return;
             }
-            batch
+            calls
         };
-        send(&client, batch).await;
-    }
-}
-
-async fn send(client: &impl BatchSender, batch: Vec<QueuedRequest>) {
-    let events: Vec<Transfer> = batch.iter().flat_map(|waiting| &waiting.events).copied().collect();
-    let results = client.send_batch(&events).await;
-    // Must run before the callers are notified, because they may then resubmit.
-    client.batcher().queue().update_expected();
-    match results {
-        Ok(results) => distribute(batch, &results),
-        Err(ClientError::Refused(_)) if batch.len() > 1 => {
-            for waiting in batch {
-                let results = client.send_batch(&waiting.events).await;
-                waiting.complete(results);
-            }
+        let (in_flight, finished) = oneshot::channel();
+        if calls.len() == 1 {
+            calls.remove(0).finish(Dispatch::Only(in_flight));
+        } else {
+            let client = client.clone();
+            tokio::spawn(async move {
+                merge(&client, calls).await;
+                drop(in_flight);
+            });
         }
-        Err(error) => batch.into_iter().for_each(|waiting| waiting.complete(Err(error.clone()))),
+        let _finished_or_slow = tokio::time::timeout(QUEUE_DELAY_MAX, finished).await;
     }
 }
 
-/// Distributes a call's results to its requests.
-fn distribute(batch: Vec<QueuedRequest>, mut results: &[PackedResult]) {
-    for waiting in batch {
-        let own = results.split_at_checked(waiting.events.len());
-        let (own, rest) = own.unwrap_or((results, &[]));
-        // The caller detects a result count that is too short.
-        waiting.complete(Ok(own.to_vec()));
-        results = rest;
+async fn merge(client: &impl BatchSender, calls: Vec<QueuedCall>) {
+    let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.events).copied().collect();
+    let was_sent = match client.send_merged(&events).await {
+        MergedAttempt::Succeeded(submitted) if submitted.results.len() == events.len() => {
+            client.batcher().queue().update_expected();
+            return distribute(calls, &submitted);
+        }
+        MergedAttempt::Succeeded(_) | MergedAttempt::Failed => {
+            client.batcher().queue().paused_until = Some(Instant::now() + MERGE_PAUSE);
+            true
+        }
+        MergedAttempt::NotSent => false,
+    };
+    for call in calls {
+        call.finish(Dispatch::Unmerged { was_sent });
+    }
+}
+
+/// Gives each call its part of the results, of which there is one for each event.
+fn distribute(calls: Vec<QueuedCall>, submitted: &Submitted) {
+    let mut rest = submitted.results.as_slice();
+    for call in calls {
+        let (own, others) = rest.split_at(call.events.len());
+        let was_retried = submitted.was_retried;
+        call.finish(Dispatch::Merged(Submitted { results: own.to_vec(), was_retried }));
+        rest = others;
     }
 }
 
@@ -174,47 +251,43 @@ mod tests {
     use super::*;
     use fen_book::{CreateTransferStatus, Timestamp};
 
-    fn request(events: usize) -> (QueuedRequest, oneshot::Receiver<Results>) {
-        let (reply_tx, reply_rx) = oneshot::channel();
-        (QueuedRequest { events: vec![Transfer::default(); events], reply_tx }, reply_rx)
+    fn call(events: usize) -> (QueuedCall, oneshot::Receiver<Dispatch>) {
+        let (dispatch, dispatched) = oneshot::channel();
+        (QueuedCall { events: vec![Transfer::default(); events], dispatch }, dispatched)
     }
 
     #[test]
-    fn batches_are_filled_in_request_order() {
-        let mut queue = Queue::default();
-        for _ in 0..40 {
-            queue.waiting.push_back(request(BATCHED_EVENTS_MAX).0);
-        }
-        queue.waiting.push_back(request(1).0);
+    fn batches_take_the_calls_that_fit_and_skip_cancelled_ones() {
+        let (calls, mut callers): (VecDeque<_>, Vec<_>) = (0..42).map(|_| call(BATCHED_EVENTS_MAX)).unzip();
+        let mut queue = Queue { calls, ..Queue::default() };
+        drop(callers.remove(3));
         assert_eq!(queue.take_batch().len(), EVENTS_MAX / BATCHED_EVENTS_MAX);
         assert_eq!(queue.take_batch().len(), 41 - EVENTS_MAX / BATCHED_EVENTS_MAX);
         assert!(queue.take_batch().is_empty());
     }
 
     #[test]
-    fn each_request_has_its_own_results() {
+    fn each_call_gets_its_own_results() {
         let result = |at| PackedResult {
             timestamp: Timestamp::new(at),
             status: CreateTransferStatus::Created.number(),
         };
-        let (one, mut first_rx) = request(1);
-        let (two, mut second_rx) = request(2);
-        let (three, mut third_rx) = request(3);
-        distribute(vec![one, two, three], &[result(1), result(2), result(3), result(4)]);
-        assert_eq!(first_rx.try_recv().unwrap().unwrap(), [result(1)]);
-        assert_eq!(second_rx.try_recv().unwrap().unwrap(), [result(2), result(3)]);
-        assert_eq!(
-            third_rx.try_recv().unwrap().unwrap(),
-            [result(4)],
-            "the caller detects that this is too short"
-        );
+        let ((one, first), (two, second)) = (call(1), call(2));
+        let results = vec![result(1), result(2), result(3)];
+        distribute(vec![one, two], &Submitted { results, was_retried: true });
+        for (mut caller, results) in [(first, vec![result(1)]), (second, vec![result(2), result(3)])] {
+            let Ok(Dispatch::Merged(submitted)) = caller.try_recv() else { panic!("no results") };
+            assert_eq!(submitted, Submitted { results, was_retried: true });
+        }
     }
 
     #[test]
     fn open_chains_and_imports_are_not_batched() {
         let flagged = |flags| Transfer { flags, ..Transfer::default() };
         let (plain, linked) = (flagged(TransferFlags::default()), flagged(TransferFlags::LINKED));
-        assert!(can_batch(&[linked, plain]) && !can_batch(&[plain, linked]) && !can_batch(&[]));
+        assert!(can_batch(&[linked, plain]));
+        assert!(!can_batch(&[plain, linked]));
+        assert!(!can_batch(&[]));
         assert!(!can_batch(&[flagged(TransferFlags::IMPORTED), plain]));
         assert!(!can_batch(&vec![plain; BATCHED_EVENTS_MAX + 1]));
     }

@@ -4,16 +4,19 @@
 //! returns `exists` on the second, with the original timestamp. A caller of [`Client::create_transfers`]
 //! should therefore treat `exists` as success.
 
-use crate::batching::{self, BatchSender, Batcher};
+use crate::batching::{self, BatchSender, Batcher, MergedAttempt, Submitted};
 use crate::error::ClientError;
 use crate::liveness::{FirstContact, PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, detect_hang, message, responds};
 use crate::nodes::Nodes;
 use crate::records::{self, PackedResult};
+use crate::retried_chains;
 use crate::security::ClientSecurity;
 use crate::services::{cluster, ledger};
 use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
 use crate::token::{AuthChannel, Token};
-use crate::{AGE_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, RETRY_KEY, wire};
+use crate::{
+    ACCEPTS_MERGED_KEY, AGE_KEY, LEADER_KEY, MERGED_KEY, MESSAGE_BYTES_MAX, RETRIED_KEY, RETRY_KEY, wire,
+};
 use bytes::Bytes;
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, BusinessDate, CreateAccountStatus, CreateTransferStatus,
@@ -25,8 +28,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::codegen::http::HeaderValue;
+use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
-use tonic::{Code, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 /// Attempt timeout for calls that total or copy an entire ledger. A node itself times out after one minute.
 const LONG_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
@@ -34,6 +38,9 @@ const LONG_TIMEOUT: Duration = Duration::from_mins(3);
 /// Timeout for verification. Replicas read their entire history, which takes a few minutes for a few hundred
 /// million transfers, regardless of retries.
 const VERIFY_TIMEOUT: Duration = Duration::from_hours(2);
+/// The timeout of a merged request if the cluster may have several shards, one of which could be down. At
+/// most a third of the client's timeout.
+const MERGED_TIMEOUT: Duration = Duration::from_secs(2);
 const BACKOFF_INITIAL: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
@@ -178,22 +185,36 @@ impl Client {
         accounts: &[Account],
     ) -> Result<Vec<Outcome<CreateAccountStatus>>, ClientError> {
         let packed = records::pack_accounts(accounts);
-        let results = self.submit(wire::RecordKind::Accounts, packed).await?;
-        outcomes(results, accounts.len(), CreateAccountStatus::from_number)
+        let submitted =
+            Box::pin(self.submit_since(Instant::now(), wire::RecordKind::Accounts, packed)).await?;
+        let mut outcomes = outcomes(submitted.results, accounts.len(), CreateAccountStatus::from_number)?;
+        if submitted.was_retried {
+            let look_up = |events: Vec<Account>| async move {
+                let ids: Vec<AccountId> = events.into_iter().map(|event| event.id).collect();
+                self.lookup_accounts(&ids).await
+            };
+            Box::pin(retried_chains::correct(accounts, &mut outcomes, look_up)).await;
+        }
+        Ok(outcomes)
     }
 
-    /// Posts transfers and returns one outcome for each. Small requests are batched with concurrent requests
-    /// on this client.
+    /// Posts at most 8,189 transfers and returns one outcome for each. Concurrent small calls share a request
+    /// if that cannot change their results. Dropping the future cancels the call; transfers that were already
+    /// sent may still be posted.
     pub async fn create_transfers(
         &self,
         transfers: &[Transfer],
     ) -> Result<Vec<Outcome<CreateTransferStatus>>, ClientError> {
-        let results = if batching::can_batch(transfers) {
-            batching::submit(self, transfers).await?
-        } else {
-            self.send_batch(transfers).await?
-        };
-        outcomes(results, transfers.len(), CreateTransferStatus::from_number)
+        let submitted = batching::submit(self, transfers).await?;
+        let mut outcomes = outcomes(submitted.results, transfers.len(), CreateTransferStatus::from_number)?;
+        if submitted.was_retried {
+            let look_up = |events: Vec<Transfer>| async move {
+                let ids: Vec<TransferId> = events.into_iter().map(|event| event.id).collect();
+                self.lookup_transfers(&ids).await
+            };
+            Box::pin(retried_chains::correct(transfers, &mut outcomes, look_up)).await;
+        }
+        Ok(outcomes)
     }
 
     /// Sends packed records, at most 8,189.
@@ -202,9 +223,33 @@ impl Client {
         kind: wire::RecordKind,
         records: Bytes,
     ) -> Result<Vec<PackedResult>, ClientError> {
+        Ok(self.submit_since(Instant::now(), kind, records).await?.results)
+    }
+
+    /// Sends packed records within the timeout that began at `started`.
+    async fn submit_since(
+        &self,
+        started: Instant,
+        kind: wire::RecordKind,
+        records: Bytes,
+    ) -> Result<Submitted, ClientError> {
         let message = wire::PackedBatch { kind: kind.into(), records };
-        let reply = call!(self.call, ledger.submit(message)).await?;
-        records::unpack_results(&reply.results).ok_or(ClientError::Garbled("results have an invalid length"))
+        let mut attempts = 0_u32;
+        let send = |connection| {
+            attempts += 1;
+            let (message, is_retry) = (message.clone(), attempts > 1);
+            async move {
+                let response = ledger(connection).submit(message).await?;
+                let was_retried = is_retry || response.metadata().contains_key(RETRIED_KEY);
+                Ok(response.map(|reply| (reply, was_retried)))
+            }
+        };
+        let options = &self.shared.options;
+        let timeout = options.patience.saturating_sub(started.elapsed());
+        let (reply, was_retried) = self.call_with_timeouts(timeout, options.attempt, send).await?;
+        let results = records::unpack_results(&reply.results)
+            .ok_or(ClientError::Garbled("results have an invalid length"))?;
+        Ok(Submitted { results, was_retried })
     }
 
     /// Returns the current state of the accounts.
@@ -442,9 +487,7 @@ impl Client {
         let deadline = started + timeout;
         let (mut backoff, mut probe_timeout) = (BACKOFF_INITIAL, PROBE_TIMEOUT);
         loop {
-            let (index, channel) = self.nodes(Nodes::choose);
-            let connection =
-                AuthChannel { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() };
+            let (index, connection) = self.preferred_node();
             let remaining = deadline.saturating_duration_since(Instant::now());
             let attempt_future = async {
                 // A repeated request may get a different response, so first probe a node that has not
@@ -473,7 +516,7 @@ impl Client {
             self.shared.first_response.record(result.as_ref());
             let last_error = match result {
                 Some(Ok(response)) => {
-                    self.apply_hints(response.metadata());
+                    self.record_response(index, response.metadata());
                     self.report_staleness(response.metadata());
                     return Ok(response.into_inner());
                 }
@@ -488,11 +531,16 @@ impl Client {
                     if status.code() == Code::ResourceExhausted {
                         backoff = hint.unwrap_or(backoff);
                     } else {
+                        // Only a transport error has a source; any other status came from the node.
+                        if std::error::Error::source(&status).is_some() {
+                            self.nodes(|nodes| nodes.mark_unreachable(index));
+                        }
                         self.nodes(|nodes| nodes.mark_failed(index));
                     }
                     message(&status)
                 }
                 None => {
+                    self.nodes(|nodes| nodes.mark_unreachable(index));
                     self.nodes(|nodes| nodes.mark_failed(index));
                     (attempt_timeout, probe_timeout) =
                         (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
@@ -526,6 +574,17 @@ impl Client {
         action(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
+    fn preferred_node(&self) -> (usize, AuthChannel) {
+        let (index, channel) = self.nodes(Nodes::choose);
+        (index, AuthChannel { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() })
+    }
+
+    fn record_response(&self, index: usize, metadata: &tonic::metadata::MetadataMap) {
+        let shards = metadata.get(ACCEPTS_MERGED_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
+        self.nodes(|nodes| nodes.record_response(index, shards));
+        self.apply_hints(metadata);
+    }
+
     fn report_staleness(&self, metadata: &tonic::metadata::MetadataMap) {
         if let Some(on_stale_response) = self.shared.on_stale_response
             && let Some(age_ms) = metadata.get(AGE_KEY).and_then(|value| value.to_str().ok()?.parse().ok())
@@ -551,8 +610,37 @@ impl BatchSender for Client {
         &self.shared.batcher
     }
 
-    async fn send_batch(&self, transfers: &[Transfer]) -> Result<Vec<PackedResult>, ClientError> {
-        self.submit(wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
+    async fn send_alone(&self, transfers: &[Transfer], started: Instant) -> Result<Submitted, ClientError> {
+        self.submit_since(started, wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
+    }
+
+    async fn send_merged(&self, transfers: &[Transfer]) -> MergedAttempt {
+        let (index, connection) = self.preferred_node();
+        // Without an identity there are no approval requests, so a node of any release will do.
+        let shared = &self.shared;
+        let is_anonymous =
+            shared.follows_leader && shared.token.is_none() && shared.options.security.is_none();
+        let (shards, is_responsive) =
+            self.nodes(|nodes| (nodes.announced_shards(index), nodes.is_responsive(index)));
+        if shards.is_none() && !(is_anonymous && is_responsive) {
+            return MergedAttempt::NotSent;
+        }
+        let (kind, records) = (wire::RecordKind::Transfers.into(), records::pack_transfers(transfers));
+        let timeout = if shards == Some(1) { shared.options.attempt } else { MERGED_TIMEOUT };
+        let timeout = timeout.min(shared.options.patience / 3);
+        let mut request = Request::new(wire::PackedBatch { kind, records });
+        request.metadata_mut().insert(MERGED_KEY, MetadataValue::from_static("true"));
+        request.set_timeout(timeout);
+        let mut service = ledger(connection);
+        let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
+            return MergedAttempt::Failed;
+        };
+        shared.first_response.record(Some(&Ok(())));
+        self.record_response(index, response.metadata());
+        let was_retried = response.metadata().contains_key(RETRIED_KEY);
+        records::unpack_results(&response.get_ref().results).map_or(MergedAttempt::Failed, |results| {
+            MergedAttempt::Succeeded(Submitted { results, was_retried })
+        })
     }
 }
 

@@ -2,8 +2,9 @@
 
 use crate::error::ClientError;
 use crate::security::ClientSecurity;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tokio::time::Instant;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
 /// Timeout for connecting to a node.
@@ -12,6 +13,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// distinguishes a stalled node from a busy one.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long to ignore leader hints that name a node which this client could not reach.
+const HINT_PAUSE: Duration = Duration::from_secs(30);
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
@@ -22,6 +25,11 @@ pub(crate) struct Nodes {
     preferred: usize,
     /// The nodes that have responded since they last failed.
     responsive: BTreeSet<usize>,
+    /// The nodes whose last response announced that they accept merged batches, with the number of shards
+    /// that it gave.
+    accepting_merged: BTreeMap<usize, u32>,
+    /// When each node was last found unreachable.
+    unreachable: BTreeMap<usize, Instant>,
 }
 
 impl Nodes {
@@ -32,13 +40,17 @@ impl Nodes {
     ) -> Result<Self, ClientError> {
         let channels =
             addresses.iter().map(|address| channel(address, security)).collect::<Result<_, _>>()?;
-        Ok(Self { addresses: addresses.to_vec(), channels, preferred: 0, responsive: BTreeSet::new() })
+        Ok(Self::new(addresses.to_vec(), channels))
     }
 
     /// Creates a set of one node from an existing connection.
     pub(crate) fn from_channel(channel: Channel) -> Self {
-        let (addresses, channels) = (vec!["this node".to_owned()], vec![channel]);
-        Self { addresses, channels, preferred: 0, responsive: BTreeSet::new() }
+        Self::new(vec!["this node".to_owned()], vec![channel])
+    }
+
+    fn new(addresses: Vec<String>, channels: Vec<Channel>) -> Self {
+        let (responsive, accepting_merged, unreachable) = Default::default();
+        Self { addresses, channels, preferred: 0, responsive, accepting_merged, unreachable }
     }
 
     pub(crate) fn addresses(&self) -> &[String] {
@@ -66,6 +78,27 @@ impl Nodes {
         self.responsive.insert(index);
     }
 
+    /// `None` unless the node accepts merged batches.
+    pub(crate) fn announced_shards(&self, index: usize) -> Option<u32> {
+        self.accepting_merged.get(&index).copied()
+    }
+
+    /// Records a successful response.
+    pub(crate) fn record_response(&mut self, index: usize, announced_shards: Option<u32>) {
+        self.unreachable.remove(&index);
+        if let Some(shards) = announced_shards {
+            self.accepting_merged.insert(index, shards);
+        } else {
+            self.accepting_merged.remove(&index);
+        }
+    }
+
+    /// Records a timeout or a connection error. The node may come back as another release.
+    pub(crate) fn mark_unreachable(&mut self, index: usize) {
+        self.accepting_merged.remove(&index);
+        self.unreachable.insert(index, Instant::now());
+    }
+
     /// Marks a node as failed and moves on to the next one, unless another call already has.
     pub(crate) fn mark_failed(&mut self, index: usize) {
         self.responsive.remove(&index);
@@ -76,7 +109,9 @@ impl Nodes {
 
     pub(crate) fn prefer(&mut self, leader: &str, security: Option<&ClientSecurity>) {
         if let Some(index) = self.addresses.iter().position(|address| address == leader) {
-            self.preferred = index;
+            if self.unreachable.get(&index).is_none_or(|since| since.elapsed() >= HINT_PAUSE) {
+                self.preferred = index;
+            }
         } else if let Ok(channel) = channel(leader, security) {
             self.addresses.push(leader.to_owned());
             self.channels.push(channel);
@@ -108,4 +143,24 @@ fn channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, 
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .connect_lazy())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn hints_to_an_unreachable_leader_are_ignored_until_it_responds() {
+        // Channels connect lazily, so nothing is sent to these addresses.
+        let mut nodes = Nodes::from_addresses(&["127.0.0.1:1".to_owned()], None).unwrap();
+        nodes.prefer("127.0.0.1:2", None);
+        assert_eq!(nodes.choose().0, 1);
+        nodes.mark_unreachable(1);
+        nodes.mark_failed(1);
+        nodes.prefer("127.0.0.1:2", None);
+        assert_eq!(nodes.choose().0, 0);
+        nodes.record_response(1, None);
+        nodes.prefer("127.0.0.1:2", None);
+        assert_eq!(nodes.choose().0, 1);
+    }
 }

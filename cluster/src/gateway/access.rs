@@ -15,7 +15,7 @@ use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use fen_access::access::AccessCommand;
 use fen_access::audit::{AuditEntry, AuditQuery};
-use fen_access::check::{ApprovalRole, needs_approval};
+use fen_access::check::{ApprovalRole, EffectivePermissions, needs_approval};
 use fen_access::principal::PrincipalKind;
 use fen_access::proposal::{Proposal, pending_message};
 use fen_access::request::{AccessReply, Request as Asked};
@@ -38,6 +38,18 @@ const LINES_MAX: usize = 10_000;
 fn bounded(query: AuditQuery) -> AuditQuery {
     let limit = if query.limit == 0 { LINES_MAX } else { query.limit.min(LINES_MAX) };
     AuditQuery { limit, ..query }
+}
+
+/// Why a merged batch is rejected.
+const SEND_SEPARATELY: &str =
+    "a merged batch cannot wait for approval or count towards a daily limit: send each call separately";
+
+/// Whether a client may merge this caller's calls. A daily limit is charged per request, so a call that is
+/// sent first in a merged batch and then alone would be charged twice.
+pub(super) fn may_merge(directory: &Directory, caller: &Caller) -> bool {
+    let permissions =
+        caller.principal.as_ref().and_then(|principal| directory.access.holders().get(principal));
+    !permissions.is_some_and(EffectivePermissions::has_daily_limit)
 }
 
 impl Gateway {
@@ -106,6 +118,9 @@ impl Gateway {
         if mode == Mode::Open || caller.is_approved {
             caller.record_operation(operation, String::new);
             return Ok(());
+        }
+        if caller.is_merged && !may_merge(&directory, &caller) {
+            return Err(forbidden(SEND_SEPARATELY));
         }
         // Transfers by programs are only recorded in the ledger; those by people are also described in the
         // audit stream.
@@ -181,6 +196,11 @@ impl Gateway {
         call: &Call,
     ) -> Result<Principal, ServeError> {
         let caller = Caller::current();
+        // No single caller would receive the proposal's id, and approving it would post the transfers of all
+        // of them.
+        if caller.as_ref().is_some_and(|caller| caller.is_merged) {
+            return Err(forbidden(SEND_SEPARATELY));
+        }
         let principal =
             caller.as_ref().and_then(|caller| caller.principal.clone()).ok_or_else(|| forbidden(reason))?;
         let directory = self.context.router.directory();

@@ -12,6 +12,7 @@
 //!
 //! Internal operations, which have no caller, are not authorised.
 
+use super::access::may_merge;
 use super::call_operations::{self, CallAccess};
 use super::listener::outcome;
 use super::{Gateway, rest, sites};
@@ -24,8 +25,8 @@ use axum::middleware::Next;
 use axum::response::Response;
 use fen_access::token::TokenError;
 use fen_access::{Mode, Principal};
-use fen_api::REASON_KEY;
 use fen_api::report::EventKind;
+use fen_api::{ACCEPTS_MERGED_KEY, MERGED_KEY, REASON_KEY, RETRIED_KEY};
 use fen_net::CertificateId;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -171,7 +172,8 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
     }
     let caller = match authenticated {
         Ok(caller) => {
-            Arc::new(caller.named_in_log(known_grants(&directory)).with_reason(reason_header(headers)))
+            let caller = caller.named_in_log(known_grants(&directory)).with_reason(reason_header(headers));
+            Arc::new(caller.merged(headers.contains_key(MERGED_KEY)))
         }
         Err(AuthError { reason, .. }) => {
             let anonymous = Caller::new(None, "", request.extensions().get::<Peer>().map(|peer| peer.from));
@@ -192,6 +194,12 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
             Err(reason) => rejection_response(headers, StatusCode::FORBIDDEN, &reason),
         };
     sites::add_staleness(&context, &mut response);
+    if may_merge(&directory, &caller) {
+        response.headers_mut().insert(ACCEPTS_MERGED_KEY, HeaderValue::from(directory.shards.len()));
+    }
+    if caller.was_retried() {
+        response.headers_mut().insert(RETRIED_KEY, HeaderValue::from_static("true"));
+    }
     control.audit_call(&caller, mode, call, outcome(&response));
     if let Some(rejection) = control.rejection_event(&caller) {
         context.router.recent().record(EventKind::Refusal, rejection);

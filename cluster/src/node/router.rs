@@ -17,6 +17,7 @@ use crate::clock::ProposalClock;
 use crate::directory::{Directory, DirectoryChange, DirectoryMachine};
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::shard::caller::Caller;
 use crate::shard::proposer::Proposer;
 use crate::shard::skipped::FailureRegistry;
 use crate::traces;
@@ -175,7 +176,8 @@ impl Router {
         Ok(self.directory())
     }
 
-    /// Waits until this node's replica of a group has applied everything that the leader has committed by now.
+    /// Waits until this node's replica of a group has applied everything that the leader has committed by
+    /// now.
     pub(crate) async fn await_local_replica(
         &self,
         group: GroupId,
@@ -369,6 +371,7 @@ impl Router {
         let failover_deadline = Instant::now() + DISK_FULL_FAILOVER_TIMEOUT;
         loop {
             let target = hint.take().unwrap_or_else(|| self.next_replica(group, &mut attempt));
+            let sent_at = Instant::now();
             let pending = tokio::time::timeout_at(deadline, self.request_leader(target, group, request));
             let error = match pending.await {
                 Ok(Ok(bytes)) => {
@@ -411,6 +414,13 @@ impl Router {
                     | ServeError::Forbidden(_)
                     | ServeError::Unavailable(_) => error,
                 });
+            }
+            // A follower redirects at once. A late `NotLeader` comes from a deposed leader, which may have
+            // replicated the command.
+            let may_be_applied =
+                matches!(error, ServeError::Unavailable(_)) || sent_at.elapsed() >= LEADER_POLL_INTERVAL;
+            if may_be_applied && matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_)) {
+                Caller::record_retry();
             }
             if !delay.is_zero() {
                 tokio::time::sleep(delay).await;

@@ -12,6 +12,7 @@ use fen_access::{Operation, Principal};
 use fen_net::CertificateId;
 use std::future::Future;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The maximum space that a caller takes in a log entry: one or two names, two headers, and padding to 16
@@ -25,7 +26,7 @@ tokio::task_local! {
     static CALLER: Arc<Caller>;
 }
 
-/// The part of a user's daily limit that was allotted to a command. See `gateway/day_sums.rs`.
+/// The part of a user's daily limit that was allotted to a command. See `gateway/daily_limits.rs`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct DailyAllowance {
     /// The user whose limit applies.
@@ -52,6 +53,10 @@ pub(crate) struct Caller {
     pub(crate) certificate: Option<CertificateId>,
     /// The caller's stated reason, which is shown to a potential approver.
     pub(crate) reason: String,
+    /// Whether the request is a batch that the client merged from independent calls.
+    pub(crate) is_merged: bool,
+    /// Whether a command of this request was sent to its shard more than once.
+    was_retried: AtomicBool,
     /// The part of a daily limit that was allotted to the caller's command.
     allowance: Mutex<Option<DailyAllowance>>,
     /// The caller's identity in the ledger's log, or `None` if the log does not record callers yet.
@@ -101,7 +106,7 @@ pub(crate) struct AuditDetails {
 
 impl Caller {
     pub(crate) fn new(principal: Option<Principal>, auth_method: &'static str, from: Option<IpAddr>) -> Self {
-        let (reason, allowance, logged_identity, details) = Default::default();
+        let (reason, is_merged, was_retried, allowance, logged_identity, details) = Default::default();
         Self {
             principal,
             auth_method,
@@ -109,6 +114,8 @@ impl Caller {
             is_approved: false,
             certificate: None,
             reason,
+            is_merged,
+            was_retried,
             allowance,
             logged_identity,
             details,
@@ -134,6 +141,23 @@ impl Caller {
     /// Sets the caller's stated reason.
     pub(crate) fn with_reason(self, reason: String) -> Self {
         Self { reason, ..self }
+    }
+
+    /// Sets whether the request is a merged batch.
+    pub(crate) fn merged(self, is_merged: bool) -> Self {
+        Self { is_merged, ..self }
+    }
+
+    /// Records that the current request's command is sent again after an attempt that may have applied it.
+    pub(crate) fn record_retry() {
+        if let Some(caller) = Self::current() {
+            caller.was_retried.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// See [`Self::record_retry`].
+    pub(crate) fn was_retried(&self) -> bool {
+        self.was_retried.load(Ordering::Relaxed)
     }
 
     /// Sets the certificate that identifies the caller.

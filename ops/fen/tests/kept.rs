@@ -7,6 +7,12 @@
 mod answers;
 #[path = "kept/commands.rs"]
 mod commands;
+#[path = "kept/customers.rs"]
+mod customers;
+#[path = "kept/recorded.rs"]
+mod recorded;
+#[path = "kept/standby.rs"]
+mod standby;
 use crate::nodes;
 
 use answers::differences;
@@ -118,6 +124,22 @@ fn released_ledger_opens_and_responds_unchanged() {
 /// A `fen dev` process that is stopped gracefully on drop.
 struct Dev(Child);
 
+impl Dev {
+    /// Starts the three nodes in `directory/cluster` and waits until they are ready.
+    fn start(directory: &Path, port: &str) -> Self {
+        let dev = fen()
+            .current_dir(directory)
+            .args(["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", port])
+            .stdout(Stdio::piped())
+            .spawn();
+        let mut dev = Self(dev.unwrap());
+        let lines = BufReader::new(dev.0.stdout.take().unwrap()).lines();
+        let is_up = lines.map(Result::unwrap).any(|line| line.contains("nodes are up"));
+        assert!(is_up, "the released cluster did not start");
+        dev
+    }
+}
+
 impl Drop for Dev {
     fn drop(&mut self) {
         let interrupted =
@@ -133,15 +155,7 @@ fn released_cluster_starts_and_responds_unchanged() {
     const PORT: &str = "21611";
     for release in releases() {
         let directory = unpacked(&release, "cluster");
-        let dev = fen()
-            .current_dir(directory.path())
-            .args(["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", PORT])
-            .stdout(Stdio::piped())
-            .spawn();
-        let mut dev = Dev(dev.unwrap());
-        let lines = BufReader::new(dev.0.stdout.take().unwrap()).lines();
-        let is_up = lines.map(Result::unwrap).any(|line| line.contains("nodes are up"));
-        assert!(is_up, "the cluster of {} failed to start", release.display());
+        let _cluster = Dev::start(directory.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
     }

@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod compatibility;
+
 use std::path::Path;
 use std::process::{Command, Output};
 
