@@ -136,7 +136,7 @@ def verify_library(language: str, clients: Path, work: Path, addresses: str) -> 
 
 
 def verify(fen: Path, clients: Path, work: Path) -> int:
-    """Like `cargo xtask clients`, names and skips a language that is not installed."""
+    """Names and skips a language that is not installed. `cargo xtask clients` installs all of them first."""
     missing = [language for language, tool in TOOLS.items() if not shutil.which(tool)]
     for language in missing:
         print(f"{language}: not installed, not checked")
