@@ -356,6 +356,12 @@ mod tests {
         assert!(authority.issue_principal(&"node/1".parse().unwrap(), None, &out, 90).is_err());
 
         let foreign_certificate = dir.path().join("nodes/client.pem");
-        assert!(authority.revoke(&foreign_certificate).unwrap_err().to_string().contains("has not issued"));
+        assert!(
+            authority
+                .revoke(&foreign_certificate)
+                .unwrap_err()
+                .to_string()
+                .contains("was not issued by this CA")
+        );
     }
 }

@@ -582,7 +582,7 @@ mod tests {
     #[test]
     fn invalid_values_are_rejected_with_their_key() {
         let error_for = |from: &str, to: &str| read(&VALID.replace(from, to)).unwrap_err();
-        assert!(error_for("node = 1", "node = 0").contains("node: 0 is not a node"));
+        assert!(error_for("node = 1", "node = 0").contains("node: 0 is not a valid node id"));
         assert!(error_for("c0ffee", "coffee").contains("cluster: up to 32 hex digits"));
         assert!(error_for("127.0.0.1:2", "10.0.0.1:2").contains("security.plaintext"));
         assert!(error_for("plaintext = true", "plaintext = false").contains("all three"));

@@ -128,7 +128,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
         );
     }
     let node_rejection = expect_rejection(test_cluster.client.lookup_accounts(&[anna])).await;
-    assert!(node_rejection.contains("is a node, and no client"), "{node_rejection}");
+    assert!(node_rejection.contains("is a node, not a client"), "{node_rejection}");
     assert!(unknown_user.status().await.is_ok(), "cluster status needs no grant");
     assert!(
         expect_rejection(teller.set_limits(&[LimitChange { account_id: anna, limit: 5.into() }]))
@@ -145,18 +145,18 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     assert_eq!(pending.len(), 1);
     let pending = &pending[0];
     assert!(pending.text.contains("50.01 CNY from account"), "{}", pending.text);
-    assert!(approve(&teller, pending).await.unwrap_err().contains("only 50.00 CNY"));
+    assert!(approve(&teller, pending).await.unwrap_err().contains("the limit is 50.00 CNY"));
     assert!(approve(&sun, pending).await.unwrap_err().contains("lacks the role"));
     let result = approve(&supervisor, pending).await.unwrap();
-    assert_eq!(result, "proposal 1 is released: created");
-    assert!(approve(&supervisor, pending).await.unwrap().contains("done before"));
+    assert_eq!(result, "proposal 1 approved: created");
+    assert!(approve(&supervisor, pending).await.unwrap().contains("already approved and executed"));
     assert_eq!(post(&teller, large).await, CreateTransferStatus::Exists, "a retry is idempotent");
 
     // Grant changes need maker-checker approval.
     let new_grant = grant("clerk-2", Role::Reader, Scope::default());
     assert!(access_request(&sun, new_grant).await.unwrap_err().contains("fen approve 2"));
     let pending = proposals(&wu).await.pop().unwrap();
-    assert!(approve(&sun, &pending).await.unwrap_err().contains("another person"));
+    assert!(approve(&sun, &pending).await.unwrap_err().contains("a different person"));
     approve(&wu, &pending).await.unwrap();
     let reader = client(&test_cluster, &ca, "clerk-2");
     let balance = reader.lookup_accounts(&[anna]).await.unwrap()[0].unwrap().credits_posted;

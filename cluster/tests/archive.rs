@@ -190,9 +190,9 @@ async fn point_in_time_restore_is_consistent() {
         );
         restored.unwrap_err().to_string()
     };
-    assert!(restore_error(before).contains("no backup is from before"), "{}", restore_error(before));
+    assert!(restore_error(before).contains("no backup was taken before"), "{}", restore_error(before));
     let future_error = restore_error(now() + 3_600_000_000_000);
-    assert!(future_error.contains("no later moment can be restored"), "{future_error}");
+    assert!(future_error.contains("no later point in time can be restored"), "{future_error}");
 
     for restore_point in restore_points {
         let restored_cluster = restored(backups.path(), &at(restore_point)).await;

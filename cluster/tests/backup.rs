@@ -135,7 +135,7 @@ async fn backup_under_load_is_consistent_and_restorable() {
     // Reusing the cluster id or a data directory in use is rejected, and the error gives the remedy.
     let mut same_cluster = test_cluster.configs.clone();
     assert!(
-        restore(directory.path(), &mut same_cluster).unwrap_err().to_string().contains("an id of its own")
+        restore(directory.path(), &mut same_cluster).unwrap_err().to_string().contains("needs its own id")
     );
     let restored_cluster = |configs: &mut [Config]| {
         for config in configs.iter_mut() {
@@ -144,7 +144,10 @@ async fn backup_under_load_is_consistent_and_restorable() {
         let restored = restore(directory.path(), configs).unwrap();
         assert_eq!((&restored.backup, &restored.nodes[..]), (&last, &[1, 2, 3][..]));
         assert!(
-            restore(directory.path(), configs).unwrap_err().to_string().contains("it holds a node's data")
+            restore(directory.path(), configs)
+                .unwrap_err()
+                .to_string()
+                .contains("already contains a node's data")
         );
     };
     let restored_cluster =
@@ -188,14 +191,14 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     }];
     let error = restore(directory.path(), &mut configs).unwrap_err().to_string();
     assert!(
-        error.contains("is damaged") && error.contains(page.file_name().unwrap().to_str().unwrap()),
+        error.contains("is corrupt") && error.contains(page.file_name().unwrap().to_str().unwrap()),
         "{error}"
     );
     std::fs::remove_file(&page).unwrap();
     let error = restore(directory.path(), &mut configs).unwrap_err().to_string();
     assert!(error.starts_with(page.to_str().unwrap()), "a missing file must also be named: {error}");
     let start_error = fen_cluster::Node::start(configs[0].clone()).await.err().unwrap().to_string();
-    assert!(start_error.contains("half a restored backup"), "{start_error}");
+    assert!(start_error.contains("a partially restored backup"), "{start_error}");
     let (_, progress) =
         backup::take(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
     assert!(progress.bytes_fetched > 0);
@@ -225,7 +228,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     let error = backup::take(&test_cluster.client, encrypted_with(&[&newer]), false, &ignore_progress)
         .await
         .unwrap_err();
-    assert!(error.to_string().contains("with another key"), "{error}");
+    assert!(error.to_string().contains("with a different key"), "{error}");
     backup::take(&test_cluster.client, both(), true, &ignore_progress).await.unwrap();
     configs[0].data = target.path().join("newer");
     backup::restore(encrypted_with(&[&newer]), None, &configs, None, &ignore_progress).unwrap();
@@ -310,7 +313,7 @@ async fn backup_reports_unmounted_archive_disk() {
     rename("archive", "away");
     let error =
         backup::take(client, directory.path(), false, &ignore_progress).await.unwrap_err().to_string();
-    assert!(error.contains("shard 1 on node") && error.contains("there?"), "{error}");
+    assert!(error.contains("shard 1 on node") && error.contains("check that it is available"), "{error}");
     rename("away", "archive");
     backup::take(client, directory.path(), false, &ignore_progress).await.unwrap();
 }

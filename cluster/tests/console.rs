@@ -125,16 +125,24 @@ async fn console_enforces_user_permissions() {
 
     // The operator sees a healthy cluster and transfers leadership.
     let mut operator = Browser::log_in(&operator).await;
-    operator.wait_for_text("/console/", "All is well").await;
+    operator.wait_for_text("/console/", "Healthy: every shard can commit").await;
     let leader = test_cluster.leader_of(1).unwrap();
     let node = test_cluster.configs[leader].node;
     let drained = operator.post("/console/nodes/drain", &format!("node={node}")).await;
     assert_eq!(drained.status, 303, "{}", drained.text);
     assert!(drained.head.contains("location: /console/nodes"));
     assert!(
-        operator.open("/console/nodes").await.text.contains(&format!("Node {node} leads nothing any more"))
+        operator
+            .open("/console/nodes")
+            .await
+            .text
+            .contains(&format!("Node {node} no longer leads any shard"))
     );
-    operator.wait_for_text("/console/events?kind=order", "is to lead (by person/op)").await;
+    let events = "/console/events?kind=order";
+    operator.wait_for_text(events, "leadership transfer to node").await;
+    let page = operator.open(events).await.text;
+    let transfer_to = |node| format!("leadership transfer to node {node} (by person/op)");
+    assert!(test_cluster.configs.iter().any(|config| page.contains(&transfer_to(config.node))), "{page}");
 
     // A teller is not offered that action, and a direct request is rejected.
     let mut teller = Browser::log_in(&teller).await;
@@ -164,5 +172,5 @@ async fn console_enforces_user_permissions() {
         .unwrap();
     let lost = test_cluster.configs[other].node;
     test_cluster.kill(other);
-    operator.wait_for_text("/console/", &format!("node {lost} does not answer")).await;
+    operator.wait_for_text("/console/", &format!("node {lost} is not responding")).await;
 }

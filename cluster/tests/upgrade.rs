@@ -140,7 +140,7 @@ async fn rolling_upgrade_activates_new_behaviour() {
     }
     assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(Release::CURRENT.behaviour));
     let unknown = test_cluster.client.upgrade(Some(next + 1)).await.unwrap_err().to_string();
-    assert!(unknown.contains("not known everywhere"), "{unknown}");
+    assert!(unknown.contains("not supported by all nodes"), "{unknown}");
     wait_until("timed out waiting for all nodes to support the version", async || {
         test_cluster.client.upgrade(None).await.is_ok()
     })

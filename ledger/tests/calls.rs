@@ -81,7 +81,7 @@ fn query_panic_affects_only_its_caller() {
     let directory = tempfile::tempdir().unwrap();
     let ledger = Arc::new(Ledger::open(directory.path()).unwrap());
     let assert_reported = |error: LedgerError| {
-        assert!(error.to_string().contains("the question itself has panicked: no such row"), "{error}");
+        assert!(error.to_string().contains("the query panicked: no such row"), "{error}");
         assert_eq!(error.remedy(), Remedy::CorrectTheRequest);
     };
     assert_reported(ledger.look(|_| -> u8 { panic!("no such row") }).unwrap_err());

@@ -247,7 +247,7 @@ fn open_rejects_locked_or_incompatible_directory() {
     std::fs::write(directory.path().join("FORMAT"), "fen ledger, format 1\nidentity 1\n").unwrap();
     let older = Ledger::open(directory.path());
     assert!(
-        matches!(&older, Err(LedgerError::Open(message)) if message.contains("format 1, of an older release")),
+        matches!(&older, Err(LedgerError::Open(message)) if message.contains("format 1 from an older release")),
         "{:?}",
         older.err()
     );

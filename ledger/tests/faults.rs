@@ -221,7 +221,7 @@ fn bit_rot_in_last_command_is_not_mistaken_for_a_torn_write() {
     let offset = head.windows(16).position(|window| window == id.to_le_bytes()).unwrap();
     assert!(disk.flip(path, offset as u64, 0));
     let error = open(&disk).err().unwrap().to_string();
-    assert!(error.contains("00000000000000000001.wal is damaged at byte"), "{error}");
+    assert!(error.contains("00000000000000000001.wal is corrupt at byte"), "{error}");
     assert!(disk.flip(path, offset as u64, 0));
     assert_eq!(open(&disk).unwrap().lookup_transfers(&[TransferId::new(id)]).unwrap().len(), 1);
 }

@@ -321,7 +321,10 @@ mod tests {
 
     #[test]
     fn proposal_id_is_parsed_from_pending_message() {
-        let message = pending_message("write_off: it always needs two: a second person has to release it", 7);
+        let message = pending_message(
+            "write_off: it always needs maker-checker approval: a second person has to release it",
+            7,
+        );
         assert_eq!(proposal_id_in(&message), Some(7), "{message}");
         assert_eq!(proposal_id_in("write_off: person/li lacks the role loan_officer"), None);
     }

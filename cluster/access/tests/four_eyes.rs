@@ -66,7 +66,7 @@ fn enforcement_requires_two_security_officers() {
     let close = |by: &str| AccessChange::Close { by: principal(by), at: 9 };
     assert!(change(&mut access, close("sun")).unwrap_err().contains("not a security officer"));
     change(&mut access, order(officer("sun"), "sun", 1, None)).unwrap();
-    assert!(change(&mut access, close("sun")).unwrap_err().contains("so far: 1"));
+    assert!(change(&mut access, close("sun")).unwrap_err().contains("currently: 1"));
     // An alias of the same person does not count as a second officer.
     let alias = AccessCommand::Grant {
         principal: principal("sun-admin"),
@@ -75,7 +75,7 @@ fn enforcement_requires_two_security_officers() {
         person: Some(principal("sun")),
     };
     change(&mut access, order(alias, "sun", 2, None)).unwrap();
-    assert!(change(&mut access, close("sun")).unwrap_err().contains("so far: 1"));
+    assert!(change(&mut access, close("sun")).unwrap_err().contains("currently: 1"));
     change(&mut access, order(officer("wu"), "sun", 3, None)).unwrap();
     change(&mut access, close("wu")).unwrap();
     assert!(change(&mut access, order(officer("node/1"), "sun", 4, None)).is_err());
@@ -92,7 +92,7 @@ fn enforced_grants_need_approval_and_keep_two_officers() {
     let proposal = propose(&mut access, Operation::Grant, &content, "sun", 3);
     let early = change(&mut access, order(request.clone(), "sun", 3, Some(proposal.id)));
     assert!(early.is_err(), "not approved yet");
-    assert!(approve(&mut access, &proposal, "sun", 4).unwrap_err().contains("another person"));
+    assert!(approve(&mut access, &proposal, "sun", 4).unwrap_err().contains("a different person"));
     assert!(approve(&mut access, &proposal, "clerk-1", 4).unwrap_err().contains("lacks the role"));
     approve(&mut access, &proposal, "wu", 4).unwrap();
     let other = grant("clerk-2", Role::Releaser, Scope::default());
@@ -125,7 +125,7 @@ fn enforced_grants_need_approval_and_keep_two_officers() {
     let proposal = propose(&mut access, Operation::Grant, &content, "sun", 6);
     approve(&mut access, &proposal, "wu", 6).unwrap();
     let last = change(&mut access, order(revoke, "sun", 7, Some(proposal.id)));
-    assert!(last.unwrap_err().contains("2 security officers have to remain"));
+    assert!(last.unwrap_err().contains("2 security officers must remain"));
 }
 
 #[test]
@@ -141,7 +141,10 @@ fn alias_cannot_approve_own_proposal() {
     change(&mut access, order(second, "sun", 1, None)).unwrap();
     let proposal = propose(&mut access, Operation::WriteOff, "loan 17", "li", 2);
     for name in ["li", "LI", "person/li", "service/li-desk"] {
-        assert!(approve(&mut access, &proposal, name, 3).unwrap_err().contains("another person"), "{name}");
+        assert!(
+            approve(&mut access, &proposal, name, 3).unwrap_err().contains("a different person"),
+            "{name}"
+        );
     }
     approve(&mut access, &proposal, "he", 3).unwrap();
     // A principal that has aliases cannot become an alias itself, which would create cycles.
@@ -167,7 +170,7 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
 
     let other = Proposal { content: "loan 18".into(), ..proposal.clone() };
     assert_ne!(other.hash(), proposal.hash());
-    assert!(approve(&mut access, &other, "he", 12).unwrap_err().contains("not what was looked at"));
+    assert!(approve(&mut access, &other, "he", 12).unwrap_err().contains("differs from what was reviewed"));
     assert!(approve(&mut access, &proposal, "clerk-1", 12).unwrap_err().contains("loan_officer"));
     let late = approve(&mut access, &proposal, "he", 10 + EXPIRES_AFTER_MS);
     assert!(late.unwrap_err().contains("expired"));
@@ -178,7 +181,7 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
     assert!(
         approve(&mut access, &Proposal { id: 99, ..proposal }, "he", 14)
             .unwrap_err()
-            .contains("no proposal 99")
+            .contains("proposal 99 does not exist")
     );
 
     let long =
@@ -188,7 +191,7 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
         propose(&mut access, Operation::WriteOff, &format!("loan {loan}"), "li", 16);
     }
     let more = Proposal::new(Operation::WriteOff, String::new(), "one more".into(), principal("li"), 16);
-    assert!(change(&mut access, AccessChange::Propose(more)).unwrap_err().contains("wait already"));
+    assert!(change(&mut access, AccessChange::Propose(more)).unwrap_err().contains("are already pending"));
 }
 
 #[test]

@@ -149,6 +149,6 @@ fn each_token_defect_gives_its_own_error() {
 #[test]
 fn unsupported_keys_are_rejected() {
     let secret = json!({"keys": [{"kty": "oct", "k": "c2VjcmV0", "alg": "HS256"}]}).to_string();
-    assert!(Issuer::new(config(), &secret).err().unwrap().contains("no key that signs"));
+    assert!(Issuer::new(config(), &secret).err().unwrap().contains("no supported signing key"));
     assert!(Issuer::new(config(), "<html>").err().unwrap().contains("not a JSON Web Key Set"));
 }

@@ -385,11 +385,11 @@ mod tests {
         let groups = [group(1, 2)];
         assert!(descriptions(&groups, &[], &[health(1, ""), health(2, "")]).is_empty());
         let found = descriptions(&groups, &[], &[health(1, "late"), health(2, "")]);
-        assert_eq!(found, ["shard 1 commits, but not what is asked of node 1: late"]);
+        assert_eq!(found, ["shard 1 can commit, but not requests sent through node 1: late"]);
         let found = descriptions(&groups, &[], &[health(1, "no room"), health(2, "no room")]);
         assert_eq!(found, ["shard 1 cannot commit, its customers cannot pay: no room"]);
         assert!(
-            descriptions(&[group(1, 0)], &[], &[])[0].contains("nobody leads it"),
+            descriptions(&[group(1, 0)], &[], &[])[0].contains("it has no leader"),
             "as reported by an earlier release"
         );
     }
@@ -402,7 +402,7 @@ mod tests {
                 (1..=unresponsive).map(|node| (node, "gone".to_owned())).collect();
             descriptions(&[group], &unresponsive, &[health(voters, "")])
                 .iter()
-                .any(|description| description.contains("one more node lost"))
+                .any(|description| description.contains("one more node failure"))
         };
         // The quorum is 2 of 2, 2 of 3, 3 of 4, and 3 of 5.
         let found: Vec<(u64, u64)> = (1..=5)
@@ -419,12 +419,12 @@ mod tests {
         let brief_reason = "node 3 runs on an older copy of its disk: so it says".to_owned();
         let brief = wire::HealthReply { refused: vec![brief_reason], ..health(2, "") };
         let found = descriptions(&[group(1, 1)], &[(3, "nothing".to_owned())], &[brief, detailed]);
-        assert_eq!(found, [reason, "shard 1: with one more node lost it stops"]);
+        assert_eq!(found, [reason, "shard 1: one more node failure will stop it"]);
         let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..health(1, "") };
         let found = descriptions(&[group(1, 1)], &[], &[detailed]);
         assert_eq!(
             found,
-            [reason, "shard 1: with one more node lost it stops"],
+            [reason, "shard 1: one more node failure will stop it"],
             "the node is running but does not count as a voter"
         );
     }
@@ -433,14 +433,14 @@ mod tests {
     fn node_unreachable_from_leader_counts_as_lost() {
         let lags = vec![wire::Lag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
         let groups = [wire::GroupStatus { lags, ..group(1, 1) }];
-        let at_risk = "shard 1: with one more node lost it stops";
+        let at_risk = "shard 1: one more node failure will stop it";
         let found = descriptions(&groups, &[], &[health(1, ""), health(3, "")]);
         assert_eq!(
             found,
-            ["node 3 runs, but does not answer node 1: it gets no entries from there", at_risk]
+            ["node 3 is running but not responding to node 1, so it receives no entries from it", at_risk]
         );
         let found = descriptions(&groups, &[(3, "nothing".to_owned())], &[health(1, "")]);
-        assert_eq!(found, ["node 3 does not answer: nothing", at_risk]);
+        assert_eq!(found, ["node 3 is not responding: nothing", at_risk]);
     }
 
     #[test]
@@ -450,7 +450,7 @@ mod tests {
         let found = descriptions(&[group(1, 1), group(10, 1)], &[], &[health(1, ""), stopped]);
         assert_eq!(
             found,
-            ["shard 1: with one more node lost it stops", "node 3: shard 1 has stopped there: why"]
+            ["shard 1: one more node failure will stop it", "node 3: shard 1 has stopped there: why"]
         );
     }
 
@@ -465,7 +465,7 @@ mod tests {
             "the second node's clock is behind"
         );
         let found = descriptions(&[group(1, 1)], &[], &[ahead(1, 3_600_000), ahead(2, 3_601_000)]);
-        assert_eq!(found, ["shard 1: its payments are stamped 3,600 s ahead of the clock"]);
+        assert_eq!(found, ["shard 1: payment timestamps are 3,600 s ahead of the clock"]);
     }
 
     #[test]
@@ -488,19 +488,19 @@ mod tests {
             disk_bytes: 100 << 30,
             clock_ahead_ms: -3_600_000,
             certificate_days: Some(2),
-            refusals: vec!["node 1 refuses it: another data folder".to_owned()],
+            refusals: vec!["rejected by node 1: another data folder".to_owned()],
             ..health(2, "")
         };
         let found = descriptions(&[group(1, 1)], &[(3, "nothing".to_owned())], &[health(1, ""), degraded]);
         assert_eq!(
             found,
             [
-                "node 3 does not answer: nothing",
-                "shard 1: with one more node lost it stops",
-                "node 2: 3,072 MiB of its disk are free, 3 %",
-                "node 2: its clock is 3600.000 s behind most others'",
-                "node 2: its certificate ends in 2 days",
-                "node 2: node 1 refuses it: another data folder",
+                "node 3 is not responding: nothing",
+                "shard 1: one more node failure will stop it",
+                "node 2: only 3,072 MiB of disk space is free (3 %)",
+                "node 2: its clock is 3600.000 s behind most other nodes",
+                "node 2: its certificate expires in 2 days",
+                "node 2: rejected by node 1: another data folder",
             ]
         );
     }

@@ -15,7 +15,7 @@ async fn pages_require_login_and_login_links_are_single_use() {
     let link = logins.link("");
     let mut teller = Browser::new(router);
     assert_eq!(teller.open(&link).await.status, 200);
-    assert!(teller.open("/console/").await.visible_text().contains("Waits for you"));
+    assert!(teller.open("/console/").await.visible_text().contains("Awaiting your approval"));
     let reused = anonymous.open(&link).await;
     assert_eq!(reused.status, 401);
     assert!(reused.visible_text().contains("This link has been used"));
@@ -39,7 +39,7 @@ async fn form_input_survives_an_expired_session() {
     let preserved_form = teller.submit(&page, "/console/accounts", &[("currency", "EUR")]).await;
     assert_eq!(preserved_form.status, 401);
     assert!(
-        preserved_form.visible_text().contains("what you typed is kept"),
+        preserved_form.visible_text().contains("your input is kept"),
         "{}",
         preserved_form.visible_text()
     );

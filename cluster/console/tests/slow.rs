@@ -59,15 +59,15 @@ async fn page_shows_progress_until_totals_are_ready() {
     let mut manager = Browser::for_ledger(connection.clone());
     let pending_page = manager.get("/console/portfolio").await;
     assert!(
-        pending_page.visible_text().contains("The figures are being added up."),
+        pending_page.visible_text().contains("The totals are being calculated and will appear here shortly."),
         "{}",
         pending_page.visible_text()
     );
     // Pages that need no totals load immediately, and no page waits for the product list.
-    assert!(manager.open("/console/customers/1001").await.visible_text().contains("Pay out a loan"));
+    assert!(manager.open("/console/customers/1001").await.visible_text().contains("Disburse a loan"));
     connection.allow_totals(true);
     let ready_text = manager.open("/console/portfolio").await.visible_text();
-    assert!(ready_text.contains("Open loans 40") && !ready_text.contains("being added up"), "{ready_text}");
+    assert!(ready_text.contains("Open loans 40") && !ready_text.contains("being calculated"), "{ready_text}");
 
     // After a change, the user sees the previous totals until the new ones are ready.
     connection.allow_totals(false);
@@ -76,7 +76,7 @@ async fn page_shows_progress_until_totals_are_ready() {
     assert_eq!(opened.status, 303);
     let stale_text = manager.get("/console/portfolio").await.visible_text();
     assert!(
-        stale_text.contains("Open loans 40") && stale_text.contains("Newer ones are being added up"),
+        stale_text.contains("Open loans 40") && stale_text.contains("Updated totals are being calculated"),
         "{stale_text}"
     );
     connection.should_fail.store(true, Ordering::Relaxed);

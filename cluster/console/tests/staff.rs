@@ -64,7 +64,7 @@ async fn payment_is_idempotent_and_reversible() {
     let resubmitted = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
     assert_shows(
         &teller.open(&resubmitted.location.unwrap()).await,
-        &["This was done before; nothing was done again."],
+        &["This was already processed and was not repeated."],
     );
     assert_eq!((balance(&ledger, 1001), balance(&ledger, 1002)), (75_000, 25_000));
     let account = teller.open("/console/accounts/1001").await;
@@ -85,17 +85,17 @@ async fn rejected_form_marks_the_field_and_preserves_input() {
     let mut teller = Browser::for_ledger(ledger.clone());
     let account = teller.open("/console/accounts/1001").await;
     for (to, amount, reason) in [
-        ("1002", "1.000,00", "Invalid amount in CNY: write it like 1234.50."),
+        ("1002", "1.000,00", "Invalid amount in CNY: use the format 1234.50."),
         ("1002", "0", "The amount must be above 0."),
         ("9", "5.00", "There is no account 9."),
-        ("Anna", "5.00", "Invalid number of an account"),
-        ("1001", "5.00", "Name another account."),
-        ("1002", "1,000.01", "The paying account does not have enough money."),
+        ("Anna", "5.00", "Invalid account, loan or payment number"),
+        ("1001", "5.00", "Enter a different account."),
+        ("1002", "1,000.01", "The paying account has insufficient funds."),
     ] {
         let fields = [("to", to), ("amount", amount), ("sure", "yes")];
         let rejected = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
         assert_eq!(rejected.status, 422, "{to} {amount}");
-        assert_shows(&rejected, &["Not done:", reason, "1001 : Balance 1,000.00 CNY"]);
+        assert_shows(&rejected, &["Failed:", reason, "1001 : Balance 1,000.00 CNY"]);
         let preserved_input = format!("name=\"amount\" value=\"{amount}\"");
         assert!(
             rejected.text.contains(&preserved_input) && rejected.text.contains("aria-invalid"),
@@ -156,7 +156,7 @@ async fn loan_is_disbursed_repaid_and_written_off() {
     assert_shows(
         &loan,
         &[
-            "Paid out 12,000.00 CNY to 1001: 12 % a year",
+            "Disbursed 12,000.00 CNY to 1001: 12 % a year",
             "Settlement amount today 12,000.00",
             "946.19 120.00",
             "disbursed",
@@ -217,7 +217,7 @@ async fn invalid_loan_terms_are_reported() {
         ("periods", "many", "Invalid whole number."),
         ("on", "2 March", "Invalid date"),
         ("product", "103", "There is no such product."),
-        ("amount", "50,000.01", "The product lends no more than its largest amount."),
+        ("amount", "50,000.01", "The amount is above the product's maximum."),
     ] {
         let mut inputs = vec![
             ("account", "1001"),
@@ -275,8 +275,8 @@ async fn payment_file_is_previewed_approved_and_reported() {
         &[
             "SALARIES-1",
             "105.00 CNY",
-            "A second person must release it.",
-            "1 the books would refuse",
+            "Another user must approve it.",
+            "1 would be rejected by the ledger",
             "account 9 does not exist",
         ],
     );
@@ -285,11 +285,11 @@ async fn payment_file_is_previewed_approved_and_reported() {
     let uploads = || std::fs::read_dir(dir.path().join("uploads")).unwrap().count();
     assert_eq!(uploads(), 1);
     let file = submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
-    assert_shows(&file, &["Submitted SALARIES-1.", "awaits release"]);
+    assert_shows(&file, &["Submitted SALARIES-1.", "awaiting approval"]);
     assert_eq!(uploads(), 0, "a submitted upload is moved to the payment files");
     let resubmitted =
         submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
-    assert_shows(&resubmitted, &["Submitted SALARIES-1.", "awaits release"]);
+    assert_shows(&resubmitted, &["Submitted SALARIES-1.", "awaiting approval"]);
     let rejected = teller.upload(&page, "/console/files/check", ("odd.ndjson", "[]")).await;
     assert_eq!((rejected.status, uploads()), (422, 0), "a rejected upload is not stored");
     let action = file.text.split("action=\"").find(|form| form.contains("/release\"")).unwrap();
@@ -302,7 +302,7 @@ async fn payment_file_is_previewed_approved_and_reported() {
     while !file.visible_text().contains("State Done") {
         tokio::task::yield_now().await;
         file = teller.open(&file_url).await;
-        assert!(!file.visible_text().contains("was stopped"), "{}", file.visible_text());
+        assert!(!file.visible_text().contains("Processing stopped"), "{}", file.visible_text());
     }
     assert_eq!((balance(&ledger, 1001), balance(&ledger, 1002)), (90_000, 10_000));
     let status_report = teller.open(&format!("{file_url}/answer.csv")).await;
@@ -311,7 +311,7 @@ async fn payment_file_is_previewed_approved_and_reported() {
     assert!(statement.text.contains("&lt;script&gt;") && !statement.text.contains("<script>alert"));
     let search_results = teller.open("/console/search?q=ALERT+script").await;
     assert!(search_results.text.contains("&lt;script&gt;alert(1)"), "{}", search_results.visible_text());
-    assert_shows(&teller.open("/console/search?q=landlord").await, &["Nothing was found."]);
+    assert_shows(&teller.open("/console/search?q=landlord").await, &["No results."]);
 }
 
 #[tokio::test]
@@ -340,10 +340,10 @@ async fn account_holds_rules_and_limits_are_enforced() {
     let action_url = |operation: &str| format!("/console/accounts/1001/{operation}");
     let account = teller.open("/console/accounts/1001").await;
     let held = submit_and_follow(&mut teller, &account, &action_url("hold"), &[("amount", "600.00")]).await;
-    assert_shows(&held, &["Held money", "Available 400.00"]);
+    assert_shows(&held, &["Holds", "Available 400.00"]);
     let payment = [("to", "1002"), ("amount", "500.00"), ("sure", "yes")];
     let rejected = teller.submit(&held, &action_url("pay"), &payment).await;
-    assert_shows(&rejected, &["Money on the account is held"]);
+    assert_shows(&rejected, &["Funds in the account are on hold"]);
     let unrestricted = submit_and_follow(&mut teller, &held, &action_url("release"), &[]).await;
     assert_shows(&unrestricted, &["Available 1,000.00"]);
 
@@ -357,7 +357,7 @@ async fn account_holds_rules_and_limits_are_enforced() {
     let deposit_fields = [("product_id", "201"), ("on", "2026-03-02")];
     assert_shows(
         &submit_and_follow(&mut teller, &unrestricted, &action_url("open_deposit"), &deposit_fields).await,
-        &["Balance that earns interest 1,000.00"],
+        &["Interest-bearing balance 1,000.00"],
     );
     let with_overdraft =
         submit_and_follow(&mut teller, &unrestricted, &action_url("set_limits"), &[("limit", "50.00")]).await;
@@ -379,7 +379,7 @@ async fn term_deposit_of_the_full_balance_requires_confirmation() {
     assert_eq!(confirmation.status, 200);
     assert_shows(
         &confirmation,
-        &["The whole balance, 1,000.00 CNY, is put away for 36 months.", "Yes, do it"],
+        &["The entire balance, 1,000.00 CNY, is placed on deposit for 36 months.", "Yes, continue"],
     );
     assert!(
         !teller.open("/console/accounts/1001").await.visible_text().contains("Matures"),
@@ -401,7 +401,7 @@ async fn term_deposit_of_the_full_balance_requires_confirmation() {
 async fn credit_start_page_lists_overdue_loans() {
     let mut officer = Browser::for_ledger(small_bank());
     let start = officer.open("/console/?as=credit").await;
-    assert_shows(&start, &["Overdue loans", "Loans to look at"]);
+    assert_shows(&start, &["Overdue loans", "Arrears and watch list"]);
     let links_to = |loan: u128| start.text.contains(&format!("/console/loans/{loan}\""));
     assert!(
         links_to(FIRST_LOAN) && links_to(FIRST_LOAN + 5) && !links_to(FIRST_LOAN + 1),
@@ -426,7 +426,7 @@ async fn closing_a_day_is_idempotent() {
     assert_shows(&page, &["Business date 2026-03-03"]);
     let resubmitted =
         submit_and_follow(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
-    assert_shows(&resubmitted, &["2026-03-02 is closed already."]);
+    assert_shows(&resubmitted, &["2026-03-02 is already closed."]);
     let invalid = manager.submit(&page, "/console/day-end", &[("through", "soon")]).await;
     assert_eq!(invalid.status, 422);
 }
@@ -478,7 +478,7 @@ async fn customer_names_are_displayed_until_erased() {
     )
     .await;
     let erased = submit_and_follow(&mut teller, &page, erase, &[]).await;
-    assert_shows(&erased, &["Erased the name and the contacts of customer 1001."]);
-    assert_shows(&teller.open("/console/search?q=WEI").await, &["Nothing was found."]);
+    assert_shows(&erased, &["Erased the name and contact details of customer 1001."]);
+    assert_shows(&teller.open("/console/search?q=WEI").await, &["No results."]);
     assert!(!teller.open("/console/accounts/1002").await.visible_text().contains("王伟"));
 }

@@ -259,6 +259,6 @@ mod tests {
             next.negotiate(Release::CURRENT).unwrap_err().to_string().contains("install the newer release")
         );
         let later_release = Release { protocol_min: Release::NEXT.protocol, ..Release::NEXT };
-        assert!(current.negotiate(later_release).unwrap_err().to_string().contains("this node speaks"));
+        assert!(current.negotiate(later_release).unwrap_err().to_string().contains("this node supports"));
     }
 }

@@ -225,24 +225,31 @@ mod tests {
         assert_eq!(handshake_outcomes(valid(), issue(&ca, 2, 90), 1).await, ["well", "well"]);
         let expired = handshake_outcomes(valid(), issue(&ca, 2, -1), 1).await;
         assert!(expired[0].contains("certificate of the caller has expired"), "{expired:?}");
-        assert!(expired[1].contains("the peer says that this certificate has expired"), "{expired:?}");
+        assert!(expired[1].contains("the peer reports that this certificate has expired"), "{expired:?}");
         let foreign = handshake_outcomes(valid(), issue(&other, 2, 90), 1).await;
-        assert!(foreign[0].contains("of another authority"), "{foreign:?}");
+        assert!(foreign[0].contains("was not issued by this cluster's CA"), "{foreign:?}");
         assert!(
-            foreign[1].contains("the peer says that this certificate is of another authority"),
+            foreign[1].contains("the peer reports that this certificate was not issued by its CA"),
             "{foreign:?}"
         );
         let wrong_name = handshake_outcomes(valid(), issue(&ca, 2, 90), 3).await;
         assert!(
-            wrong_name[0].contains("the caller says that this certificate bears another name"),
+            wrong_name[0]
+                .contains("the caller reports that this certificate was issued for a different name"),
             "{wrong_name:?}"
         );
-        assert!(wrong_name[1].contains("the certificate of the peer bears another name"), "{wrong_name:?}");
+        assert!(
+            wrong_name[1].contains("the certificate of the peer was issued for a different name"),
+            "{wrong_name:?}"
+        );
         let lost = issue(&ca, 2, 90);
         let revoked = ca.revoke("", &lost.certificate).unwrap();
         let outcomes = handshake_outcomes(Pem { revoked: revoked.clone(), ..valid() }, lost.clone(), 1).await;
         assert!(outcomes[0].contains("certificate of the caller has been revoked"), "{outcomes:?}");
-        assert!(outcomes[1].contains("the peer says that this certificate has been revoked"), "{outcomes:?}");
+        assert!(
+            outcomes[1].contains("the peer reports that this certificate has been revoked"),
+            "{outcomes:?}"
+        );
         assert_eq!(
             handshake_outcomes(Pem { revoked, ..valid() }, issue(&ca, 2, 90), 1).await,
             ["well", "well"]

@@ -453,7 +453,7 @@ mod tests {
         let mut request = request(&[vec![1]]);
         request.prev_log_id = Some(LogPosition { term: 2, index: u64::MAX }.log_id());
         let error = read_append_request(append_request(&request).into_bytes()).unwrap_err();
-        assert!(error.to_string().contains("a hole between them"), "{error}");
+        assert!(error.to_string().contains("gap between entry indexes"), "{error}");
     }
 
     #[test]

@@ -81,7 +81,7 @@ mod tests {
         let mut state = TailState::default();
         let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
         for index in 1..10 {
-            state.found(at(2, index), position).unwrap();
+            state.recover_entry(at(2, index), position).unwrap();
         }
         state.set_vote(Vote::new(2, 1));
         Tail::new(state, 1)
@@ -117,7 +117,11 @@ mod tests {
         };
         assert_eq!(missing(1, 2, 9, 2), None);
         assert_eq!(missing(1, 1, 40, 0), None, "uncommitted entries of an earlier term were overwritten");
-        assert!(missing(1, 2, 10, 0).unwrap().contains("entry 10 of shard 1 on it, where its log ends at 9"));
+        assert!(
+            missing(1, 2, 10, 0)
+                .unwrap()
+                .contains("entry 10 of shard 1 on this node, but the local log ends at 9")
+        );
         assert!(missing(1, 3, 9, 0).is_some());
         assert!(missing(1, 2, 9, 3).unwrap().contains("a later vote"));
         assert!(missing(2, 1, 1, 0).unwrap().contains("is empty"));

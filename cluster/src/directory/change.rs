@@ -543,8 +543,10 @@ mod tests {
         );
         let rejected = |change| directory.clone().apply_change(change).unwrap_err();
         assert!(rejected(DirectoryChange::Join { node: 4, entry: entry(50) }).contains("taken"));
-        assert!(rejected(DirectoryChange::Join { node: 5, entry: entry(40) }).contains("node 4 has one"));
-        assert!(rejected(DirectoryChange::Move { group: 1, from: 4, to: 4 }).contains("not a member"));
+        assert!(
+            rejected(DirectoryChange::Join { node: 5, entry: entry(40) }).contains("node 4 already uses one")
+        );
+        assert!(rejected(DirectoryChange::Move { group: 1, from: 4, to: 4 }).contains("has no replica"));
         assert!(rejected(DirectoryChange::Move { group: 1, from: 1, to: 2 }).contains("already"));
         assert!(rejected(DirectoryChange::Move { group: 9, from: 1, to: 4 }).contains("no shard 9"));
         let move_replica = DirectoryChange::Move { group: 1, from: 1, to: 4 };
@@ -589,7 +591,9 @@ mod tests {
         directory.apply_change(add(4)).unwrap();
         assert!(directory.shard_split.is_some(), "a retry refers to the same split");
         let other = DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 2 };
-        assert!(directory.clone().apply_change(other.clone()).unwrap_err().contains("shard 3 is being made"));
+        assert!(
+            directory.clone().apply_change(other.clone()).unwrap_err().contains("shard 3 is being created")
+        );
         assert_eq!(
             (directory.shards.len(), directory.groups().count()),
             (2, 3),

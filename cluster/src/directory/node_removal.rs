@@ -128,7 +128,7 @@ mod tests {
         assert!(
             last.apply_change(DirectoryChange::Remove { node: 7 })
                 .unwrap_err()
-                .contains("none to be removed")
+                .contains("cannot remove node 7: no such node")
         );
     }
 
@@ -138,7 +138,7 @@ mod tests {
         directory.apply_change(DirectoryChange::Readdress { node: 2, entry: entry(70) }).unwrap();
         assert_eq!(directory.nodes[&2], entry(70));
         let taken = directory.clone().apply_change(DirectoryChange::Readdress { node: 2, entry: entry(10) });
-        assert!(taken.unwrap_err().contains("node 1 has one"));
+        assert!(taken.unwrap_err().contains("node 1 already uses one"));
         for data_directory_id in [5, 6] {
             directory.apply_change(DirectoryChange::Identify { node: 2, folder: data_directory_id }).unwrap();
         }

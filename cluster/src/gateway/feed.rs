@@ -261,7 +261,7 @@ mod tests {
         assert_eq!(FeedCursor::parse(text).unwrap().to_string(), text);
         assert_eq!(FeedCursor::parse("").unwrap(), FeedCursor::default());
         for text in ["5.2.77", "x:5.2.77", "1:5.2", "1"] {
-            assert!(FeedCursor::parse(text).unwrap_err().contains("refused"), "{text}");
+            assert!(FeedCursor::parse(text).unwrap_err().contains("invalid feed position"), "{text}");
         }
     }
 

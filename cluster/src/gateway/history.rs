@@ -494,7 +494,7 @@ mod tests {
             assert_eq!(collect_pages(&shards, true, limit), reversed);
         }
         for text in ["5", "x.1", "5.x", "0.1"] {
-            assert!(SearchCursor::parse(text).unwrap_err().to_string().contains("refused"), "{text}");
+            assert!(SearchCursor::parse(text).unwrap_err().to_string().contains("invalid cursor"), "{text}");
         }
     }
 

@@ -340,7 +340,7 @@ mod tests {
     #[test]
     fn single_shard_cursor_is_rejected_for_merged_statement() {
         for text in ["00", "x:00", "1:zz", "1"] {
-            assert!(ShardCursors::parse(text).unwrap_err().contains("refused"), "{text}");
+            assert!(ShardCursors::parse(text).unwrap_err().contains("invalid cursor"), "{text}");
         }
         assert!(ShardCursors::parse("").unwrap().0.is_empty());
     }

@@ -294,6 +294,6 @@ mod tests {
         assert!(found[0].contains("nodes 1 and 2") && found[0].contains("different books"));
         let unaligned = [replica(1, 9, 7), replica(2, 10, 8)];
         assert!(compare(&unaligned)[0].contains("could not be compared"));
-        assert!(differences(GroupId(1), &unaligned, true)[0].contains("these members differ"));
+        assert!(differences(GroupId(1), &unaligned, true)[0].contains("replicas differ"));
     }
 }

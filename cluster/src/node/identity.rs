@@ -207,7 +207,7 @@ mod tests {
             first.instance.data_dir_id
         );
         disk.flip(Path::new(FILE), 3, 2);
-        assert!(Identity::open(&disk).err().unwrap().to_string().contains("IDENTITY is damaged"));
+        assert!(Identity::open(&disk).err().unwrap().to_string().contains("IDENTITY is corrupt"));
     }
 
     #[test]

@@ -255,7 +255,7 @@ mod tests {
         assert_eq!(&bytes[..], b"\x24\x09Portfolio");
         assert_eq!(
             ShardQuestion::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x05Alien")),
-            Err("a question of unknown name Alien".to_owned())
+            Err("unknown query name Alien".to_owned())
         );
         assert!(ShardQuestion::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x09Port")).is_err());
     }

@@ -76,7 +76,7 @@ fn feed_returns_every_change_once_in_order() {
     let forged = FeedRequest { from: parts.join(".").parse().unwrap(), limit: 1, ..FeedRequest::default() };
     match world.ledger.feed(&forged) {
         Err(LedgerError::Cursor(message)) => {
-            assert!(message.contains("what stands before it here is something else"), "{message}");
+            assert!(message.contains("the preceding entry in this ledger is different"), "{message}");
         }
         other => panic!("{other:?}"),
     }

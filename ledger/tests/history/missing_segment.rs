@@ -18,7 +18,7 @@ fn close(world: &mut World) {
 }
 
 fn reports_missing_segment<T: AsRef<str>>(errors: &[T]) -> bool {
-    errors.len() == 1 && errors[0].as_ref().contains("segment 1 is missing in journal")
+    errors.len() == 1 && errors[0].as_ref().contains("segment 1 is missing from journal")
 }
 
 fn check_search(world: &World, search: &TransferSearch) {
@@ -61,7 +61,7 @@ fn missing_segment_is_reported_and_the_rest_is_served() {
     // they are reported in one line.
     let errors = world.ledger.audit().unwrap().faults;
     assert!(errors.len() == 2 && reports_missing_segment(&errors[..1]), "{errors:?}");
-    assert!(errors[1].contains("the balances of 0 accounts rest on"), "{errors:?}");
+    assert!(errors[1].contains("the balances of 0 accounts depend on"), "{errors:?}");
 
     // The feed skips the gap, and its position is still valid when the segment returns.
     let mut request = FeedRequest { limit: 8_189, ..FeedRequest::default() };

@@ -156,11 +156,11 @@ fn foreign_cursor_is_rejected() {
     };
     let local_cursor = cursor(&ledgers[1], 5);
     let foreign = StatementQuery { after: cursor(&ledgers[0], 5), ..request };
-    assert!(rejection(&foreign).contains("another ledger or shard: record 4 here is another one"));
+    assert!(rejection(&foreign).contains("another ledger or shard: record 4 is a different record here"));
     let beyond = StatementQuery { after: cursor(&ledgers[0], 30), ..request };
-    assert!(rejection(&beyond).contains("record 29, where it stands, is not in this one"));
+    assert!(rejection(&beyond).contains("record 29 does not exist here"));
     let other_account = StatementQuery { account_id: AccountId::new(2), after: local_cursor, ..request };
-    assert!(rejection(&other_account).contains("it is of account 1, and account 2 is asked for"));
+    assert!(rejection(&other_account).contains("it belongs to account 1, but the query is for account 2"));
     let backwards = StatementQuery { direction: Direction::NewestFirst, after: local_cursor, ..request };
     assert!(rejection(&backwards).contains("oldest first"));
     assert_eq!(

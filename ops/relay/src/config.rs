@@ -341,14 +341,14 @@ mod tests {
     fn each_config_error_is_reported() {
         for (valid, invalid, expected_message) in [
             ("cluster = ", "clusters = ", "clusters"),
-            ("https://shop.example", "http://shop.example", "https alone"),
+            ("https://shop.example", "http://shop.example", "https is required"),
             ("https://shop.example", "shop.example", "url"),
             ("shop.secret", "other.secret", "other.secret"),
             ("name = \"shop\"", "name = \"my shop\"", "name: use"),
             ("\"fen.transfer.*\"", "\"transfer\"", "types begin with"),
             ("below = \"1000.00\"", "below = \"1000.005\"", "1000.005"),
             ("below = \"1000.00\"", "", "either above or below"),
-            ("currency = \"CNY\"", "currency = \"yuan\"", "'yuan' is none"),
+            ("currency = \"CNY\"", "currency = \"yuan\"", "'yuan' is not a currency code"),
         ] {
             assert!(EXAMPLE.contains(valid), "{valid}");
             let rejection = parse(|text| text.replacen(valid, invalid, 1)).unwrap_err();

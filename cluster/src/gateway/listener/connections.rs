@@ -308,6 +308,6 @@ mod tests {
         let request = |body| format!("POST /take HTTP/1.1\r\nhost: x\r\ncontent-length: 5\r\n\r\n{body}");
         assert!(response_to(request("whole").as_bytes()).await.ends_with("5 bytes"));
         let response = response_to(request("hal").as_bytes()).await;
-        assert!(response.contains("the request was not here within 1 s"), "{response}");
+        assert!(response.contains("the request was not received within 1 s"), "{response}");
     }
 }

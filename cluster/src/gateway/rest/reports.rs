@@ -304,7 +304,7 @@ mod tests {
         assert_eq!(reason(""), "All false 100");
         assert!(reason("from=2026-03-01&to=2026-03-02&by=value&newest=true&limit=7").starts_with("Valued"));
         for (text, expected_message) in [
-            ("frm=2026-03-01", "frm: is not known here"),
+            ("frm=2026-03-01", "frm: is not a known parameter"),
             ("from=2026-02-30", "from: '2026-02-30' is not a date"),
             ("from=2026-03-02&to=2026-03-01", "from: is later"),
             ("to=2026-03-01&by=age", "by: must be"),

@@ -443,7 +443,7 @@ mod tests {
         assert_eq!(RestorePoint::format_time(1_500_999_999), "1970-01-01T00:00:01.500Z");
         for invalid in ["", "yesterday", "2026-12-20T14:30:05", "1969-12-31T23:59:59Z"] {
             assert!(
-                RestorePoint::parse_time(invalid).unwrap_err().contains("write it with its zone"),
+                RestorePoint::parse_time(invalid).unwrap_err().contains("write it with its time zone"),
                 "{invalid}"
             );
         }

@@ -246,6 +246,8 @@ mod tests {
         let path = path_of(OWNER, &LogRange { first: 1, last: 9, time: 0, bytes: 0 });
         assert!(disk.flip(&path, 30, 1));
         let catalogue = Catalogue::open(&disk, OWNER).unwrap();
-        assert!(catalogue.ranges().is_empty() && catalogue.corrupt[0].contains("header does not hold"));
+        assert!(
+            catalogue.ranges().is_empty() && catalogue.corrupt[0].contains("header checksum does not match")
+        );
     }
 }

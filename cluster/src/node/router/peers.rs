@@ -190,7 +190,7 @@ mod tests {
         let rejections = |peers: &[u64]| -> Vec<(u64, String)> {
             peers.iter().map(|peer| (*peer, "it was replaced".to_owned())).collect()
         };
-        let expected = Some("node 1 refuses this node: it was replaced".to_owned());
+        let expected = Some("node 1 rejects this node: it was replaced".to_owned());
         assert_eq!(no_quorum_message(&[1, 2, 3], &rejections(&[1, 3])), expected);
         assert_eq!(
             no_quorum_message(&[1, 2, 3], &rejections(&[1])),

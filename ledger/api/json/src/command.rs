@@ -324,7 +324,7 @@ mod tests {
         assert!(read(&lookup_line(EVENTS_MAX)).is_ok());
         let (field, reason) = read(&lookup_line(EVENTS_MAX + 1)).unwrap_err();
         assert_eq!(field, "ids");
-        assert!(reason.starts_with("8190 elements; such a command takes at most 8189"), "{reason}");
+        assert!(reason.starts_with("8190 elements; this command accepts at most 8189"), "{reason}");
     }
 
     #[test]

@@ -298,7 +298,7 @@ mod tests {
         assert_eq!(read("7", integer::<u16>), Ok(7));
         assert_eq!(read("\"65535\"", integer::<u16>), Ok(65_535));
         assert_eq!(read("\"007\"", integer::<u32>), Ok(7));
-        assert_eq!(read("65536", integer::<u16>), Err("is beyond the largest, 65535".into()));
+        assert_eq!(read("65536", integer::<u16>), Err("exceeds the maximum of 65535".into()));
         assert_eq!(read("18446744073709551615", integer::<u64>), Ok(u64::MAX));
         assert_eq!(read("340282366920938463463374607431768211455", integer::<u128>), Ok(u128::MAX));
         assert!(read("340282366920938463463374607431768211456", integer::<u128>).is_err());

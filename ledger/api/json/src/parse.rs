@@ -392,15 +392,18 @@ mod tests {
     #[test]
     fn common_mistakes_get_specific_messages() {
         for (text, expected) in [
-            ("{\"a\": 1,}", "a comma stands before the }"),
-            ("[1,]", "a comma stands before the ]"),
-            ("{\n  // rate\n  \"a\": 1}", "not JSON at line 2, column 3: a comment stands here"),
+            ("{\"a\": 1,}", "trailing comma before }"),
+            ("[1,]", "trailing comma before ]"),
+            (
+                "{\n  // rate\n  \"a\": 1}",
+                "invalid JSON at line 2, column 3: comments are not allowed in JSON",
+            ),
             ("```json\n{}\n```", "lines with ```"),
-            ("{\"a\": NaN}", "there is no number here"),
-            ("{\u{201c}a\u{201d}: 1}", "texts stand in plain double quotes"),
-            ("{'a': 1}", "texts stand in plain double quotes"),
-            ("{\u{a0}\"a\": 1}", "a space that does not break"),
-            ("{\"a\": True}", "written small"),
+            ("{\"a\": NaN}", "NaN and infinity are not valid numbers"),
+            ("{\u{201c}a\u{201d}: 1}", "strings must use plain double quotes"),
+            ("{'a': 1}", "strings must use plain double quotes"),
+            ("{\u{a0}\"a\": 1}", "non-breaking space"),
+            ("{\"a\": True}", "must be lower case"),
         ] {
             let message = parse(text).unwrap_err().display_with_line(text);
             assert!(message.contains(expected), "{text}: {message}");
@@ -411,7 +414,7 @@ mod tests {
     fn syntax_error_reports_its_column() {
         assert_eq!(
             parse("{\"op\" \"x\"}").unwrap_err().to_string(),
-            "not JSON at column 7: a colon must follow a field's name"
+            "invalid JSON at column 7: expected a colon after the field name"
         );
     }
 }

@@ -200,7 +200,7 @@ mod tests {
         assert_eq!(position(840).id.get(), ONES << 64 | 0x0034_81fe, "ids must never change");
         let names = all.map(|account| name(account.id).unwrap());
         assert_eq!(names[..2], ["position in USD", "cost of the position in USD"]);
-        assert_eq!(names[2..5], ["result of revaluations", "margin on exchange", "retained earnings"]);
+        assert_eq!(names[2..5], ["revaluation gains and losses", "exchange margin", "retained earnings"]);
         assert_eq!(name(control.id), None);
     }
 

@@ -328,7 +328,7 @@ mod tests {
         assert_eq!(rates.exchanged(10_000, (156, 840), 5_000, last).unwrap(), 1_381);
         assert_eq!(rates.exchanged(1_381, (840, 392), 0, last).unwrap(), 2_109);
         let error = rates.value(840, 1, day("2026-12-29")).unwrap_err();
-        assert!(error.to_string().contains("no rate of USD for 2026-12-29"), "{error}");
+        assert!(error.to_string().contains("no exchange rate for USD on 2026-12-29"), "{error}");
         assert!(rates.value(840, u128::MAX, last).is_err(), "too large for an amount");
     }
 
@@ -358,7 +358,7 @@ mod tests {
     fn conflicting_rates_for_one_day_are_rejected() {
         let base_currency = Currency::from_code("CNY").unwrap();
         let errors = Rates::parse(base_currency, b"currency,rate\nUSD,7.1054\nUSD,7.2054\n").unwrap_err();
-        assert_eq!(errors, ["line 3: USD has another rate on line 2: leave the one that counts"]);
+        assert_eq!(errors, ["line 3: USD has another rate on line 2: keep only the correct one"]);
         let twice = "currency,rate,date\nUSD,7.1,2026-12-30\nUSD,7.10,2026-12-30\nUSD,7.2,2026-12-31\n";
         assert!(
             Rates::parse(base_currency, twice.as_bytes()).is_ok(),

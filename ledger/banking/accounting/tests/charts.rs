@@ -37,15 +37,18 @@ fn duplicate_and_missing_mappings_are_reported() {
          [[account]]\nnumber = \"2\"\nname = \"b\"\nkind = \"asset\"\ncodes = [7]\nroles = [\"interest_income\", \"income\"]\n",
     );
     assert!(
-        errors.iter().any(|error| error.contains("line 15: code 7 has a place already: 1 a (line 10)")),
+        errors.iter().any(|error| error.contains("line 15: code 7 is already mapped to 1 a (line 10)")),
         "{errors:#?}"
     );
     assert!(
-        errors.iter().any(|error| error.starts_with("line 15: 'income' is no control role")),
+        errors.iter().any(|error| error.starts_with("line 15: 'income' is not a control role")),
         "{errors:#?}"
     );
     assert!(
-        errors.iter().any(|error| error.contains("role interest_income is income, and account 2 is asset")),
+        errors
+            .iter()
+            .any(|error| error
+                .contains("role interest_income is of kind income, but account 2 is of kind asset")),
         "{errors:#?}"
     );
     let books = books();
@@ -81,5 +84,5 @@ fn chart_parses_from_csv() {
     assert_eq!(chart.accounts[1].title(), "1 Cash (south)");
     assert_eq!(chart.accounts[2].products, [101, 102]);
     let errors = Chart::parse_csv("ours", b"number,name,kind,codes\n1,Cash,money,1\n").unwrap_err();
-    assert!(errors[0].starts_with("line 2: 'money' is no kind of account"), "{errors:?}");
+    assert!(errors[0].starts_with("line 2: 'money' is not an account kind"), "{errors:?}");
 }

@@ -239,7 +239,7 @@ fn unmapped_accounts_are_reported_with_positions() {
     open(&books, 4_300, 840, 4_999);
     pay(&books, 2, (DOLLARS, 4_300), 700, 840);
     let unmapped = unmapped_foreign_balances(&books, &chart).unwrap();
-    assert_eq!(unmapped, ["USD: accounts with code 4999 have no place in the chart"]);
+    assert_eq!(unmapped, ["USD: accounts with code 4999 are not mapped in the chart"]);
     let positions = positions_and_results(&books, &chart).unwrap();
     assert_eq!((positions.len(), positions[0].1.net().1.get()), (1, Some(10_000)));
 }

@@ -63,13 +63,16 @@ fn mt940_and_camt_parse_identically() {
 fn incomplete_statement_is_rejected() {
     let truncated = MT940.replace(":61:261203D40,00NCHGNONREF\n", "");
     let truncated = read(truncated.as_bytes()).unwrap_err();
-    assert!(truncated.contains("do not lead from its opening to its closing balance"), "{truncated}");
+    assert!(
+        truncated.contains("do not add up to the difference between its opening and closing balances"),
+        "{truncated}"
+    );
     for (text, expected) in [
-        ("date;amount\n", "this is no statement"),
-        (":20:X\n:60F:1000,00\n", "line 2: '1000,00' is no balance"),
-        (":20:X\n:60F:C261201CNY0,\n:61:nothing\n", "line 3: 'nothing' is no entry"),
-        ("<Document><Stmt><Ntry></Ntry></Stmt></Document>", "an entry without an amount"),
-        ("<Document></Document>", "there is no statement"),
+        ("date;amount\n", "not an account statement"),
+        (":20:X\n:60F:1000,00\n", "line 2: '1000,00' is not a valid balance"),
+        (":20:X\n:60F:C261201CNY0,\n:61:nothing\n", "line 3: 'nothing' is not a valid entry"),
+        ("<Document><Stmt><Ntry></Ntry></Stmt></Document>", "entry has no amount"),
+        ("<Document></Document>", "the file contains no statement"),
     ] {
         let error = read(text.as_bytes()).unwrap_err();
         assert!(error.contains(expected), "{text}: {error}");

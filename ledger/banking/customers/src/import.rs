@@ -458,7 +458,7 @@ mod tests {
     #[test]
     fn conflicting_names_and_unknown_columns_are_reported() {
         let results = rows("customer,name\n1001,Wang Wei\n1001,wang wei\n1001,Li Na\n");
-        assert_eq!(results[2], "line 4: customer 1001 has another name on line 2");
+        assert_eq!(results[2], "line 4: customer 1001 has a different name on line 2");
         let text = "Kundennummer;Name;Strasse;PLZ;Ort;Filiale\n5;Anna;Hauptstr. 5;01067;Dresden;7\n";
         assert_eq!(rows(text), ["5 Anna | Hauptstr. 5, 01067, Dresden | "]);
         let import = CustomerImport::open(text.as_bytes(), None).unwrap();
@@ -469,17 +469,17 @@ mod tests {
     fn invalid_row_is_reported_with_its_line() {
         let text = "customer,name,identity\n1.00E+05,A,\nx,B,\n7,C,4.40301E+17\n8,D,1\n0,E,\n";
         let results = rows(text);
-        assert!(results[0].starts_with("line 2: '1.00E+05' was shortened"), "{results:?}");
-        assert_eq!(results[1], "line 3: 'x' is no customer's number");
-        assert!(results[2].starts_with("line 4: identity: '4.40301E+17' was shortened"), "{results:?}");
-        assert_eq!(results[3..], ["8 D |  | 1", "line 6: '0' is no customer's number"]);
+        assert!(results[0].starts_with("line 2: '1.00E+05' was truncated"), "{results:?}");
+        assert_eq!(results[1], "line 3: 'x' is not a valid customer number");
+        assert!(results[2].starts_with("line 4: identity: '4.40301E+17' was truncated"), "{results:?}");
+        assert_eq!(results[3..], ["8 D |  | 1", "line 6: '0' is not a valid customer number"]);
         let missing = CustomerImport::open(&b"a,b\n1,2\n"[..], None).err().unwrap();
         assert!(
             missing.contains("customer's number") && missing.ends_with("the file has: a, b"),
             "{missing}"
         );
         let nameless = CustomerImport::open(&b"customer,phone\n1,2\n"[..], None).err().unwrap();
-        assert!(nameless.contains("no column has names"), "{nameless}");
+        assert!(nameless.contains("no column for names"), "{nameless}");
         let mut other = CustomerImport::open(&b"customer,name\n1,M\xfcller\n"[..], None).unwrap();
         let (line, message) = other.next_row().unwrap_err();
         assert!(line == 2 && message.contains("--encoding windows-1252"), "{message}");

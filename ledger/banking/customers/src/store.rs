@@ -235,7 +235,7 @@ mod tests {
         change(&store, 8, DetailField::Name, "Zhao Min", 2);
         assert_eq!((numbers(&store, "wang"), numbers(&store, "13800138000")), (vec![7], vec![7]));
         let rejected = store.prepare(&CustomerRequest::Change(vec![(5, CustomerDetails::default())]), 3);
-        assert!(rejected.unwrap_err().to_string().contains("customer 5 has none"));
+        assert!(rejected.unwrap_err().to_string().contains("customer 5 has no name"));
         assert!(
             !bytes(&path).windows(4).any(|window| window == b"Wang"),
             "names are not stored in plaintext"

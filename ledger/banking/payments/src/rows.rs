@@ -411,7 +411,7 @@ mod tests {
         assert_eq!(november.to_string(), "2026-11-04");
         let error = super::day("11/13/2026", Some(DateOrder::DayFirst)).unwrap_err();
         assert!(error.message.contains("the day comes first"), "{error}");
-        assert!(day("46083").unwrap_err().message.contains("a spreadsheet's number for 2026-03-02"));
+        assert!(day("46083").unwrap_err().message.contains("a spreadsheet's serial number for 2026-03-02"));
         for text in ["02/03/2026", "2.3.26", "46083", "2026-02-30", "soon", "2026-03-02 14:00:00"] {
             assert_eq!(day(text).unwrap_err().reason, Reason::DateInvalid, "{text}");
         }

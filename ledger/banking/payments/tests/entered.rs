@@ -75,7 +75,7 @@ fn file_entered_with_wrong_totals_pays_nothing() {
         let entered = bank.enter(declare);
         let (paid, result) = bank.pay(&entered);
         assert_eq!(paid, 0);
-        assert!(result.unwrap_err().contains("nothing is paid"));
+        assert!(result.unwrap_err().contains("no payments were made"));
     }
     let bank = Bank::new();
     let entered = bank.enter(|_| {});

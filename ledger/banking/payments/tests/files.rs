@@ -196,20 +196,20 @@ fn schema_violations_are_rejected_with_location() {
         ("<PmtMtd>TRF</PmtMtd>", "<PmtMtd>CARD</PmtMtd>", "must have 1 to 3"),
         ("<Dt>2026-03-03</Dt>", "<Dt>2026-02-30</Dt>", "is not a date"),
         ("<Purp><Cd>LOAN</Cd></Purp>", "<Purp><Cd>LOAN</Cd><Prtry>x</Prtry></Purp>", "another choice"),
-        ("<Purp><Cd>LOAN</Cd></Purp>", "<Purp/>", "nothing was chosen"),
+        ("<Purp><Cd>LOAN</Cd></Purp>", "<Purp/>", "a required choice element is missing"),
         ("<DbtrAgt><FinInstnId/></DbtrAgt>", "", "where <DbtrAgt> must be"),
         ("</PmtInf>", "<Shoe/></PmtInf>", "<Shoe> must not stand here"),
-        ("2026-03-02T10:00:00", "2026年12月18日 08:00:00", "is not an instant"),
-        ("2026-03-02T10:00:00", "2026-03-02T10:00:00.5+0800", "is not an instant"),
-        ("<NbOfTxs>2</NbOfTxs>", "<NbOfTxs>two</NbOfTxs>", "not a number of items"),
-        ("<InitgPty>", "words<InitgPty>", "text between the elements"),
-        ("pain.001.001.09", "pain.001.001.02", "the message is 'pain.001.001.02'"),
+        ("2026-03-02T10:00:00", "2026年12月18日 08:00:00", "is not a valid date and time"),
+        ("2026-03-02T10:00:00", "2026-03-02T10:00:00.5+0800", "is not a valid date and time"),
+        ("<NbOfTxs>2</NbOfTxs>", "<NbOfTxs>two</NbOfTxs>", "not a valid item count"),
+        ("<InitgPty>", "words<InitgPty>", "text between elements"),
+        ("pain.001.001.09", "pain.001.001.02", "unsupported message type 'pain.001.001.02'"),
         ("pain.001.001.09", "pain.001.001.03", "<Dt> must not stand here"),
         ("<Dt>2026-03-03</Dt>", "<Dt>2026-03-03+1</Dt>", "is not a date"),
-        ("</Document>", "", "cut off"),
-        ("</Document>", "</Document><Document/>", "second"),
-        ("encoding=\"UTF-8\"", "encoding=\"KLINGON\"", "no encoding is called 'KLINGON'"),
-        ("<MsgId>M-1", "<MsgId>&owner;", "not known"),
+        ("</Document>", "", "the file is truncated"),
+        ("</Document>", "</Document><Document/>", "more than one root element"),
+        ("encoding=\"UTF-8\"", "encoding=\"KLINGON\"", "unknown encoding 'KLINGON'"),
+        ("<MsgId>M-1", "<MsgId>&owner;", "unknown entity"),
         ("<Document", "<!DOCTYPE d [<!ENTITY a \"b\">]><Document", "DOCTYPE"),
         ("<GrpHdr>", "<?php run() ?><GrpHdr>", "processing instruction"),
     ];
@@ -265,7 +265,7 @@ fn hostile_input_is_rejected_within_limits() {
 fn unknown_column_rejects_the_file() {
     let error = rejection("id,act,amount,currency,colour\n");
     assert!(error.message.contains("colour") && error.help.unwrap().contains("ignore = [\"colour\"]"));
-    assert!(rejection("id,amount,currency\n").message.contains("no column is 'act'"));
+    assert!(rejection("id,amount,currency\n").message.contains("no column for 'act'"));
     assert!(rejection("id,act,amount,currency,id\n").message.contains("twice"));
     let uneven = rejection("id,act,amount,currency\na,transfer,1.00,CNY\nb,transfer\n");
     assert_eq!(uneven.location, "line 3");
@@ -281,7 +281,7 @@ fn invalid_json_line_is_rejected_with_location() {
         rejection(&format!("{item}\n{}\n", item.replace("\"id\"", "\"amount\": \"9.50\", \"id\"")));
     assert_eq!(
         (duplicated.location.as_str(), duplicated.message.as_str()),
-        ("line 2", "'amount' stands there twice")
+        ("line 2", "duplicate field 'amount'")
     );
     let broken = rejection(&format!("{item}\n\n{{\"id\": \"b\", 7}}\n"));
     assert_eq!(

@@ -105,25 +105,24 @@ fn ambiguous_values_are_rejected_with_a_reason() {
     };
     let ambiguous = "id,act,debit_account,credit_account,amount,currency\nP-1,transfer,1,2,2.000,EUR\n";
     assert!(
-        errors(ambiguous)[0].contains("may stand before thousands or before decimals"),
+        errors(ambiguous)[0].contains("could be a thousands or a decimal separator"),
         "{:?}",
         errors(ambiguous)
     );
     let shortened = CSV.replace(",1001,", ",1.001E+15,");
-    assert!(errors(&shortened)[0].contains("was shortened by a spreadsheet"), "{:?}", errors(&shortened));
+    assert!(errors(&shortened)[0].contains("was truncated by a spreadsheet"), "{:?}", errors(&shortened));
     let day = CSV.replace("2026-12-21", "02/03/2026");
     let error = items(day.as_bytes(), "").unwrap_err();
     assert!(
-        error.message.contains("'02/03/2026' may begin with the day")
-            && error.help.unwrap().contains("dates =")
+        error.message.contains("'02/03/2026' could be day first") && error.help.unwrap().contains("dates =")
     );
     // A spreadsheet's total row also sums the account numbers.
     let total = format!("{CSV}Total,transfer,2,2003,3234.50,CNY,,\n");
-    assert!(errors(&total)[0].contains("calls itself a total"), "{:?}", errors(&total));
+    assert!(errors(&total)[0].contains("is labelled as a total"), "{:?}", errors(&total));
     let total_error = items(format!("{CSV}Total,,,,3234.60,,,\n").as_bytes(), "").unwrap_err();
     assert_eq!(
         total_error.to_string(),
-        "line 4: the total says 3234.60, the rows above come to 3234.50 (AM10)"
+        "line 4: the total is 3234.60, but the rows above sum to 3234.50 (AM10)"
     );
     let encoding_error = items(&windows_1252(CSV), "").unwrap_err();
     assert!(encoding_error.help.unwrap().contains("encoding = \"windows-1252\""));
@@ -147,7 +146,7 @@ fn resaved_ndjson_parses_identically() {
         assert_eq!(items(&bytes, "").as_ref(), Ok(&clean), "{name}");
     }
     let array = format!("[{}]", NDJSON.lines().skip(1).collect::<Vec<_>>().join(",\n"));
-    assert!(items(array.as_bytes(), "").unwrap_err().message.contains("one JSON array"));
+    assert!(items(array.as_bytes(), "").unwrap_err().message.contains("a single JSON array"));
 }
 
 #[test]

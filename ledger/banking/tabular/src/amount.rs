@@ -367,7 +367,7 @@ mod tests {
         assert_eq!(INFERRED.read(&digits).unwrap_err().kind, AmountErrorKind::TooLarge);
         assert_eq!(
             COMMA.read("1234.56").unwrap_err().to_string(),
-            "invalid amount '1234.56': a thousands point must stand before three digits"
+            "invalid amount '1234.56': a thousands point must be followed by three digits"
         );
     }
 

@@ -121,11 +121,11 @@ mod tests {
         );
         assert_error_contains(
             "a = 1\ncolumn = \u{201c}x\u{201d}\n".as_bytes(),
-            "there is a typographic quote (U+201C)",
+            "this line contains a typographic quote (U+201C)",
         );
-        assert_error_contains("column\u{a0}= \"x\"\n".as_bytes(), "a space that does not break (U+00A0)");
-        assert_error_contains("column\u{ff1d}\"x\"\n".as_bytes(), "a full-width sign (U+FF1D)");
-        assert_error_contains(b"```toml\ncolumn = \"x\"\n```\n", "take them away");
+        assert_error_contains("column\u{a0}= \"x\"\n".as_bytes(), "a non-breaking space (U+00A0)");
+        assert_error_contains("column\u{ff1d}\"x\"\n".as_bytes(), "a full-width character (U+FF1D)");
+        assert_error_contains(b"```toml\ncolumn = \"x\"\n```\n", "remove them");
         let plain = read(b"column = 1\n").unwrap_err();
         assert!(
             plain.starts_with("TOML parse error at line 1") && plain.ends_with("expected a string"),

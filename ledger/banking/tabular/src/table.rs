@@ -456,10 +456,7 @@ mod tests {
         assert_eq!(table.column("BETRAG").unwrap_err().found, ["Betrag", "betrag"]);
         let twice = Table::open(&b"Amount,Currency,Amount\n"[..], &config(&["amount"])).unwrap();
         let error = twice.column("Amount").unwrap_err().to_string();
-        assert_eq!(
-            error,
-            "'Amount' stands in the header twice; say which column is meant by its number: 1 or 3"
-        );
+        assert_eq!(error, "'Amount' appears in the header twice; select the column by its number: 1 or 3");
         assert_eq!(twice.column("currency"), Ok(Some(1)));
         assert_eq!(
             (table.header_line(), table.delimiter(), table.encoding()),

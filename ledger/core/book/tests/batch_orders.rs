@@ -77,7 +77,7 @@ fn truncated_or_overlong_commands_are_rejected() {
             let message = BatchOrder::decode(&bytes[..end]).unwrap_err();
             assert_eq!(
                 message,
-                format!("{end} bytes are not an order to the registry of this release"),
+                format!("{end} bytes are not a registry command of this release"),
                 "{command:?}"
             );
         }

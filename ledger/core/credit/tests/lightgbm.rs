@@ -77,7 +77,8 @@ fn truncated_files_are_rejected_with_location() {
     }
     let cut = original.find("Tree=5").unwrap();
     let error = Model::read(&original.as_bytes()[..cut]).unwrap_err();
-    let expected_message = "tree_sizes: the file is cut off or changed: 12 trees are stated, 5 are there";
+    let expected_message =
+        "tree_sizes: the file is truncated or modified: it declares 12 trees but contains 5";
     assert_eq!(error.to_string(), expected_message);
 }
 
@@ -109,9 +110,9 @@ fn unsupported_models_are_rejected_by_field() {
         (&b""[..], "the file is empty"),
         (
             b"{\"name\": \"tree\"}",
-            "this is JSON; a LightGBM model is saved as text by save_model, a scorecard is TOML",
+            "this file is JSON; expected a LightGBM model saved as text by save_model, or a scorecard in TOML",
         ),
-        (b"\x80\x04\x95", "line 1: this is not text in UTF-8; a pickled model must be saved with save_model"),
+        (b"\x80\x04\x95", "line 1: this is not UTF-8 text; a pickled model must be saved with save_model"),
     ] {
         assert_eq!(Model::read(bytes).unwrap_err().to_string(), expected_message);
     }

@@ -218,7 +218,7 @@ fn scorecard_errors_name_the_field() {
             "{ below = 50, points = 35 }",
             "months_employed.bands: the last band must have no",
         ),
-        ("below = 24", "below = 6", "months_employed.bands: the ends of the bands must rise"),
+        ("below = 24", "below = 6", "months_employed.bands: the band limits must be in ascending order"),
         ("own = 40", "own = 1e9", "home.values: 1000000000 points are out of range (at most 900000)"),
         (
             "feature = \"home\"",
@@ -245,17 +245,17 @@ fn every_invalid_feature_is_reported() {
     assert_eq!(
         errors,
         [
-            "months_employed: '1,5' is not a number; write it with digits and a point, as 1234.5",
-            "home: 'castle' is none of own, parents, rent",
-            "home: is given twice",
-            "dog: no model asks for this feature",
+            "months_employed: '1,5' is not a number; use digits and a decimal point, as in 1234.5",
+            "home: 'castle' is not one of own, parents, rent",
+            "home: is specified twice",
+            "dog: no model uses this feature",
         ]
     );
     reader.put("months_employed", FeatureInput::Number("1e999"));
     let errors: Vec<String> = reader.finish().unwrap_err().iter().map(ToString::to_string).collect();
     assert_eq!(
         errors,
-        ["months_employed: '1e999' is out of range", "home: is not given; give null where it is not known"]
+        ["months_employed: '1e999' is out of range", "home: is missing; use null if the value is unknown"]
     );
     reader.put("home", FeatureInput::Missing);
     reader.put("months_employed", FeatureInput::Missing);
@@ -280,6 +280,6 @@ fn models_are_found_next_to_policy_by_name_or_hash() {
     assert!(open_policy(&directory.join("by-hash.toml")).is_ok());
     std::fs::write(&stored, CARD.replace("300", "500")).unwrap();
     let error = open_policy(&directory.join("by-hash.toml")).unwrap_err();
-    assert!(error.message.starts_with("the file was changed: it is named by its hash"), "{error}");
+    assert!(error.message.starts_with("the file was modified: it is named after its hash"), "{error}");
     std::fs::remove_dir_all(&directory).unwrap();
 }

@@ -84,23 +84,23 @@ fn invalid_records_are_rejected() {
     };
     assert_eq!(
         rejection_for(CLAIMS, 7, 1_800_000_000),
-        "the consent ended on 2027-01-15; leave the record out, or ask for a new one"
+        "the consent expired on 2027-01-15; omit the record or request a new one"
     );
     assert_eq!(
         rejection_for(CLAIMS, 8, NOW),
-        "the signature is not that of 'social-insurance', or the record was changed"
+        "the signature is not from 'social-insurance', or the record was modified"
     );
     assert_eq!(changed("social-insurance", "tax"), "the policy has no source 'tax'");
     assert_eq!(changed("\"77\"", "\"78\""), "is about '78', not about the customer of this case");
     assert_eq!(
         changed("credit", "marketing"),
-        "the consent is for 'marketing', not for what the policy asks"
+        "the consent is for 'marketing', not for the purpose that the policy requires"
     );
     assert_eq!(
         changed("months_insured", "home"),
-        "tells 'home', which the policy does not take from this source"
+        "contains 'home', which the policy does not accept from this source"
     );
-    assert!(changed("\"exp\"", "\"end\"").starts_with("is no signed record: missing field `exp`"));
+    assert!(changed("\"exp\"", "\"end\"").starts_with("is not a valid signed record: missing field `exp`"));
     let valid = signed(CLAIMS, &key(7));
     for record in ["", "a.b", "a.b.c.d", &valid[..valid.len() - 9], &valid.replace('.', "..")] {
         assert!(read(&decider, record, NOW).is_err(), "{record}");

@@ -194,7 +194,10 @@ mod tests {
             );
             assert!(old_keys.is_newest(&sealed) && !rotated_keys.is_newest(&sealed));
             assert!(
-                rotated_keys.open("another", sealed.clone()).unwrap_err().contains("another one's place")
+                rotated_keys
+                    .open("another", sealed.clone())
+                    .unwrap_err()
+                    .contains("under another file's name")
             );
             assert!(
                 Keys::read(&new).unwrap().open("page", sealed.clone()).unwrap_err().contains("not given")

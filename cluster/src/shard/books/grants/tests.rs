@@ -157,7 +157,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         bank.rejection("person/stranger", 5),
         "create_transfers: person/stranger lacks the role teller or releaser"
     );
-    assert!(bank.rejection("", 5).contains("nobody is named"));
+    assert!(bank.rejection("", 5).contains("the caller is not authenticated"));
     assert_eq!(parse_rejection(&bank.pay("person/clerk", 500, 0)), None);
     assert!(bank.rejection("person/clerk", 501).contains("a second person"));
     assert!(bank.rejection("person/clerk, released by person/desk", 501).contains("a second person"));
@@ -481,7 +481,11 @@ fn book_ordered_payments_need_no_role() {
         code: Code::new(fen_book::receivables::DUE_CODE),
         ..Transfer::default()
     };
-    assert!(parse_rejection(&bank.apply(kind::OUT, payment.as_bytes())).unwrap().contains("nobody is named"));
+    assert!(
+        parse_rejection(&bank.apply(kind::OUT, payment.as_bytes()))
+            .unwrap()
+            .contains("the caller is not authenticated")
+    );
     let response = bank.apply(kind::OUT, steps::mark_ledger_initiated(&payment).as_bytes());
     let (result, progress) = steps::results(&response).unwrap()[0];
     assert_eq!((result.status, progress), (0, steps::Disposition::Final));

@@ -140,7 +140,7 @@ mod tests {
         let ambiguous = row("", "04/11/2026");
         let mut column = ColumnHints::default();
         column.observe(&ambiguous);
-        assert!(column.ambiguous_date_error(&ambiguous, 2).unwrap().message.contains("no other day"));
+        assert!(column.ambiguous_date_error(&ambiguous, 2).unwrap().message.contains("no other date"));
         assert!(column.ambiguous_date_error(&row("", "04/04/2026"), 2).is_none());
         column.observe(&row("", "13-11-2026"));
         assert_eq!(

@@ -259,7 +259,9 @@ mod tests {
         let name = "MANIFEST-00000000000000000012";
         assert_eq!(
             text,
-            format!("{name} has format version 4, this release knows up to 2: start the newer release")
+            format!(
+                "{name} has format version 4, but this release supports only up to 2: start the newer release"
+            )
         );
     }
 

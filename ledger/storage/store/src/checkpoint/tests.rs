@@ -275,7 +275,7 @@ fn failed_sync_stops_further_writes() {
     disk.fail(InjectedFault { call: Some(Call::Sync), after: 1, effect: Effect::Fail });
     assert!(matches!(write(&mut store), Err(CheckpointError::Disk { .. })));
     let error = write(&mut store).unwrap_err();
-    assert!(error.to_string().starts_with("checkpoints have stopped after a fault ("), "{error}");
+    assert!(error.to_string().starts_with("checkpoints have stopped after an error ("), "{error}");
     assert_eq!(check(&store.current()).unwrap(), 1, "the current checkpoint is still readable");
 }
 
@@ -352,7 +352,7 @@ fn corrupt_page_is_reported_and_previous_generation_is_intact() {
     drop(store);
     let text = check(&open(&disk).unwrap().current()).unwrap_err().to_string();
     assert!(
-        text.starts_with(&format!("page 4 of table 1 is damaged (pages at byte {})", location.offset())),
+        text.starts_with(&format!("page 4 of table 1 is corrupt (pages at byte {})", location.offset())),
         "{text}"
     );
     let mut page = vec![0; PAGE_BYTES];
@@ -379,7 +379,7 @@ fn corrupt_manifest_is_reported() {
     let name = "MANIFEST-00000000000000000003";
     assert!(disk.flip(&Path::new(DIRECTORY).join(name), 70, 0));
     let text = open(&disk).err().unwrap().to_string();
-    assert!(text.starts_with(&format!("{name} is damaged: it fails its checksum")), "{text}");
+    assert!(text.starts_with(&format!("{name} is corrupt: its checksum does not match")), "{text}");
     disk.flip(&Path::new(DIRECTORY).join(name), 70, 0);
     disk.flip(&Path::new(DIRECTORY).join("MANIFEST-00000000000000000002"), 70, 0);
     let store = open(&disk).unwrap();

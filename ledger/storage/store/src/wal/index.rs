@@ -204,7 +204,7 @@ mod tests {
         assert_eq!(entries.first(GROUP), Some((index(10), location(2))));
         assert_eq!(entries.last(GROUP), Some((index(19), location(3))));
         let error = entries.insert(GROUP, index(21), location(4)).unwrap_err();
-        assert_eq!(error.to_string(), "group 4: entry 21 came where 20 must follow");
+        assert_eq!(error.to_string(), "group 4: found entry 21, expected entry 20");
         entries.insert(GroupId::new(1), index(7), location(1)).unwrap();
         assert_eq!(entries.oldest_segment(), Some(SegmentNumber::new(1)));
         entries.remove_group(GroupId::new(1));

@@ -176,15 +176,15 @@ mod tests {
         assert!(
             decode_error(&|_| (), 12, 6).contains("belongs to log 0000000000000005, not to 0000000000000006")
         );
-        assert!(decode_error(&|_| (), 13, 5).contains("another number than its name"));
+        assert!(decode_error(&|_| (), 13, 5).contains("number in the header does not match the file name"));
         assert!(decode_error(&|block| block[0] = 0, 12, 5).contains("not a segment"));
         assert!(
             decode_error(&|block| block[8] = 9, 12, 5)
-                .contains("format version 9, this release knows up to 1")
+                .contains("format version 9, but this release supports only up to 1")
         );
         for byte in 12..64 {
             let text = decode_error(&|block| block[byte] ^= 4, 12, 5);
-            assert!(text.contains("00000000000000000012.wal is damaged at byte 0"), "{text}");
+            assert!(text.contains("00000000000000000012.wal is corrupt at byte 0"), "{text}");
         }
     }
 }

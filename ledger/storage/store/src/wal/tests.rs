@@ -220,7 +220,7 @@ fn exceeding_limits_is_rejected_without_side_effects() {
     let mut opened = open_from(&|| Arc::new(other.clone()), &large, 1).unwrap();
     opened.wal.append(&entry(0, &vec![1; BODY_BYTES_MAX])).unwrap();
     let error = opened.wal.append(&entry(0, &vec![1; BODY_BYTES_MAX + 1])).unwrap_err();
-    assert_eq!(error.to_string(), "a body of 1114113 bytes is beyond the limit of 1114112: split the batch");
+    assert_eq!(error.to_string(), "a body of 1114113 bytes exceeds the limit of 1114112: split the batch");
 
     for segment_bytes in [0, 4096, 100_000, 2 << 30] {
         let options = WalOptions { segment_bytes, ..small() };

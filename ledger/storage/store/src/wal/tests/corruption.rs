@@ -125,7 +125,7 @@ fn segment_from_a_divergent_log_is_corruption() {
     restore(&seven, second, &content(&four, second));
     let text = open(&seven).err().unwrap().to_string();
     assert!(
-        text.starts_with(&format!("{second} is damaged at byte 0: the segment does not continue")),
+        text.starts_with(&format!("{second} is corrupt at byte 0: the segment does not continue")),
         "{text}"
     );
 }
@@ -172,7 +172,7 @@ fn reading_one_entry_verifies_it() {
         let flip_offset = u64::from(positions[2].offset) + offset;
         assert!(disk.flip(&path(name), flip_offset, 3));
         let text = reader.read(positions[2]).err().unwrap().to_string();
-        assert!(text.contains(&format!("{name} is damaged at byte {}", positions[2].offset)), "{text}");
+        assert!(text.contains(&format!("{name} is corrupt at byte {}", positions[2].offset)), "{text}");
         assert!(text.contains(part), "{text}");
         assert!(disk.flip(&path(name), flip_offset, 3));
     }

@@ -148,7 +148,7 @@ fn failed_commit_poisons_the_log() {
         assert!(matches!(opened.wal.commit(), Err(WalError::Disk { .. })));
         let poisoned = |result: Result<(), WalError>| {
             let error = result.unwrap_err();
-            assert!(error.to_string().contains("the log has stopped after a fault (writing"), "{error}");
+            assert!(error.to_string().contains("the log stopped after an error (writing"), "{error}");
         };
         poisoned(opened.wal.commit());
         poisoned(opened.wal.settle());
