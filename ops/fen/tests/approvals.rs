@@ -47,14 +47,14 @@ async fn approver_sees_effects_and_outcome() {
     assert!(effects.iter().all(|effect| listing.contains(effect)), "{listing}");
     for user in ["op", "sun"] {
         let hidden = bank.fen(user, &["proposals", "--json"]);
-        assert!(hidden.contains("about customers") && !hidden.contains("1001"), "{user}: {hidden}");
+        assert!(hidden.contains("concerns customers") && !hidden.contains("1001"), "{user}: {hidden}");
     }
-    assert!(bank.fen("anna", &["approve", "1"]).contains("does not reach so far"));
+    assert!(bank.fen("anna", &["approve", "1"]).contains("does not reach this amount"));
     let rejected = bank.fen("bo", &["approve", "1"]);
-    assert!(rejected.contains("the books refuse it, exceeds_credits"), "{rejected}");
+    assert!(rejected.contains("the ledger rejected it: exceeds_credits"), "{rejected}");
     for user in ["anna", "bo"] {
         let output = bank.fen(user, &["proposals", "--all"]);
-        assert!(output.contains("refused: exceeds_credits"), "{user}: {output}");
+        assert!(output.contains("rejected: exceeds_credits"), "{user}: {output}");
     }
 
     let proposed = bank.fen("li", &["loan", "write-off", "17", "--reason", "bankrupt, file 2026/118"]);
@@ -64,8 +64,9 @@ async fn approver_sees_effects_and_outcome() {
     let listing = bank.fen("he", &["proposals"]);
     // The write-off covers what is owed today, excluding future interest.
     let loan = bank.fen("he", &["loan", "17"]);
-    let payoff = loan.lines().find_map(|line| line.trim().strip_prefix("settles it today")).unwrap().trim();
-    let write_off_effect = format!("owed of loan 17: {payoff} CNY -> 0.00 CNY");
+    let payoff =
+        loan.lines().find_map(|line| line.trim().strip_prefix("settlement amount today")).unwrap().trim();
+    let write_off_effect = format!("amount owed on loan 17: {payoff} CNY -> 0.00 CNY");
     let expected = [
         "reason for proposal 2: bankrupt, file 2026/118",
         &write_off_effect,
@@ -90,7 +91,7 @@ async fn audit_trail_records_subjects_and_redacts_customer_data() {
         "{audit}"
     );
     assert!(!audit.contains("person/li"), "{audit}");
-    let (changes, reads) = audit.split_once("looked at:").unwrap();
+    let (changes, reads) = audit.split_once("reads:").unwrap();
     assert!(changes.contains("create_transfers") && reads.contains("read_"), "{audit}");
     // Auxiliary queries, such as who opened the account, are also audited with the account as their subject.
     bank.fen("li", &["account", "1001"]);
@@ -118,9 +119,9 @@ async fn operator_day_end_reports_skipped_file() {
         "id,act,debit_account,credit_account,creditor_name,amount,currency\nS-2,transfer,1001,1002,Payee,1.00,CNY\n",
     );
     let submitted = bank.fen("sub", &["batch", "submit", "due.csv"]);
-    assert!(submitted.contains("a releaser has it done"), "{submitted}");
+    assert!(submitted.contains("a user with the releaser role can execute it"), "{submitted}");
     let closed = bank.fen("op", &["day-end", "run", "--through", "2026-03-02"]);
-    assert!(closed.contains("Closed through 2026-03-02") && closed.contains("was left as it is"), "{closed}");
+    assert!(closed.contains("Closed through 2026-03-02") && closed.contains("was skipped"), "{closed}");
     let done = bank.fen("rel", &["batch", "run"]);
     assert!(!done.contains("lacks the role"), "{done}");
     assert!(bank.fen("auditor", &["account", "1002"]).contains("100,001.00"));
@@ -146,7 +147,7 @@ async fn revoking_a_certificate_ends_its_sessions() {
     assert!(bank.page("bo", "/console/accounts/1001").contains("900,000.00"));
     let unused = bank.link("bo").await;
     let revoked = bank.fen("sun", &["cluster", "revoke", "--authority", "authority", "bo/client.pem"]);
-    assert!(revoked.contains("revoked: every node refuses them"), "{revoked}");
+    assert!(revoked.contains("revoked: every node rejects them"), "{revoked}");
     assert!(!bank.page("bo", "/console/accounts/1001").contains("900,000.00"), "the session must have ended");
     assert!(bank.page("bo", &unused).contains("has been revoked"), "the login link must be invalid too");
     let started = Instant::now();
@@ -179,7 +180,7 @@ async fn proposals_show_their_reason_and_effects() {
     for expected in [
         "reason for proposal 1: rent, invoice 2026/7",
         "spending rule of account 1001: 10.00 CNY a payment -> none",
-        "held on account 1001 under 7: 5.00 CNY -> 0.00 CNY",
+        "hold 7 on account 1001: 5.00 CNY -> 0.00 CNY",
     ] {
         assert!(listing.contains(expected), "{expected}: {listing}");
     }

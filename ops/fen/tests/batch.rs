@@ -242,7 +242,11 @@ fn failed_command_leaves_existing_files_intact() {
     bank.batch(&["submit", text(&file), "--message-id", "ONE"]);
     let result = ["batch", "result", "ONE", "--files", text(&missing_dir)];
     let wrong_dir_output = run(&[&result[..], &out].concat(), b"");
-    assert!(err(&wrong_dir_output).contains("name its folder with --files"), "{}", err(&wrong_dir_output));
+    assert!(
+        err(&wrong_dir_output).contains("specify its directory with --files"),
+        "{}",
+        err(&wrong_dir_output)
+    );
     assert_eq!(fs::read_to_string(&report).unwrap(), "the last one");
     assert_eq!(code(&run(&["batch", "check", text(&file), "--data", text(&missing_dir)], b"")), 3);
     assert!(!missing_dir.exists(), "a check must not create a ledger");
@@ -326,7 +330,7 @@ fn large_file_needs_approval() {
     let (exit, lines) = bank.batch(&by);
     assert_eq!((exit, &lines[0]["state"], &lines[0]["taken"]), (0, &json!("awaits_release"), &json!(0)));
     assert!(bank.batch(&["run"]).1.is_empty(), "a file that awaits approval must not run");
-    assert!(bank.rejection(&["release", "LARGE", "--by", "anna"]).contains("four eyes"));
+    assert!(bank.rejection(&["release", "LARGE", "--by", "anna"]).contains("maker-checker rule"));
     let (_, lines) = bank.batch(&["release", "LARGE", "--by", "bo"]);
     assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(1)]);
     assert_eq!(lines[0]["released_by"], "bo");

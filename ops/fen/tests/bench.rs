@@ -172,7 +172,7 @@ fn cost_prints_every_assumption() {
     let prices = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/prices.toml");
     let output = run(&["cost", "--run", text(&path), "--prices", prices], b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
-    for expected in ["hardware share", "retention", "Not counted", "replace by quotations"] {
+    for expected in ["hardware share", "retention", "Not included", "replace by quotations"] {
         assert!(out(&output).contains(expected), "{expected}: {}", out(&output));
     }
     std::fs::write(&path, "{}").expect("written");

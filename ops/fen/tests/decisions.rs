@@ -24,7 +24,7 @@ fn real_loan_scores_match_lightgbm() {
     let output = run(&["model", "score", &model, "--features", &features, "--expected", "score"], b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
     let reported = out(&output);
-    let end = "160 rows, 0 refused; all scored ones are as 'score' says, to 0.000001";
+    let end = "160 rows, 0 rejected; all scores match 'score' to within 0.000001";
     assert_eq!(reported.lines().last(), Some(end));
     assert!(reported.starts_with("line 2      0.54986092"), "{reported}");
 
@@ -161,19 +161,19 @@ fn invalid_files_are_rejected_with_a_remedy() {
     let applicants = file("applicants.csv", table);
     let output = score(&applicants, &[]);
     assert_eq!(code(&output), 1);
-    let reported = "the model asks for no feature called id; --ignore 'id' leaves it out\n";
+    let reported = "the model has no feature named id; use --ignore 'id' to skip it\n";
     assert!(err(&output).ends_with(reported), "{}", err(&output));
     let output = score(&applicants, &["--ignore", "id"]);
     assert_eq!(
         (code(&output), err(&output).as_str()),
-        (1, "line 3: home: 'tent' is none of own, parents, rent\n")
+        (1, "line 3: home: 'tent' is not one of own, parents, rent\n")
     );
     assert!(out(&output).starts_with("line 2      425 "), "{}", out(&output));
 
     let output = score(&file("few.csv", "home,late_payments\nown,1\n"), &[]);
     assert!(
         err(&output).contains(
-            "2 columns that the model asks for are missing; their cells may be empty: instalments_to_income, "
+            "2 columns required by the model are missing (their cells may be empty): instalments_to_income, "
         ),
         "{}",
         err(&output)
@@ -182,7 +182,7 @@ fn invalid_files_are_rejected_with_a_remedy() {
     let model_text = std::fs::read_to_string(example("berka/risk.txt")).unwrap();
     let output = run(&["model", "check", &file("cut.txt", &model_text[..model_text.len() / 2])], b"");
     assert_eq!(code(&output), 1);
-    assert!(err(&output).contains("cut off"), "{}", err(&output));
+    assert!(err(&output).contains("truncated"), "{}", err(&output));
     assert_eq!(code(&run(&["model", "check", &example("nothing.txt")], b"")), 3);
     assert_eq!(code(&run(&["decide", "--policy", &example("nothing.toml")], b"")), 3);
     let policy = std::fs::read_to_string(example("policy.toml")).unwrap();
@@ -205,7 +205,7 @@ fn approved_loan_is_disbursed_in_the_same_call() {
     run_ok(&format!("product {}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR")));
     let policy = example("policy.toml");
     let arguments = ["decide", "--policy", &policy, "--disburse", "102", "--data", text(&data_dir), "--json"];
-    assert!(err(&run(&arguments, b"")).starts_with("fen: the books have no business date yet"));
+    assert!(err(&run(&arguments, b"")).starts_with("fen: the ledger has no business date yet"));
     run_ok("account open 1002 --currency CNY");
     run_ok("loan disburse 1002 30000.00 --product 102 --annual-rate 12 --periods 12 --on 2026-03-02");
 
@@ -239,7 +239,7 @@ fn approved_loan_is_disbursed_in_the_same_call() {
     let output = run(&["decide", "--policy", &policy, "--disburse", "102"], b"");
     assert_eq!(code(&output), 2);
     let output = run(&["decide", "--policy", &policy, "--disburse", "103", "--data", text(&data_dir)], b"");
-    assert_eq!((code(&output), err(&output).as_str()), (1, "fen: there is no product 103\n"));
+    assert_eq!((code(&output), err(&output).as_str()), (1, "fen: product 103 does not exist\n"));
 }
 
 /// An auditor with the features, the policy and the model can reproduce a decision bit for bit.
@@ -289,12 +289,12 @@ fn recorded_decisions_are_reproducible() {
     let (exit, checked) = call(&["decision", "check"], &[case("A-1", 1), case("A-9", 0)].join("\n"));
     let differs: Vec<&str> = checked.iter().map(|one| one["differs"].as_str().unwrap()).collect();
     assert_eq!(exit, 1);
-    assert_eq!(differs, ["it was decided from other features", "the books have no decision of this case"]);
+    assert_eq!(differs, ["it was decided from different features", "no decision is recorded for this case"]);
     let (exit, other) = call(&["decide"], &case("A-1", 1));
     assert_eq!((exit, &other[0]["recorded"]), (1, &json!("exists_with_different_decision")));
     std::fs::write(&policy, content.replace("9.6", "9.7")).unwrap();
     let (_, checked) = call(&["decision", "check"], &case("A-1", 0));
-    assert_eq!(checked[0]["differs"], "it was decided by another policy");
+    assert_eq!(checked[0]["differs"], "it was decided with a different policy");
 
     let output = run(&["portfolio", "--data", text(&data_dir), "--json"], b"");
     let portfolio = &lines(&out(&output))[0];

@@ -88,7 +88,7 @@ fn invalid_utf8_and_overlong_lines_return_errors() {
     let text = out(&output);
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(lines.len(), 3, "{text}");
-    assert!(lines[0].contains("not UTF-8"), "{text}");
+    assert!(lines[0].contains("invalid UTF-8"), "{text}");
     assert!(lines[1].contains("longer than 16777216 bytes"), "{text}");
     assert_eq!(lines[2], r#"{"op":"lookup_accounts","results":[null]}"#);
     assert_eq!(code(&output), 1);
@@ -113,7 +113,7 @@ fn command_files_are_accepted_in_common_encodings() {
         assert_eq!((code(&output), out(&output)), (0, null.repeat(2)), "{name}");
     }
     let output = run(&["exec"], b"[\n  {\"op\": \"tick\"}\n]\n");
-    assert!(out(&output).contains("a command stands whole in one line"), "{}", out(&output));
+    assert!(out(&output).contains("a command must be on a single line"), "{}", out(&output));
 }
 
 #[test]

@@ -89,7 +89,7 @@ fn a_small_bank_closes_its_year() {
     let bank = Bank::new();
     let chart = example("gl/small-bank.toml");
     let checked = bank.run_ok(&["gl", "chart", text(&chart)]);
-    assert!(checked.contains("Everything in the books has one place."), "{checked}");
+    assert!(checked.contains("Everything in the ledger maps to exactly one account."), "{checked}");
 
     let journal = bank.gl(&["day", "2026-12-31"]);
     assert!(
@@ -108,7 +108,7 @@ fn a_small_bank_closes_its_year() {
     let preview = bank.gl(&["close", "2026", "--preview"]);
     assert!(preview.contains("Nothing was posted: this is a preview."), "{preview}");
     assert!(bank.gl(&["close", "2026"]).contains("Closed 2026 to 3200 Retained earnings"));
-    assert!(bank.gl(&["close", "2026"]).contains("was closed before; nothing was posted again."));
+    assert!(bank.gl(&["close", "2026"]).contains("was already closed; nothing was posted again."));
     assert_eq!(
         bank.gl(&["income", "2026-01-01", "2026-12-31"]),
         income,
@@ -245,7 +245,7 @@ fn a_customer_exchanges_money_and_a_statement_is_reconciled() {
         output.contains("710.54 CNY of 1001 for 99.00 USD") && output.contains("margin 7.11 CNY"),
         "{output}"
     );
-    assert!(bank.gl(&exchange).contains("This was done before"));
+    assert!(bank.gl(&exchange).contains("This was already processed"));
     assert!(bank.gl(&["positions"]).contains("-99.00"));
     assert!(bank.gl(&["revalue", "--rates", text(&rates)]).contains("nothing was posted"));
 
@@ -256,7 +256,9 @@ fn a_customer_exchanges_money_and_a_statement_is_reconciled() {
     let (exit, stdout, _) = bank.try_run(&["gl", "reconcile", "1101", text(&statement)]);
     assert!(exit == 1 && stdout.contains("only on the other bank's statement"), "{stdout}");
     bank.run_ok(&["pay", "1101", "10", "50.00"]);
-    assert!(bank.run_ok(&["gl", "reconcile", "1101", text(&statement)]).contains("Nothing is open."));
+    assert!(
+        bank.run_ok(&["gl", "reconcile", "1101", text(&statement)]).contains("There are no open entries.")
+    );
 }
 
 #[test]
@@ -265,7 +267,7 @@ fn unmapped_accounts_are_reported_with_the_lines_to_add() {
     bank.run_ok(&["account", "open", "77", "--currency", "CNY", "--bank", "--code", "7777"]);
     let chart = example("gl/chinese-standard.toml");
     let (exit, _, stderr) = bank.try_run(&["gl", "chart", text(&chart)]);
-    assert!(exit == 1 && stderr.contains("code 7777 has no place: 1 account"), "{stderr}");
+    assert!(exit == 1 && stderr.contains("code 7777 is not mapped to the chart: 1 account"), "{stderr}");
     assert!(stderr.contains("[[account]]") && stderr.contains("codes = [7777]"), "{stderr}");
     let (exit, _, stderr) = bank.try_run(&["gl", "day", "2027-01-01", "--chart", text(&chart)]);
     assert!(exit == 1 && stderr.contains("2027-01-01 is not closed"), "{stderr}");

@@ -236,11 +236,11 @@ fn invalid_file_leaves_the_ledger_untouched() {
         ("9;05.01.2024;A;USD;t;;1,00;\r\n", "'USD' is not among ledger.values"),
         ("9;05.01.2024;A;CZK;t;;1,00;\r\n", "account 'A' is in ledger 978"),
         ("9;05.01.2024;A;EUR;t;;1.00x;\r\n", "column \"Haben\": invalid amount '1.00x': it is not a number"),
-        ("9;05.01.2024;A;EUR;t;;1,0051;\r\n", "nothing is rounded"),
-        ("9;05.01.2024;A;EUR;t;;1,005;\r\n", "the comma may stand before thousands or before decimals"),
-        ("9;05.01.2024;A;EUR;t;;1234.56;\r\n", "a thousands point must stand before three digits"),
+        ("9;05.01.2024;A;EUR;t;;1,0051;\r\n", "amounts are never rounded"),
+        ("9;05.01.2024;A;EUR;t;;1,005;\r\n", "the comma could be a thousands or a decimal separator"),
+        ("9;05.01.2024;A;EUR;t;;1234.56;\r\n", "a thousands point must be followed by three digits"),
         ("9;05.01.2024;A;EUR;t;1,00;1,00;\r\n", "exactly one"),
-        ("9;05.01.2024;;EUR;t;1,00;;\r\n", "names no account"),
+        ("9;05.01.2024;;EUR;t;1,00;;\r\n", "no account is specified"),
     ] {
         let bank = Bank::new(&(ROWS.to_owned() + bad_row));
         let (exit, stderr) = bank.import_failure();
@@ -256,7 +256,7 @@ fn invalid_mapping_is_a_usage_error() {
     for (from, to, expected) in [
         ("column = \"Konto\"", "column = \"Konton\"", "account.column: there is no column \"Konton\""),
         ("code = 7", "code = 0", "no code may be 0"),
-        ("\"history\"", "\"linked\"", "account.flags: 'linked' is not a flag here"),
+        ("\"history\"", "\"linked\"", "account.flags: 'linked' is not an allowed flag"),
         ("rounding = \"0.05\"", "rounding = \"x\"", "balance.rounding"),
         ("number = 3", "numbr = 3", "numbr"),
     ] {
@@ -307,7 +307,7 @@ fn import_without_a_directory_is_a_dry_run() {
     let bank = Bank::new(ROWS);
     let output = run(&["import", text(&bank.path("bank.csv")), "--map", text(&bank.path("map.toml"))], b"");
     assert_eq!(code(&output), 0, "{}", err(&output));
-    assert!(out(&output).contains("rehearsed in memory"), "{}", out(&output));
+    assert!(out(&output).contains("dry run in memory"), "{}", out(&output));
     assert!(out(&output).contains("EUR: debits 1,107.53 = credits 1,107.53"), "{}", out(&output));
 }
 

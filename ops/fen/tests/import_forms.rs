@@ -245,7 +245,7 @@ fn reformatted_account_numbers_do_not_create_new_accounts() {
         let imported = ImportFixture::new().import(&named, &[rows.replace("4711.0", spelling).as_bytes()]);
         assert_eq!(imported.exit, 1);
         assert!(
-            imported.errors.contains("is 4711 as a spreadsheet or a program has written it"),
+            imported.errors.contains("is 4711 reformatted by a spreadsheet or another program"),
             "{}",
             imported.errors
         );
@@ -445,7 +445,11 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
         assert_eq!(imported.summary["accounts_opened"], json!(0));
     }
     let both = ImportFixture::new().import(NUMBERED, &[clean.as_bytes(), saved.as_bytes()]);
-    assert!(both.exit == 1 && both.errors.contains("a spreadsheet has taken zeros away"), "{}", both.errors);
+    assert!(
+        both.exit == 1 && both.errors.contains("a spreadsheet has stripped leading zeros"),
+        "{}",
+        both.errors
+    );
     let shortened =
         ImportFixture::new().import(NUMBERED, &[saved.replace(",1,", ",2.02603E+15,").as_bytes()]);
     assert!(
@@ -548,11 +552,11 @@ fn uncertain_guesses_are_flagged() {
     let (map, warnings) =
         guess("Date,Text,Amount,Amount\n2026-03-02,a,-15000,-92.50\n2026-03-13,b,-20.00,-20.00\n");
     assert!(
-        map.contains("column = 3") && warnings.contains("columns 3 and 4 are both called Amount"),
+        map.contains("column = 3") && warnings.contains("columns 3 and 4 are both named Amount"),
         "{map}{warnings}"
     );
     let (_, warnings) = guess("Date,Text,Amount\n2026-03-02,a,5.00\n2026-03-13,b,20.00\n");
-    assert!(warnings.contains("no amount in the column Amount has a minus"), "{warnings}");
+    assert!(warnings.contains("no amount in column Amount is negative"), "{warnings}");
 }
 
 #[test]
@@ -642,11 +646,8 @@ fn suspicious_rows_are_reported() {
         (imported.exit, imported.errors)
     };
     for (rows, expected) in [
-        ("03.03.2025,6222020200012340000,a,5.00,EUR,\n", "ends in zeros behind its 15th digit"),
-        (
-            "03.03.2025,7,a,5.00,EUR,\n03.03.2025,7,b,5.00,USD,\n",
-            "line 3: 'USD' is another currency than EUR",
-        ),
+        ("03.03.2025,6222020200012340000,a,5.00,EUR,\n", "has only zeros after its 15th digit"),
+        ("03.03.2025,7,a,5.00,EUR,\n03.03.2025,7,b,5.00,USD,\n", "line 3: 'USD' is not in EUR"),
         ("03.03.2025,7,a,5.00,EUR,Umsatz vorgemerkt\n", "has not booked this row yet"),
     ] {
         let (exit, errors) = imported(rows);
@@ -654,7 +655,7 @@ fn suspicious_rows_are_reported() {
     }
     assert_eq!(imported("03.03.2025,6222020200012345678,a,5.00,EUR,booked\n"), (0, String::new()));
     let (exit, errors) = imported("03.03.2062,7,a,5.00,EUR,\n");
-    assert!(exit == 1 && errors.contains("2062-03-03 has not come yet"), "{errors}");
+    assert!(exit == 1 && errors.contains("2062-03-03 is in the future"), "{errors}");
 }
 
 #[test]
@@ -671,5 +672,5 @@ fn guess_skips_unbooked_rows_and_detects_all_currencies() {
     assert!(map.contains("when = { \"Info\" = [\"Umsatz vorgemerkt\"] }"), "{map}");
     let (map, warnings) = guess("Date,Text,Amount,Currency\n2026-03-02,a,-5.00,EUR\n2026-03-03,b,9.00,USD\n");
     assert!(map.contains("column = \"Currency\"\nvalues = { \"EUR\" = 978, \"USD\" = 840 }"), "{map}");
-    assert!(warnings.contains("has EUR, USD, and an account has one currency"), "{warnings}");
+    assert!(warnings.contains("contains EUR, USD, but an account has one currency"), "{warnings}");
 }

@@ -166,6 +166,6 @@ fn machine_output_is_identical_in_every_language() {
             &[("LANG", "zh_CN.UTF-8"), ("FEN_LANG", "en")],
             &format!("account 9 --data {}", text(&path))
         ))
-        .starts_with("fen: there is no account 9\n")
+        .starts_with("fen: account 9 does not exist\n")
     );
 }

@@ -25,7 +25,7 @@ async fn bank() -> Bank {
     let [own, saved] = [1, 2].map(|number| account_of(1_000, number).to_string());
     for (account, product) in [("1001", "204"), ("1002", "202"), (&own, "204"), (&saved, "202")] {
         let opened = bank.fen("root", &["deposit", "open", account, "--product", product]);
-        assert!(opened.contains("earns from today on"), "{opened}");
+        assert!(opened.contains("earns interest from today"), "{opened}");
     }
     let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
     for (name, role, scope) in [
@@ -62,11 +62,12 @@ async fn sweep_to_another_customer_counts_as_unlimited_payment() {
     assert!(bank.fen("li", &sweep).contains("create_transfers: person/li lacks the role"));
     let proposed = bank.fen("anna", &sweep);
     assert!(
-        proposed.contains("alone, 50.00 CNY") && proposed.contains("it waits as proposal 1"),
+        proposed.contains("limit of 50.00 CNY that person/anna may move without approval")
+            && proposed.contains("it waits as proposal 1"),
         "{proposed}"
     );
     let proposals = bank.fen("bo", &["proposals"]);
-    assert!(proposals.contains("what is above 0.00 CNY goes to account 1002"), "{proposals}");
+    assert!(proposals.contains("any balance above 0.00 CNY is moved to account 1002"), "{proposals}");
     let closed = bank.fen("op", &["day-end", "run", "--through", "2026-03-02"]);
     assert!(closed.contains("Closed through"), "{closed}");
     assert!(bank.fen("bo", &["account", "1001"]).contains("900,000.00"), "no money has moved");
@@ -80,9 +81,9 @@ async fn rule_remainder_to_another_customer_needs_approval() {
     let proposed = bank.fen("he", &["rule", "set", "1001", "--until", "2026-03-31", "--rest-to", "1002"]);
     assert!(proposed.contains("it waits as proposal 1"), "{proposed}");
     let proposals = bank.fen("he", &["proposals"]);
-    assert!(proposals.contains("until 2026-03-31, then the rest goes to account 1002"), "{proposals}");
+    assert!(proposals.contains("until 2026-03-31, then the remainder goes to account 1002"), "{proposals}");
     // Approving the rule authorises a payment of any amount.
-    assert!(bank.fen("li", &["approve", "1"]).contains("does not reach so far, only 50.00 CNY"));
+    assert!(bank.fen("li", &["approve", "1"]).contains("does not reach this amount; the limit is 50.00 CNY"));
     let set = bank.fen("he", &["rule", "set", "1001", "--payment-max", "10.00"]);
     assert!(!set.contains("waits"), "a rule that only restricts needs no approval: {set}");
 }
@@ -132,14 +133,14 @@ async fn proposal_stays_open_after_approver_exceeds_limit() {
     assert!(bank.fen("cy", &["pay", "1001", "1002", "50.00"]).contains("Paid 50.00"));
     // Approving this would bring the teller's total for today to 110.00.
     let over_limit = bank.fen("cy", &["approve", "1"]);
-    assert!(over_limit.contains("does not reach so far, only 100.00 CNY a day"), "{over_limit}");
+    assert!(over_limit.contains("does not reach this amount; the limit is 100.00 CNY a day"), "{over_limit}");
     assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
     // Only the ledger knows the amount due, which is in the thousands.
     bank.fen("op", &["day-end", "run", "--through", "2026-06-02"]);
     let due = bank.fen("anna", &["loan", "repay", "17", "due"]);
     assert!(due.contains("it waits as proposal 2"), "{due}");
     let over_limit = bank.fen("cy", &["approve", "2"]);
-    assert!(over_limit.contains("does not reach so far"), "{over_limit}");
+    assert!(over_limit.contains("does not reach this amount"), "{over_limit}");
     let approved = bank.fen("bo", &["approve", "2"]);
     assert!(approved.contains("created"), "{approved}");
 }
@@ -157,7 +158,7 @@ async fn file_above_submitter_limit_needs_approval() {
     // No submission rules require approval here.
     bank.write("large.csv", &file("60.00"));
     let submitted = bank.fen("sub", &["batch", "submit", "large.csv"]);
-    assert!(submitted.contains("awaits release"), "{submitted}");
+    assert!(submitted.contains("awaiting approval"), "{submitted}");
     bank.fen("rel", &["batch", "run"]);
     assert!(!paid(), "the file is not approved yet");
     let is_id = |word: &&str| word.len() == 32 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -170,13 +171,13 @@ async fn file_above_submitter_limit_needs_approval() {
     assert!(paid(), "{released}");
     bank.write("standing.csv", &file("60.00"));
     let standing = bank.fen("sub", &["batch", "standing", "give", "standing.csv", "--every", "month"]);
-    assert!(standing.contains("more than person/sub may move alone"), "{standing}");
+    assert!(standing.contains("exceeds the limit of person/sub"), "{standing}");
     // Several small files cannot exceed the daily limit together.
     let submitted = [("P-1", "60.01"), ("P-2", "40.02"), ("P-3", "39.99")].map(|(name, amount)| {
         bank.write("part.csv", &file(amount).replace("S-1", name));
         bank.fen("tom", &["batch", "submit", "part.csv", "--message-id", name])
     });
-    let awaits_release = |reply: &String| reply.contains("awaits release");
+    let awaits_release = |reply: &String| reply.contains("awaiting approval");
     assert_eq!(submitted.each_ref().map(awaits_release), [false, true, false], "{submitted:?}");
     let created = [("S-2", "60.01"), ("S-3", "40.00"), ("S-4", "39.99")].map(|(name, amount)| {
         bank.write("standing.csv", &file(amount).replace("S-1", name));

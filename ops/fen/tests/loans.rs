@@ -135,13 +135,13 @@ fn product_files_are_validated_and_registered() {
     let (exit, message) = run_product(&[&example]);
     assert!(exit == 0 && message.contains("only checked"), "{message}");
     assert!(run_product(&[&example, "--data", data]).1.ends_with("is in force\n"));
-    assert!(run_product(&[&example, "--data", data]).1.ends_with("was in force already, just so\n"));
+    assert!(run_product(&[&example, "--data", data]).1.ends_with("was already in force, unchanged\n"));
     let invalid = directory.path().join("wrong.toml");
     let invalid = invalid.to_str().unwrap();
     let microloan = std::fs::read_to_string(&example).unwrap();
     for (from, to, reason) in [
-        ("periods_max = 20", "periods_max = 4", "periods_band_is_empty\n  help: let periods_min"),
-        ("periods_max", "periods_most", "periods_most: is not a field"),
+        ("periods_max = 20", "periods_max = 4", "periods_band_is_empty\n  help: periods_min must not exceed"),
+        ("periods_max", "periods_most", "periods_most: is an unknown field"),
         ("periods_max = 20", "periods_max =", "TOML"),
     ] {
         std::fs::write(invalid, microloan.replace(from, to)).unwrap();

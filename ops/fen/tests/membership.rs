@@ -63,7 +63,7 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     nodes.run_ok(&["cluster", "init", "--shards", "1", "node-1.toml"]);
     let other = nodes.run(&["cluster", "init", "--shards", "3", "node-1.toml"]);
     let output = String::from_utf8_lossy(&other.stderr).into_owned();
-    assert!(other.status.code() == Some(1) && output.contains("has been founded before"), "{output}");
+    assert!(other.status.code() == Some(1) && output.contains("is already bootstrapped"), "{output}");
     let first = nodes.endpoints(&[1]);
     let account = |id| Account { id, ledger: CNY, code: Code::new(1), ..Account::default() };
     client(&first).create_accounts(&[account(BANK), account(ANNA)]).await.unwrap();
@@ -125,9 +125,9 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     let output = nodes.run(&["cluster", "status", "--endpoint", &endpoints[4]]);
     assert_eq!(output.status.code(), Some(1), "the status must report a problem");
     let output = String::from_utf8(output.stdout).unwrap();
-    assert!(output.contains("! node 3 does not answer"), "{output}");
+    assert!(output.contains("! node 3 is not responding"), "{output}");
     assert!(output.contains("help: start it"), "{output}");
-    assert!(output.contains("! shard 1: with one more node lost it stops"), "{output}");
+    assert!(output.contains("! shard 1: one more node failure will stop it"), "{output}");
     nodes.add(6);
     nodes.run_ok(&["cluster", "replace-node", "--lost", "3", "node-6.toml", "--endpoint", &endpoints[0]]);
     assert_eq!(voters(&observer, 1).await, [2, 4, 6]);
@@ -198,7 +198,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
         endpoint_arguments[0],
         endpoint_arguments[1],
     ]);
-    assert!(output.contains("node 1 leads it already"), "{output}");
+    assert!(output.contains("node 1 is already the leader"), "{output}");
     let started = std::time::Instant::now();
     client.create_accounts(&[account(AccountId::new(9))]).await.unwrap();
     assert!(started.elapsed() < std::time::Duration::from_secs(5), "the shard must stay available");

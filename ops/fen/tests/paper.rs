@@ -76,9 +76,9 @@ fn a_customer_gets_statement_receipt_and_schedule() {
         assert!(is_pdf(&bank.write_document(document, "paper.pdf")), "{document}");
     }
     let (exit, message) = bank.tries("paper reminder 5");
-    assert_eq!((exit, message.contains("nothing of loan 5 is past due")), (1, true), "{message}");
+    assert_eq!((exit, message.contains("loan 5 is not past due")), (1, true), "{message}");
     let (exit, message) = bank.tries("paper statement 1001 --out statement.doc");
-    assert_eq!((exit, message.contains("papers are .pdf or .csv")), (2, true), "{message}");
+    assert_eq!((exit, message.contains("must end in .pdf or .csv")), (2, true), "{message}");
 }
 
 #[test]
@@ -102,10 +102,10 @@ fn statements_are_mailed_once_to_customers_with_an_address() {
     std::fs::create_dir_all(&settings).unwrap();
     let send_command = format!("paper statements --month 2026-03 --csv --mail --folder {}", text(&outbox));
     let (exit, message) = bank.tries(&send_command);
-    assert_eq!((exit, message.contains("2026-03-31 is not over")), (1, true), "{message}");
+    assert_eq!((exit, message.contains("2026-03-31 is not closed yet")), (1, true), "{message}");
     bank.does("day-end run --through 2026-03-31");
     let (exit, message) = bank.tries(&send_command);
-    assert_eq!((exit, message.contains("name the bank's address")), (2, true), "{message}");
+    assert_eq!((exit, message.contains("set the bank's address")), (2, true), "{message}");
     let command =
         format!("[mail]\nfrom = 'bank@bank.example'\ncommand = ['sh', '-c', 'cat >> {}']\n", text(&mails));
     std::fs::write(settings.join("paper.toml"), command).unwrap();
@@ -132,7 +132,7 @@ fn chinese_pdf_reports_a_missing_font() {
     std::fs::create_dir_all(&settings).unwrap();
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\nfont = '/there/is/no/font.ttf'\n").unwrap();
     let (exit, message) = bank.tries("paper statement 1001");
-    assert_eq!((exit, message.contains("no font of this machine has the letter")), (1, true), "{message}");
+    assert_eq!((exit, message.contains("no installed font has the character")), (1, true), "{message}");
     // CSV output needs no font.
     let statement = String::from_utf8(bank.write_document("statement 1001", "statement.csv")).unwrap();
     assert!(statement.contains("账户对账单") && statement.contains("客户,王伟"), "{statement}");

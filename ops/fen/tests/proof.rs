@@ -97,16 +97,19 @@ fn transfer_proof_verifies_without_the_ledger() {
     let bank = Bank::new(10);
     bank.assert_rejected(
         &["make", "--data", "@books", "--transfer", "7"],
-        "no digest of these books was signed yet",
+        "no digest of this ledger has been signed yet",
     );
     bank.digest("@monday.digest");
     bank.fen(&["make", "--data", "@books", "--transfer", "0x7", "--out", "@7.proof"]);
     bank.post(11, 70_000);
     bank.assert_rejected(
         &["make", "--data", "@books", "--transfer", "12"],
-        "record 11, the digest covers the 10 records",
+        "record 11, but the digest covers only the first 10 records",
     );
-    bank.assert_rejected(&["make", "--data", "@books", "--transfer", "99999999"], "no transfer 99999999");
+    bank.assert_rejected(
+        &["make", "--data", "@books", "--transfer", "99999999"],
+        "transfer 99999999 does not exist",
+    );
     bank.digest("@tuesday.digest");
     // Covers both sealed and recent records.
     for (id, index) in [("12", 11), ("65536", 65_535), ("70010", 70_009)] {
@@ -129,7 +132,7 @@ fn transfer_proof_verifies_without_the_ledger() {
     assert!(bank.fen(&["check", "@monday.digest", "--key", public.trim()]).contains("\n10\n"));
     bank.assert_rejected(
         &["check", "@7.proof", "--key", "@bank.key.pub", "--digest", "@tuesday.digest"],
-        "is not about",
+        "is not based on",
     );
 }
 
@@ -157,7 +160,7 @@ fn caller_proof_covers_all_records_since_the_caller_entry() {
     let check = ["check", "@7.excerpt", "--key", "@bank.key.pub", "--digest", "@monday.digest"];
     let output = bank.fen(&check);
     assert!(
-        output.starts_with("transfer 7\nasked for by person/clerk-1, released by person/li\n"),
+        output.starts_with("transfer 7\nrequested by person/clerk-1, released by person/li\n"),
         "{output}"
     );
     let output: Value = serde_json::from_str(&bank.fen(&[&check[..], &["--json"]].concat())).unwrap();
@@ -184,12 +187,12 @@ fn caller_proof_covers_all_records_since_the_caller_entry() {
     bank.assert_rejected(&["check", "@other", "--key", "@bank.key.pub"], "not in the digest's history");
 
     let make = |id| ["make", "--data", "@books", "--who", "--transfer", id];
-    bank.assert_rejected(&make("2"), "history names nobody who asked for transfer 2");
+    bank.assert_rejected(&make("2"), "history records no caller for transfer 2");
     bank.fen(&[&make("8")[..], &["--out", "@8.excerpt"]].concat());
     let output = bank.fen(&["check", "@8.excerpt", "--key", "@bank.key.pub"]);
-    assert!(output.contains("asked for by nobody named"), "{output}");
+    assert!(output.contains("requested by anonymous"), "{output}");
     let of_loan = ["make", "--data", "@books", "--loan", "17", "--event", "write_off"];
-    bank.assert_rejected(&of_loan, "no write_off of loan 17 has posted anything");
+    bank.assert_rejected(&of_loan, "loan 17 has no write_off event with postings");
 }
 
 #[test]
@@ -214,11 +217,11 @@ fn receivable_proof_verifies_without_the_ledger() {
     }
     bank.assert_rejected(
         &["make", "--data", "@books", "--order", "10"],
-        "there is no order 10 in these books",
+        "order 10 does not exist in this ledger",
     );
     bank.assert_rejected(
         &["make", "--data", "@books", "--order", "9", "--who"],
-        "history names nobody who asked for order 9",
+        "history records no caller for order 9",
     );
 }
 
@@ -235,12 +238,12 @@ fn invalid_proofs_report_the_cause() {
     bank.edit("7.proof", "b", |text| text.replace("extra B", "extra C"));
     check("@b", "the record, its number or the path was changed");
     bank.edit("7.proof", "c", |text| text.replace("total 156 2 210 210", "total 156 2 211 211"));
-    check("@c", "was changed after signing");
+    check("@c", "was modified after signing");
     bank.edit("7.proof", "d", |text| text.replace("\n\n", "\n"));
     check("@d", "a blank line, then a signed digest is expected");
-    check("@bank.key", "its first line would say so");
+    check("@bank.key", "the first line is not recognised");
     let (exit, _, stderr) = bank.try_fen(&["check", "@one.digest", "--key", "@bank.key"]);
-    assert!(exit == 2 && stderr.contains("it is the private one"), "{stderr}");
+    assert!(exit == 2 && stderr.contains("it is a private key"), "{stderr}");
     let (exit, _, stderr) = bank.try_fen(&["check", "@missing", "--key", "@bank.key.pub"]);
     assert!(exit == 3 && stderr.contains("missing"), "{stderr}");
     let (exit, _, stderr) = bank.try_fen(&["key", "--name", "x", "--out", "@bank.key"]);
@@ -250,7 +253,7 @@ fn invalid_proofs_report_the_cause() {
     other.digest("@other.digest");
     fs::copy(other.path("other.digest"), bank.path("other.digest")).unwrap();
     let make = ["make", "--data", "@books", "--transfer", "7", "--digest", "@other.digest"];
-    bank.assert_rejected(&make, "not the history that was signed");
+    bank.assert_rejected(&make, "not the signed history");
 }
 
 #[test]
@@ -265,9 +268,9 @@ fn verify_checks_the_ledger_against_every_digest() {
     fs::write(&stored_digest, text.replace(root, "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=")).unwrap();
     let (exit, finding) = bank.verify();
     assert_eq!(exit, 1);
-    assert!(finding["faults"][0].as_str().unwrap().contains("history was changed"), "{finding}");
+    assert!(finding["faults"][0].as_str().unwrap().contains("history was modified"), "{finding}");
     fs::write(&stored_digest, text.replace("\n66000\n", "\n66001\n")).unwrap();
-    assert!(bank.verify().1["faults"][0].as_str().unwrap().contains("history was cut off"));
+    assert!(bank.verify().1["faults"][0].as_str().unwrap().contains("history was truncated"));
     fs::write(&stored_digest, Path::new("").to_str().unwrap()).unwrap();
     assert_eq!(bank.verify().0, 1);
 }

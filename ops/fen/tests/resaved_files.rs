@@ -138,7 +138,7 @@ impl Sheet {
         let decimal = self.decimal;
         let with_decimal =
             |cell: &str| if Self::is_integer(cell) { format!("{cell}{decimal}0") } else { cell.to_owned() };
-        add("whole numbers with a decimal", self.with(with_decimal), "as a spreadsheet has written it");
+        add("whole numbers with a decimal", self.with(with_decimal), "reformatted by a spreadsheet;");
         add("a truncated last row", plain.trim_end().rsplit_once(delimiter).unwrap().0.to_owned(), "line");
         variants
     }

@@ -88,7 +88,7 @@ fn assert_history_endpoints(address: &str) {
     assert_eq!(get(address, "/v1/feed?form=1").1["error"]["field"], "form");
     let (status, rejection) = get(address, "/v1/feed?follow=true&from=1:999999.0.7");
     let reason = rejection["error"]["reason"].as_str().unwrap();
-    assert!(status == 400 && reason.contains("counts more than has happened"), "{rejection}");
+    assert!(status == 400 && reason.contains("beyond the end of this ledger's history"), "{rejection}");
     let position = lines.lines().last().and_then(|line| line.split('"').nth(3)).unwrap();
     assert_keep_alives(address, &format!("/v1/feed?follow=true&code=65535&from={position}"));
     let found = get(address, "/v1/search/transfers?account=2&amount=90000..&newest=true").1;
@@ -146,7 +146,7 @@ fn assert_validation_errors(address: &str) {
     assert_eq!(post(address, "/v1/loans/lend", &json!({})).0, 404);
     assert_eq!(get(address, "/v1/accounts/77").0, 404);
     let (status, not_found) = get(address, "/v1/acounts/77");
-    assert!(status == 404 && not_found.to_string().contains("no such page"), "{status} {not_found}");
+    assert!(status == 404 && not_found.to_string().contains("unknown path"), "{status} {not_found}");
     assert_eq!(get(address, "/v1/accounts/2/transfers?limt=5").1["error"]["field"], "limt");
     assert_eq!(request(address, "POST", "/v1/accounts", "", "{\"events\": ").0, 400);
     let long = format!("{{\"events\": \"{}\"}}", "x".repeat(17 << 20));

@@ -62,16 +62,24 @@ impl Expected {
 /// The kinds of object that a request can name and that may be invisible to the caller.
 const OBJECT_KINDS: [&str; 5] = ["account", "loan", "payment", "customer", "reservation"];
 
+/// Returns whether the response says "there is no KIND" or "KIND ID does not exist".
+fn reports_missing(response: &str, kind: &str) -> bool {
+    let ends_with_object =
+        |end: usize| response[..end].rsplit_once(' ').is_some_and(|(text, _id)| text.ends_with(kind));
+    response.contains(&format!("here is no {kind}"))
+        || response.match_indices(" does not exist").any(|(end, _)| ends_with_object(end))
+}
+
 fn classify(is_error: bool, response: &str) -> Observed {
     let has = |all: &[&str]| all.iter().any(|phrase| response.contains(phrase));
     if has(&["it waits as proposal", "/console/proposals#"]) {
         Observed::AwaitsApproval
-    } else if has(&["lacks the role", "does not reach", "nobody is named"]) {
+    } else if has(&["lacks the role", "does not reach", "not authenticated"]) {
         Observed::Rejected
-    } else if OBJECT_KINDS.iter().any(|kind| response.contains(&format!("here is no {kind}"))) {
+    } else if OBJECT_KINDS.iter().any(|kind| reports_missing(response, kind)) {
         Observed::NotFound
     } else {
-        let is_malformed = is_error && has(&["must be", "is missing", "unknown field", "not an op"]);
+        let is_malformed = is_error && has(&["must be", "is missing", "unknown field", "an unknown op"]);
         assert!(!is_malformed, "the request itself is malformed: {response}");
         Observed::Allowed
     }

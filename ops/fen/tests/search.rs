@@ -72,8 +72,8 @@ fn transfers_and_accounts_are_found_by_their_fields() {
     assert!(exit == 0 && stdout.contains("100.00") && stdout.contains("--after"), "{stdout}");
     assert_eq!(run_search(data, &["accounts", "--code", "77"]).1, "nothing found\n");
     for (invalid, expected) in [
-        (["transfers", "--amount", "9..3"], "ends before it begins"),
-        (["transfers", "--code", "70000"], "not a whole number"),
+        (["transfers", "--amount", "9..3"], "ends before it starts"),
+        (["transfers", "--code", "70000"], "not a valid integer"),
         (["transfers", "--flag", "closed"], "flag"),
         (["accounts", "--id", "zz"], "id"),
     ] {

@@ -22,7 +22,7 @@ fn secured_node() -> (Nodes, String) {
     let issued =
         ["cluster", "issue", "--authority", "authority", "--client", "clerk,thief,officer", "node-1.toml"];
     let output = nodes.run_ok(&issued);
-    assert!(output.contains("keep authority/authority.key where no node runs"), "{output}");
+    assert!(output.contains("keep authority/authority.key off the nodes"), "{output}");
     nodes.start(1);
     nodes.run_ok(&["cluster", "init", "node-1.toml"]);
     let address = nodes.endpoints(&[1]).remove(0);
@@ -84,13 +84,13 @@ async fn certificate_rejections_name_their_cause() {
     // Try another cluster's client, both with and without trust in this cluster's nodes.
     nodes.run_ok(&["cluster", "issue", "--authority", "elsewhere", "--client", "stranger"]);
     let stderr = status(&["--certificates", "stranger"]);
-    assert!(stderr.contains("the node's certificate is of another authority"), "{stderr}");
+    assert!(stderr.contains("the node's certificate was not issued by the CA"), "{stderr}");
     std::fs::copy(nodes.directory().join("authority.pem"), nodes.directory().join("stranger/authority.pem"))
         .unwrap();
     let stderr = status(&["--certificates", "stranger"]);
-    assert!(stderr.contains("the client's certificate is of another authority"), "{stderr}");
+    assert!(stderr.contains("the client's certificate was not issued by the cluster's CA"), "{stderr}");
     let stderr = status(&[]);
-    assert!(stderr.contains("the node wants certificates, and none were named"), "{stderr}");
+    assert!(stderr.contains("the node requires TLS certificates, but none were specified"), "{stderr}");
 }
 
 #[test]

@@ -47,13 +47,13 @@ fn statement(data: &Path, extra: &[&str]) -> (i32, String, String) {
 
 const FULL_STATEMENT: &str = "account 2, CNY
 
-  booked      value       what             transfer  with account     debit  credit   balance
-                          opening balance                                             0.00 Cr
-  2026-03-02  2026-03-02  code 9           11        1                       100.00  100.00 Cr
-  2026-03-02  2026-03-02  reserved         12        1              (40.00)          100.00 Cr
-  2026-03-03  2026-03-03  of reserved 12   13        1                25.00           75.00 Cr
-  2026-03-05  2026-03-05  code 9           14        1               100.00           25.00 Dr
-                          closing balance                                            25.00 Dr
+  booked      value       what                  transfer  counterparty     debit  credit   balance
+                          opening balance                                                  0.00 Cr
+  2026-03-02  2026-03-02  code 9                11        1                       100.00  100.00 Cr
+  2026-03-02  2026-03-02  reserved              12        1              (40.00)          100.00 Cr
+  2026-03-03  2026-03-03  posts reservation 12  13        1                25.00           75.00 Cr
+  2026-03-05  2026-03-05  code 9                14        1               100.00           25.00 Dr
+                          closing balance                                                 25.00 Dr
 ";
 
 #[test]
@@ -102,7 +102,7 @@ fn statement_shows_dates_balances_and_pages() {
     let cursor = after.unwrap();
     let (exit, _, output) = statement(directory.path(), &["1", "--newest", "--after", &cursor]);
     assert!(
-        exit == 1 && output.contains("it is of account 2, and account 1 is asked for"),
+        exit == 1 && output.contains("it belongs to account 2, but the query is for account 1"),
         "{exit} {output}"
     );
     let (exit, _, output) = statement(directory.path(), &["1", "--after", "abc"]);

@@ -78,9 +78,9 @@ fn payment_is_reversed_by_the_printed_command() {
     let printed = fixture.run_ok("pay 1001 1002 250.00");
     assert!(printed.starts_with("Paid 250.00 CNY from 1001 to 1002.\n"), "{printed}");
     assert_eq!((fixture.balance(1001), fixture.balance(1002)), ("75000".into(), "25000".into()));
-    let reversed = paste(&printed, "to take it back");
+    let reversed = paste(&printed, "to reverse it");
     assert!(reversed.starts_with("Paid 250.00 CNY back from 1002 to 1001."), "{reversed}");
-    assert!(paste(&printed, "to take it back").contains("done before"), "the payment is reversed only once");
+    assert!(paste(&printed, "to reverse it").contains("already done"), "the payment is reversed only once");
     assert_eq!(fixture.balance(1001), "100000");
 
     let paid = fixture.run_json("pay 1001 1002 1.5 --id 77");
@@ -119,7 +119,7 @@ fn reservation_is_partly_posted_or_released() {
     assert_eq!(fixture.balance(1001), "88000");
     let (exit, rejected) = fixture.try_run(&format!("void {reservation}"));
     assert!(exit == 1, "a posted reservation cannot be voided: {rejected}");
-    paste(&posted, "to take it back");
+    paste(&posted, "to reverse it");
     assert_eq!(fixture.balance(1001), "100000");
 
     let released = paste(&fixture.run_ok("reserve 1001 1002 400.00"), "to release it");
@@ -131,17 +131,17 @@ fn reservation_is_partly_posted_or_released() {
 fn invalid_commands_are_rejected_without_posting() {
     let fixture = Fixture::new();
     for (command, exit, reason) in [
-        ("pay 1001 1002 1,000.00", 2, "invalid amount '1,000.00' of CNY"),
-        ("pay 1001 1002 0", 2, "the amount is nothing"),
-        ("pay 1001 9 5.00", 1, "there is no account 9"),
+        ("pay 1001 1002 1,000.00", 2, "invalid amount '1,000.00' in CNY"),
+        ("pay 1001 1002 0", 2, "the amount is zero"),
+        ("pay 1001 9 5.00", 1, "account 9 does not exist"),
         ("pay 1001 1001 5.00", 1, "accounts must be different"),
         ("pay 1001 1002 1000.01", 1, "exceeds credits"),
         ("post 5", 1, "there is no reservation 5"),
-        ("reverse 5", 1, "there is no payment and no loan event 5"),
+        ("reverse 5", 1, "there is no payment or loan event 5"),
         ("loan repay 5 due", 1, "there is no loan 5"),
-        ("customer 5", 1, "there is no customer 5"),
+        ("customer 5", 1, "customer 5 does not exist"),
         ("loan disburse 1001 1000.00 --product 102 --on 2026-09-01", 1, "state --periods"),
-        ("product show 5", 1, "there is no product 5"),
+        ("product show 5", 1, "product 5 does not exist"),
         ("account open --currency XYZ", 2, "not an ISO 4217 code"),
         ("account open --currency BGN", 2, "BGN was replaced by EUR"),
     ] {
@@ -159,10 +159,10 @@ fn disburse_loan(fixture: &Fixture) {
     );
     assert!(
         printed
-            .starts_with("Paid out 30,000.00 CNY to 1001: loan 5, 12 % a year; annualised cost 11.60 %.\n"),
+            .starts_with("Disbursed 30,000.00 CNY to 1001: loan 5, 12 % a year; annualised cost 11.60 %.\n"),
         "{printed}"
     );
-    assert!(paste(&printed, "to look at it").starts_with("loan 5 of product 102"));
+    assert!(paste(&printed, "to view it").starts_with("loan 5 of product 102"));
     fixture.run_ok("day-end run --through 2026-10-12");
 }
 
@@ -179,7 +179,7 @@ fn loan_shows_its_cost_and_consistent_totals() {
     assert_eq!((&owed["principal"], &owed["interest"]), (&json!("2763454"), &json!("9806")));
     assert_eq!(loan["payoff"], "2773260");
     let printed = fixture.run_ok("loan 5");
-    for line in ["12 % a year; annualised cost 11.60 %", "borne by others"] {
+    for line in ["12 % a year; annualised cost 11.60 %", "subsidised"] {
         assert!(printed.contains(line), "{line} in {printed}");
     }
     let owed = printed.lines().find(|line| line.contains("interest owed")).unwrap();
@@ -210,7 +210,7 @@ fn repayment_and_write_off_can_be_reversed() {
         printed.contains("Repaid 2,642.44 CNY of loan 5: principal 2,389.11, interest 253.33."),
         "{printed}"
     );
-    paste(&printed, "to take it back");
+    paste(&printed, "to reverse it");
     assert_eq!(fixture.run_json("loan 5")["balances"]["principal"], "2763454");
 
     let printed = fixture.run_ok("loan write-off 5");
@@ -219,28 +219,28 @@ fn repayment_and_write_off_can_be_reversed() {
         "{printed}"
     );
     let loan = fixture.run_ok("loan 5");
-    for line in ["written off on 2026-10-13: 0 days past due then, loss, stage 3", "principal given up"] {
+    for line in ["written off on 2026-10-13: 0 days past due then, loss, stage 3", "principal written off"] {
         assert!(loan.contains(line), "{line} in {loan}");
     }
     let loan = fixture.run_json("loan 5");
     assert_eq!((&loan["state"], &loan["given_up"]["principal"]), (&json!("written_off"), &json!("2763454")));
-    paste(&printed, "to take it back");
+    paste(&printed, "to reverse it");
     assert_eq!(fixture.run_json("loan 5")["state"], "active");
     let written_off = fixture.run_ok("loan write-off 5");
     let recovered = fixture.run_ok("loan recover 5 100.00");
-    assert!(recovered.starts_with("Took 100.00 CNY of loan 5."), "{recovered}");
-    paste(&recovered, "to take it back");
-    paste(&written_off, "to take it back");
+    assert!(recovered.starts_with("Recovered 100.00 CNY on loan 5."), "{recovered}");
+    paste(&recovered, "to reverse it");
+    paste(&written_off, "to reverse it");
 
     // A borrower who pays more than is owed today pays no future interest, and the excess is refunded.
     let settled = fixture.run_ok("loan repay 5 27740.00");
-    assert!(settled.contains("principal 27,634.54, interest 98.06, more than was owed 7.40."), "{settled}");
-    paste(&settled, "to take it back");
+    assert!(settled.contains("principal 27,634.54, interest 98.06, overpayment 7.40."), "{settled}");
+    paste(&settled, "to reverse it");
     let all = fixture.run_ok("loan repay 5 all");
-    assert!(all.contains("left to settle it today: 0.00"), "{all}");
+    assert!(all.contains("payoff amount today: 0.00"), "{all}");
     let more = fixture.run_ok("loan repay 5 7.50");
     assert!(more.contains("7.50 CNY is owed to the customer"), "{more}");
-    assert!(paste(&more, "7.50 CNY is owed").starts_with("Paid 7.50 CNY of loan 5 back to 1001."));
+    assert!(paste(&more, "7.50 CNY is owed").starts_with("Refunded 7.50 CNY of loan 5 to 1001."));
 }
 
 #[test]
@@ -261,9 +261,9 @@ fn loan_modifications_can_be_reversed() {
         let printed = fixture.run_ok(command);
         assert!(printed.starts_with(expected), "{command}: {printed}");
         assert_ne!(fixture.run_json("loan 5"), with_fee, "{command}");
-        paste(&printed, "to take it back");
+        paste(&printed, "to reverse it");
     }
-    paste(&charged, "to take it back");
+    paste(&charged, "to reverse it");
     assert_eq!(fixture.run_json("loan 5")["balances"], before);
     assert!(
         fixture
@@ -276,22 +276,26 @@ fn loan_modifications_can_be_reversed() {
 fn printed_product_terms_can_be_registered_again() {
     let fixture = Fixture::new();
     let printed = fixture.run_ok("product show 102");
-    for line in
-        ["rate_per = \"year\"", "# Not stated, so taken by default:", "in_advance = \"next_instalments\""]
-    {
+    for line in [
+        "rate_per = \"year\"",
+        "# Not specified, so the default applies:",
+        "in_advance = \"next_instalments\"",
+    ] {
         assert!(printed.contains(line), "{line} in {printed}");
     }
     let file = fixture.directory.path().join("again.toml");
     std::fs::write(&file, &printed).unwrap();
-    assert!(fixture.run_ok(&format!("product {}", text(&file))).ends_with("was in force already, just so\n"));
+    assert!(
+        fixture.run_ok(&format!("product {}", text(&file))).ends_with("was already in force, unchanged\n")
+    );
     assert_eq!(fixture.run_json("product show 102")["product_version"], 1);
 
     std::fs::write(&file, "id = \"200\"\nledger = 156\nrate_max = \"24\"\n").unwrap();
     let printed = fixture.run_ok(&format!("product {}", text(&file)));
     for line in [
-        "not stated, so taken by default: ",
+        "not specified, so the default applies: ",
         "; penalty_multiple = \"1.5\"",
-        "left to each loan: annual_rate or daily_rate (a loan that states none bears no interest)",
+        "set by each loan: annual_rate or daily_rate (a loan that specifies neither is interest-free)",
         "warning",
         "rate_per = \"year\"",
     ] {
@@ -303,11 +307,9 @@ fn printed_product_terms_can_be_registered_again() {
 fn trial_balance_is_dated_and_rejects_future_dates() {
     let fixture = Fixture::new();
     let new = fixture.try_run("trial-balance --as-of 2126-01-01");
-    assert!(new.0 == 1 && new.1.contains("still to come: the calendar date is 20"), "{new:?}");
+    assert!(new.0 == 1 && new.1.contains("in the future: the calendar date is 20"), "{new:?}");
     disburse_loan(&fixture);
-    assert!(
-        fixture.run_ok("trial-balance").starts_with("trial balance as it stands, business date 2026-10-13\n")
-    );
+    assert!(fixture.run_ok("trial-balance").starts_with("current trial balance, business date 2026-10-13\n"));
     assert!(
         fixture
             .run_ok("trial-balance --as-of 2026-09-30")
@@ -315,7 +317,7 @@ fn trial_balance_is_dated_and_rejects_future_dates() {
     );
     assert_eq!(fixture.run_json("trial-balance --as-of 2026-09-30")["as_of"], "2026-09-30");
     let (exit, printed) = fixture.try_run("trial-balance --as-of 2026-10-14");
-    assert!(exit == 1 && printed.contains("still to come: the business date is 2026-10-13"), "{printed}");
+    assert!(exit == 1 && printed.contains("in the future: the business date is 2026-10-13"), "{printed}");
 }
 
 #[test]
@@ -326,8 +328,8 @@ fn customers_are_imported_found_changed_and_erased() {
         .unwrap();
     let data = fixture.data();
     let imported = run(&["customer", "import", text(&file), "--data", text(&data)], b"");
-    assert_eq!((code(&imported), out(&imported).as_str()), (1, "Entered 2 customers, refused 1 rows.\n"));
-    assert!(err(&imported).contains("line 4: 'x' is no customer's number"), "{}", err(&imported));
+    assert_eq!((code(&imported), out(&imported).as_str()), (1, "Imported 2 customers, rejected 1 rows.\n"));
+    assert!(err(&imported).contains("line 4: 'x' is not a valid customer number"), "{}", err(&imported));
     let found = fixture.run_json("customer find wei");
     assert_eq!(found["customers"][0]["customer"], "1001");
     let printed = fixture.run_ok("customer 1001 --email wang@example.com");
@@ -354,8 +356,11 @@ fn day_end_starts_a_ledger_and_repeated_open_shows_current_limit() {
     assert_eq!(fixture.try_run("day-end run").0, 3, "no ledger exists yet and no date is given");
     fixture.run_ok("day-end run --through 2026-10-11");
     let status = fixture.run_ok("day-end status");
-    assert_eq!(status, "The business date is 2026-10-12, the first of these books.\n");
+    assert_eq!(status, "The business date is 2026-10-12, the first day of this ledger.\n");
     fixture.run_ok("account open 1002 --currency CNY --overdraft 500.00");
     let again = fixture.run_ok("account open 1002 --currency CNY --overdraft 700.00");
-    assert!(again.contains("may be overdrawn by 500.00 CNY: `fen account limit` changes that"), "{again}");
+    assert!(
+        again.contains("may be overdrawn by 500.00 CNY: change this with `fen account limit`"),
+        "{again}"
+    );
 }

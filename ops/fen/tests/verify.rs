@@ -44,7 +44,7 @@ fn valid_ledger_verifies_with_a_stable_digest() {
     assert_eq!(report["ledgers"][0]["credits_posted"], json!("250"));
     assert_eq!(verify(directory.path()).1["digest"], report["digest"]);
     let output = run(&["verify", "--data", text(directory.path())], b"");
-    assert!(out(&output).contains("The books are right"), "{}", out(&output));
+    assert!(out(&output).contains("Verification passed"), "{}", out(&output));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn non_ledger_directory_is_not_initialised() {
     let line = br#"{"op":"lookup_accounts","ids":[1]}"#;
     let output = run(&["exec", "--data", text(directory.path())], line);
     assert_eq!(code(&output), 3);
-    assert!(err(&output).contains("is a node's own folder"), "{}", err(&output));
+    assert!(err(&output).contains("is a node's data directory"), "{}", err(&output));
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
     assert_eq!(code(&run(&["verify"], b"")), 2);
 }

@@ -190,7 +190,7 @@ fn assert_queries_match(nodes: &Nodes, data: &str, endpoints: &str, is_sharded: 
     assert_pages_match(nodes, data, endpoints);
     check_exports_and_proofs(nodes, data, endpoints);
     for (query, expected) in [
-        ("account 9", "there is no account 9"),
+        ("account 9", "account 9 does not exist"),
         ("loan 52", "there is no loan 52"),
         ("statement --loan 52", "there is no loan 52"),
         ("statement 92233720368547758081 --after 00", "cursor"),
@@ -285,7 +285,7 @@ fn check_exports_and_proofs(nodes: &Nodes, data: &str, endpoints: &str) {
     std::fs::write(&other, note.replace(root, "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=")).unwrap();
     let output = nodes.run(&verify);
     let stdout = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.code() == Some(1) && stdout.contains("history was changed"), "{stdout}");
+    assert!(output.status.code() == Some(1) && stdout.contains("history was modified"), "{stdout}");
     std::fs::remove_file(other).unwrap();
     let consistency_args = [
         "proof",

@@ -79,7 +79,7 @@ fn same_id_is_new_on_another_date_and_a_correction_with_another_amount() {
     for arguments in [&["submit", text(&bonus)][..], &["submit", text(&bonus), "--only-new"]] {
         let output = bank.rejection(arguments);
         assert!(
-            output.contains("'SAL-1': 5.00 CNY was paid by") && output.contains("this is 6.00"),
+            output.contains("'SAL-1': 5.00 CNY was paid by") && output.contains("but this file has 6.00"),
             "{output}"
         );
     }
@@ -143,7 +143,7 @@ fn check_predicts_ledger_rejections() {
     let data = bank.data();
     let output = run(&["batch", "check", text(&file), "--message-id", "MIXED", "--data", text(&data)], b"");
     assert_eq!((code(&output), err(&output)), (0, String::new()));
-    assert!(out(&output).contains("submitted already and is done"), "{}", out(&output));
+    assert!(out(&output).contains("already submitted and is done"), "{}", out(&output));
 }
 
 #[test]
@@ -178,7 +178,8 @@ fn moved_booking_date_is_reported() {
     let output = run(&["batch", "submit", text(&late), "--data", text(&data)], b"");
     let output = out(&output);
     assert!(
-        output.contains("1 item for 2026-02-01 will be booked on 2026-03-02 instead: that day is past"),
+        output
+            .contains("1 item for 2026-02-01 will be booked on 2026-03-02 instead: that day is in the past"),
         "{output}"
     );
 }
@@ -202,7 +203,7 @@ fn resent_list_is_held_until_the_next_month() {
         let output = bank.rejection(&["submit", text(&bank.file("again.csv", &saved))]);
         assert!(
             output.contains("2 items are paid by an earlier file")
-                && output.contains("nothing of the file is new"),
+                && output.contains("the file has no new items"),
             "{output}"
         );
     }
@@ -225,10 +226,10 @@ fn only_new_pays_just_the_new_items() {
     }
     assert_eq!([1, 2, 3].map(|account| bank.received(account)), [3_250, 2_800, 100]);
     let output = bank.rejection(&["submit", text(&corrected)]);
-    assert!(output.contains("only those payments were taken that were new"), "{output}");
+    assert!(output.contains("only the new payments in this file were accepted"), "{output}");
     let output =
         bank.rejection(&["submit", text(&bank.file("none.csv", &format!("{LIST}\n"))), "--only-new"]);
-    assert!(output.contains("nothing of it is new"), "{output}");
+    assert!(output.contains("the file has no new items: earlier files already paid"), "{output}");
 }
 
 #[test]
