@@ -220,7 +220,7 @@ mod tests {
         let today = day("2026-12-20");
         assert_eq!(question(today, today), None);
         let first = format_status(&DayEndStatus { business_date: Some(today), last_closed: None });
-        assert_eq!(first, "The business date is 2026-12-20, the first of these books.\n");
+        assert_eq!(first, "The business date is 2026-12-20, the first day of this ledger.\n");
         let question = question(day("2035-12-31"), today).unwrap();
         assert!(question.starts_with("2035-12-31 is 3298 days after today, 2026-12-20."), "{question}");
     }

@@ -200,7 +200,7 @@ fn is_utf16(input: &mut impl BufRead) -> Result<bool, Failure> {
 
 #[allow(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
 fn stdin_failure(error: std::io::Error) -> Failure {
-    Failure::unreachable(format!("standard input cannot be read: {error}"))
+    Failure::unreachable(format!("cannot read standard input: {error}"))
 }
 
 /// Executes each line and writes its reply.
@@ -276,7 +276,7 @@ fn session(
     output: &mut impl Write,
     handle: &mut dyn FnMut(&str, LineRequest<'_>) -> LineResult,
 ) -> Result<Exit, Failure> {
-    let stdout_failure = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
+    let stdout_failure = |error| Failure::unreachable(format!("cannot write standard output: {error}"));
     let mut exit = Exit::Done;
     let mut buffer = Vec::new();
     // An empty line in a file gets a reply only once a later line shows that it is not trailing.

@@ -117,7 +117,7 @@ pub(crate) fn print_stdout(text: &str) -> Result<(), Failure> {
     let mut out = fen_export::output();
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
-        .map_err(|error| Failure::unreachable(translate!("standard output cannot be written: {}", error)))
+        .map_err(|error| Failure::unreachable(translate!("cannot write standard output: {}", error)))
 }
 
 /// Prints to standard error, ignoring write errors.

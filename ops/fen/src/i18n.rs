@@ -1,7 +1,7 @@
 //! Localisation of user-facing text.
 //!
 //! English text is inline in the code. Each other language is a table keyed by the English text, in its own
-//! file such as `words/chinese.rs`; missing entries fall back to English. `FEN_LANG` selects the language, or
+//! file such as `i18n/chinese.rs`; missing entries fall back to English. `FEN_LANG` selects the language, or
 //! else the locale does. Machine-readable JSON, CSV and names are never translated.
 //!
 //! `{}` in a text is a placeholder. A translation may number its placeholders (`{1}`) to reorder them or to

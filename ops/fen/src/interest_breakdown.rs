@@ -185,7 +185,7 @@ pub(crate) fn failure(error: InterestError) -> Failure {
     match error {
         InterestError::Books(error) => Failure::from(error),
         error @ InterestError::NotADeposit => {
-            Failure::rejected(error.to_string()).help("`fen deposit open` makes the account a deposit")
+            Failure::rejected(error.to_string()).help("`fen deposit open` makes it a deposit account")
         }
         error @ InterestError::Terms(_) => Failure::rejected(error.to_string()),
     }

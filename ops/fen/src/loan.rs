@@ -132,7 +132,7 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
 }
 
 fn not_found(loan: u128) -> Failure {
-    Failure::rejected(translate!("there is no loan {}", print::id(loan)))
+    Failure::rejected(translate!("loan {} does not exist", print::id(loan)))
         .help("`fen customer` lists the loans of a customer, `fen loan list` those of an account")
 }
 

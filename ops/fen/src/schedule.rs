@@ -68,7 +68,7 @@ pub(crate) fn read_terms() -> Result<String, Failure> {
         .lock()
         .take(INPUT_SIZE_MAX + 1)
         .read_to_end(&mut input)
-        .map_err(|error| Failure::unreachable(translate!("standard input cannot be read: {}", error)))?;
+        .map_err(|error| Failure::unreachable(translate!("cannot read standard input: {}", error)))?;
     if u64::try_from(input.len()).is_ok_and(|size| size > INPUT_SIZE_MAX) {
         return Err(Failure::rejected(translate!("the terms are longer than {} bytes", INPUT_SIZE_MAX)));
     }

@@ -91,7 +91,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         request.period = Period::Stamps { min, max };
     }
     let Some((mut statement, next)) = connection.statement(request, arguments.after.clone())? else {
-        return Err(Failure::rejected(translate!("there is no account {}", account_id)));
+        return Err(Failure::rejected(translate!("account {} does not exist", account_id)));
     };
     for line in statement.lines.iter_mut().filter(|_| is_by_calendar) {
         line.booked_on = calendar::day_of(line.transfer.timestamp);
@@ -313,7 +313,7 @@ fn loan_statement(
 ) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let loan_view =
-        connection.loan(loan)?.ok_or_else(|| Failure::rejected(translate!("there is no loan {}", loan)))?;
+        connection.loan(loan)?.ok_or_else(|| Failure::rejected(translate!("loan {} does not exist", loan)))?;
     let postings = connection.loan_postings(loan, direction, arguments.limit)?;
     let requester_names =
         arguments.requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;

@@ -31,7 +31,7 @@ pub(crate) struct Pay {
   fen reserve 1001 1002 250.00 --data ./books
   fen reserve 1001 1002 250.00 --hours 48 --data ./books
 
-Exit codes: 0 reserved, 1 refused.")]
+Exit codes: 0 reserved, 1 rejected.")]
 pub(crate) struct Reserve {
     #[command(flatten)]
     payment: Payment,
@@ -71,7 +71,7 @@ struct Payment {
   fen post 0198b1f0-7a4e-7000-8000-000000000005 --data ./books
   fen post 0198b1f0-7a4e-7000-8000-000000000005 120.00 --data ./books
 
-Exit codes: 0 paid, 1 refused.")]
+Exit codes: 0 paid, 1 rejected.")]
 pub(crate) struct Post {
     /// The reservation's id.
     #[arg(value_name = "RESERVATION", value_parser = id)]

@@ -82,7 +82,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let columns = [
         Column::Number("id"),
         Column::Text("state"),
-        Column::Text("requested by"),
+        Column::Text("proposed by"),
         Column::Text(sense("until (it expires)")),
         Column::Text("operation"),
         Column::Text("what"),

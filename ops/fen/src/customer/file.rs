@@ -219,7 +219,7 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
     print_stdout(&if json {
         json!({"customer": number.to_string(), "status": "erased"}).to_string() + "\n"
     } else {
-        translate!("Erased the name and the contacts of customer {}.\n", number)
+        translate!("Erased the name and contact details of customer {}.\n", number)
     })?;
     Ok(Exit::Done)
 }

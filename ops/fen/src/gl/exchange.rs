@@ -264,7 +264,7 @@ pub(super) fn exchange(arguments: &Exchange, json: bool) -> Result<Exit, Failure
                 print::id(id)
             )
         }
-        Some(false) => translate!("This was already processed and was not repeated.\n"),
+        Some(false) => translate!("This was already done; nothing was repeated.\n"),
     })?;
     Ok(Exit::Done)
 }

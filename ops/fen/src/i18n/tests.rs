@@ -22,7 +22,7 @@ const STAFF_MODULES: [&str; 28] = [
     "customer",
     "day_end",
     "deposit",
-    "faults",
+    "errors",
     "gl",
     "ids",
     "interest",
@@ -32,9 +32,9 @@ const STAFF_MODULES: [&str; 28] = [
     "portfolio",
     "print",
     "product",
-    "reach",
+    "connect",
     "receivable",
-    "reckoning",
+    "interest_breakdown",
     "rule",
     "schedule",
     "search",
@@ -145,7 +145,7 @@ fn to_translate(module: &str, literal: Literal) -> Option<String> {
     let is_translated = follows_call(&["translate!(", "translate(", "sense("]);
     let is_staff_module =
         STAFF_MODULES.iter().any(|known| module == *known || module.starts_with(&format!("{known}/")));
-    let is_column_header = follows_call(&["Column::Text(", "Column::Figure("]);
+    let is_column_header = follows_call(&["Column::Text(", "Column::Number("]);
     // Commands for copy and paste are built with `format!` and not translated. Other languages omit English
     // plurals.
     let is_exempt = follows_call(&["expect(", "format!(", "starts_with("]) || before.contains("plural(");
@@ -189,7 +189,7 @@ fn every_language_covers_exactly_the_staff_texts() {
     let (mut literals, mut required) = (BTreeSet::new(), BTreeSet::new());
     for file in files {
         let module = file.strip_prefix(&source).unwrap().with_extension("").display().to_string();
-        if module.starts_with("words/chinese") || module == "words/tests" {
+        if module.starts_with("i18n/chinese") || module == "i18n/tests" {
             continue;
         }
         for literal in string_literals(&fs::read_to_string(&file).unwrap()) {
@@ -202,7 +202,8 @@ fn every_language_covers_exactly_the_staff_texts() {
     sources(&source.join("../../../ledger"), &mut lower_layer_files);
     lower_layer_files.push(source.join("../../../cluster/access/src/proposal.rs"));
     for file in &lower_layer_files {
-        names += &fs::read_to_string(file).unwrap();
+        // Joins string literals that continue on the next line.
+        names.extend(fs::read_to_string(file).unwrap().split("\\\n").map(str::trim_start));
     }
     for language in LANGUAGES {
         let dictionary = Dictionary::new(language);
@@ -217,7 +218,7 @@ fn every_language_covers_exactly_the_staff_texts() {
         let is_used = |english: &str| {
             // A name may be combined with a disambiguation or a currency.
             let word = english.split(" (").next().unwrap();
-            let forms = [word.to_owned(), word.replace(' ', "_"), format!("{word} {{}}")];
+            let forms = [english.to_owned(), word.to_owned(), word.replace(' ', "_"), format!("{word} {{}}")];
             used.contains(english)
                 || literals.contains(english)
                 || STD_ERRORS.contains(&english)

@@ -224,7 +224,7 @@ mod tests {
         assert_eq!(signed_amounts(None, &[credit(900), debit(400), debit(0)]), Ok(vec![900, -400, 0]));
         assert_eq!(signed_amounts(None, &[credit(-900), debit(400)]), Ok(vec![-900, -400]));
         let ambiguous = signed_amounts(None, &[debit(400), debit(-35)]).unwrap_err();
-        assert!(ambiguous.contains("whether a minus takes a debit back"), "{ambiguous}");
+        assert!(ambiguous.contains("whether a minus reverses a debit"), "{ambiguous}");
         assert_eq!(
             signed_amounts(Some(MinusMeaning::Reverses), &[debit(400), debit(-35)]),
             Ok(vec![-400, 35])

@@ -102,7 +102,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let mut source = Source::open(&arguments.features, &schema, extra_columns)?;
     let (mut tally, mut scratch) = (Tally::default(), Scratch::default());
     let mut out = std::io::BufWriter::new(fen_export::output());
-    let stdout_failure = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
+    let stdout_failure = |error| Failure::unreachable(format!("cannot write standard output: {error}"));
     while let Some(row) = source.next()? {
         tally.rows += 1;
         let result = score_row(&row, &scorer, &schema, arguments, &mut scratch, &mut tally);
@@ -141,7 +141,7 @@ fn score_row<'a>(
         tally.mismatched += 1;
     }
     let reasons = scorer.strongest(scratch, None, usize::from(arguments.reasons));
-    let expected = row.expected.map_or_else(|| "not a number".to_owned(), |expected| expected.to_string());
+    let expected = row.expected.map_or_else(|| "no number".to_owned(), |expected| expected.to_string());
     Ok(ScoreJson {
         line: row.line,
         score: score.to_string(),

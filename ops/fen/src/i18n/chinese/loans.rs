@@ -131,7 +131,6 @@ pub(super) const TEXTS: Translations = &[
     ("Disbursed {} to {}: loan {}, {}.\n  event {}\n{}\n{}", "已放款 {} 至 {}：贷款 {}，{}。\n  业务编号 {}\n{}\n{}"),
     ("nothing is due on loan {}", "贷款 {} 今日没有到期款项"),
     ("`fen loan {}{}` shows the next instalments; use `all` instead of `due` to settle the loan", "`fen loan {}{}` 显示以后各期；用 `all` 代替 `due` 可全部结清"),
-    ("overpayment", "多还款"),
     ("{} is owed to the customer; to refund it", "应退客户 {}，退还"),
     ("Repaid {} of loan {}: {}.\n  payoff amount today: {}\n  event {}\n{}{}", "已还 {}，贷款 {}：{}。\n  今日结清金额：{}\n  业务编号 {}\n{}{}"),
     ("nothing new", "没有新的变动"),

@@ -13,6 +13,7 @@ pub(super) const TEXTS: Translations = &[
     ("state 1 to 1200 instalments", "期数应为 1 至 1200"),
     ("make each period at least one unit long", "每期间隔至少为 1"),
     ("list each date once, in ascending order", "每个日子只列一次，并按顺序排列"),
+    ("list each day once, in order", "每个日子只列一次，并按顺序排列"),
     ("specify amounts from 0 to 10^18 minor units", "金额应为 0 至 10^18 个最小货币单位"),
     ("amount_min must not exceed amount_max", "amount_min 不能大于 amount_max"),
     ("periods_min must not exceed periods_max", "periods_min 不能大于 periods_max"),
