@@ -114,7 +114,7 @@ class Visit:
     def ask_again(self) -> None:
         """Where others have all of the machine, a node may not answer in time: its page says to load it again."""
         for _attempt in range(5):
-            if not self.page.get_by_text("Load the page again in a moment").count():
+            if not self.page.get_by_text("Reload the page in a moment").count():
                 return
             self.page.reload()
 
@@ -205,12 +205,12 @@ def account_is_used(visit: Visit) -> None:
     visit.open("/console/customers/1003")
     visit.look("customer")
     page.locator("main table a[href^='/console/accounts/']").first.click()
-    open_form(page, "Hold money")
+    open_form(page, "Place a hold")
     hold = page.locator("form[action$='/hold']")
     hold.locator("[name=amount]").fill("10.00")
     hold.get_by_role("button").click()
     visit.is_told()
-    expect(page.get_by_role("heading", name="Held money")).to_be_visible(timeout=PATIENCE_MS)
+    expect(page.get_by_role("heading", name="Holds", exact=True)).to_be_visible(timeout=PATIENCE_MS)
     open_form(page, "Pay")
     pay = page.locator("form[action$='/pay']")
     pay.locator("[name=to]").fill("1004/1")
@@ -218,7 +218,7 @@ def account_is_used(visit: Visit) -> None:
     visit.look("account")
     pay.get_by_role("button").click()
     # Who was never paid before is asked about.
-    page.get_by_role("button", name="Yes, do it").dblclick(no_wait_after=True)
+    page.get_by_role("button", name="Yes, continue").dblclick(no_wait_after=True)
     page.wait_for_url("**/console/transfers/*")
     visit.is_told()
     visit.look("payment")
@@ -331,7 +331,7 @@ def leader_is_lost(visit: Visit, nodes: Nodes) -> None:
     page = visit.page
     leader = leader_to_kill(visit)
     visit.open("/console/cluster")
-    told = page.get_by_text(f"node {leader} does not answer").first
+    told = page.get_by_text(f"node {leader} is not responding").first
     # Live figures tell it without a reload; the tour may start the node again before they do.
     while not told.is_visible():
         nodes.kill(leader)
@@ -342,7 +342,7 @@ def leader_is_lost(visit: Visit, nodes: Nodes) -> None:
     visit.open("/console/customers/1003")
     pay_out(visit, "200.00")
     visit.open("/console/cluster")
-    expect(page.get_by_text("All is well")).to_be_visible(timeout=2 * PATIENCE_MS)
+    expect(page.get_by_text("Healthy: every shard can commit")).to_be_visible(timeout=2 * PATIENCE_MS)
 
 
 def live(visit: Visit, nodes: Nodes) -> None:

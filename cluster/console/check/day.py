@@ -24,7 +24,7 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, Locator, expect, sync_playwright
 
-WORDS = Path(__file__).parent.parent / "src/words"
+WORDS = Path(__file__).parent.parent / "src/i18n"
 EXAMPLES = Path(__file__).parents[3] / "ops/examples"
 PICTURES = Path("target/screenshots")
 CLICKS_MAX = 4
@@ -48,7 +48,7 @@ def words_of(files: list[str]) -> dict[str, str]:
     words, table = {}, ""
     for file in files:
         for line in (WORDS / file).read_text().splitlines():
-            begins = re.search(r"\b(Frame|Faults|Operators|Staff|People) \{$", line)
+            begins = re.search(r"\b(Frame|Errors|Operators|Staff|People) \{$", line)
             entry = re.match(r'\s+(\w+): "(.*)",$', line)
             if begins:
                 table = begins.group(1).lower()
@@ -161,7 +161,7 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.press("staff.pay")
         # Who was never paid before is asked about.
         expect(clerk.page.get_by_role("alert")).to_contain_text(li)
-        clerk.press("people.do_it")
+        clerk.press("people.confirm_yes")
         clerk.is_told("staff.paid")
     with clerk.task("read who paid and what for"):
         clerk.find(li)
@@ -185,7 +185,7 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.is_told("staff.opened")
     with clerk.task("open savings from the list of products"):
         clerk.find(wang)
-        clerk.field("people.earns_by").select_option(index=1)
+        clerk.field("people.deposit_product").select_option(index=1)
         clerk.press("staff.open_account")
         clerk.is_told("staff.opened")
         expect(clerk.page.get_by_role("heading", name=clerk.says("staff.interest"), exact=True)).to_be_visible()
@@ -195,7 +195,7 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.choose("staff.change_limit")
         clerk.fill("staff.limit", "300.00")
         clerk.press("staff.change_limit")
-        clerk.is_told("staff.agreed")
+        clerk.is_told("staff.agreement_done")
     with clerk.task("pay the rent every month"):
         clerk.find(wang)
         clerk.open_account()
@@ -203,17 +203,17 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("people.payee", li)
         clerk.fill("staff.amount", "1,200.00")
         clerk.fill("staff.your_name", "anna")
-        clerk.press("people.standing_give")
-        clerk.is_told("people.standing_given")
+        clerk.press("people.standing_create")
+        clerk.is_told("people.standing_created")
     with clerk.task("take a payment back"):
         clerk.find(wang)
         clerk.open_account()
         clerk.click(
             clerk.page.get_by_role("row").filter(has_text="1,200.00").get_by_role("link", name=clerk.says("staff.payment"))
         )
-        clerk.choose("staff.take_back")
-        clerk.press("staff.take_back_sure")
-        clerk.is_told("staff.paid_back")
+        clerk.choose("staff.reverse")
+        clerk.press("staff.reverse_confirm")
+        clerk.is_told("staff.payment_reversed")
 
 
 def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
@@ -229,8 +229,8 @@ def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("staff.amount", "12,000.00")
         clerk.fill("staff.rate_percent", "12")
         clerk.fill("staff.periods", "12")
-        clerk.press("staff.pay_out")
-        clerk.is_told("staff.paid_out")
+        clerk.press("staff.disburse")
+        clerk.is_told("staff.disbursed")
     loan = clerk.page.url
     with clerk.task("take a repayment"):
         clerk.fill("staff.amount", "500.00")
@@ -240,7 +240,7 @@ def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("staff.amount", "15,000.00")
         clerk.press("staff.repay")
         expect(clerk.page.get_by_role("alert")).to_contain_text("11,500.00")
-        clerk.choose("people.do_not")
+        clerk.choose("people.confirm_no")
         assert clerk.page.url == loan
     with clerk.task("print what is paid when"):
         clerk.prints("people.schedule_pdf")
@@ -248,18 +248,18 @@ def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.choose("staff.charge")
         clerk.fill("staff.amount", "20.00")
         clerk.press("staff.charge")
-        clerk.is_told("staff.done_to_loan")
+        clerk.is_told("staff.loan_operation_done")
     with clerk.task("forgive it"):
         clerk.choose("staff.waive")
         clerk.field("staff.kind").select_option("fee")
         clerk.fill("staff.amount", "20.00")
         clerk.press("staff.waive")
-        clerk.is_told("staff.done_to_loan")
+        clerk.is_told("staff.loan_operation_done")
     with clerk.task("spread the loan over more instalments"):
         clerk.choose("staff.reschedule")
         clerk.fill("staff.new_periods", "18")
         clerk.press("staff.reschedule")
-        clerk.is_told("staff.done_to_loan")
+        clerk.is_told("staff.loan_operation_done")
     with clerk.task("close the month"):
         clerk.choose("frame.home")
         clerk.choose("people.job_accounts")
@@ -268,7 +268,7 @@ def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
     with clerk.task("close the day"):
         clerk.choose("people.close_the_day")
         clerk.press("staff.close_day")
-        clerk.is_told("staff.day_begun")
+        clerk.is_told("staff.day_end_started")
 
 
 def bank(fen: str, folder: Path) -> None:

@@ -100,7 +100,7 @@ def a_member_fails_alone(bank: Bank, page: Page) -> Iterator[None]:
     until("it is back", bank.is_well)
     bank.customer.pay_as(PLANTED)
     yield
-    page.do("fen cluster status", says="fails an assertion")
+    page.do("fen cluster status", says="failed an assertion")
     broken.fault = {}
     page.do("systemctl restart fen", on=broken)
 
@@ -116,7 +116,7 @@ def all_members_fail_alike(bank: Bank, page: Page) -> Iterator[None]:
     if "fails an assertion" not in reason:
         raise Astray(f"the sender of a payment that fails hears: {reason}")
     yield
-    page.do("fen verify", says="passed over")
+    page.do("fen verify", says="skipped: ")
 
 
 @trial("FenCannotCommit")
@@ -129,7 +129,7 @@ def two_disks_are_full(bank: Bank, page: Page) -> Iterator[None]:
     paying = threading.Thread(target=bank.customer.pay, args=(16, BATCH))
     paying.start()
     yield
-    page.do("fen cluster status", says="0 MiB of its disk are free")
+    page.do("fen cluster status", says="only 0 MiB of disk space is free")
     for machine in full:
         page.do("df -h", on=machine)
         machine.make_room()
@@ -156,7 +156,7 @@ def a_member_lacks_much(bank: Bank, page: Page) -> Iterator[None]:
     for payer in payers:
         payer.start()
     yield
-    page.do("fen cluster status", says=f"{slow.name.replace('-', ' ')} lacks")
+    page.do("fen cluster status", says=f"{slow.name.replace('-', ' ')} lags by")
     page.do("systemctl start fen", on=slow)
     is_mended.set()
     for payer in payers:
@@ -178,7 +178,7 @@ def machines_pause(bank: Bank, page: Page) -> Iterator[None]:
     pausing = threading.Thread(target=pause)
     pausing.start()
     yield
-    page.do("journalctl", on=bank.machines[1], says="a group has a new leader")
+    page.do("journalctl", on=bank.machines[1], says="group has a new leader")
     is_mended.set()
     pausing.join()
 
@@ -256,7 +256,7 @@ def the_archive_is_away(bank: Bank, page: Page) -> Iterator[None]:
     must(f"umount -l {bank.archive}")
     yield
     page.do("fen cluster status")
-    page.do("journalctl", on=bank.leader(), says="cannot be archived")
+    page.do("journalctl", on=bank.leader(), says="cannot archive the log")
     bank.mount_archive()
 
 
@@ -339,7 +339,7 @@ def an_endpoint_is_dead(bank: Bank, page: Page) -> Iterator[None]:
     """Nobody listens there."""
     relay = start_relay(bank, 1_000)
     yield
-    page.do("fen relay status", says="trouble")
+    page.do("fen relay status", says="error: ")
     endpoint = Endpoint(204)
     ends(bank)
     endpoint.shutdown()
@@ -381,7 +381,7 @@ def a_standby_has_no_archive(bank: Bank, page: Page) -> Iterator[None]:
     until("the standby follows", lambda: typed(status, bank.folder)[0] == 0)
     must(f"umount -l {copy}")
     yield
-    page.do("fen cluster status", says="cannot follow", places={"NORTH": "127.0.1.1:7001"})
+    page.do("fen cluster status", says="cannot replicate", places={"NORTH": "127.0.1.1:7001"})
     must(f"mount --bind {bank.store} {copy}")
     ends(bank)
     bank.watch()

@@ -71,7 +71,7 @@ def plant(folder: Path) -> None:
         text, before, after = path.read_text(), fault.get("before", ""), fault.get("after", "")
         call = f'crate::planted_fault("{fault["name"]}", {fault["wrong"]}, {fault["right"]})'
         path.write_text(text.replace(place_of(fault, text), before + call + after))
-        switched.add(folder / Path(*Path(fault["file"]).parts[:2]) / "src/lib.rs")
+        switched.add(folder / Path(*Path(fault["file"]).parts[:3]) / "src/lib.rs")
     for path in switched:
         path.write_text(path.read_text() + SWITCH)
 
