@@ -97,7 +97,7 @@ fn collect_from_body(body: TokenStream, words: &mut BTreeSet<String>) {
     }
 }
 
-/// Collects names from a token stream. Every type inside `answers! { ... }` counts as a serde type.
+/// Collects names from a token stream. Every type inside `responses! { ... }` counts as a serde type.
 fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<String>) {
     // Track whether an attribute since the last item derives serde's traits, and whether a type body follows.
     let (mut is_serde, mut is_type, mut previous_ident) = (in_response_macro, false, String::new());
@@ -106,7 +106,7 @@ fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<St
             TokenTree::Literal(literal) => collect_from_literal(&literal.to_string(), words),
             TokenTree::Ident(name) if name == "struct" || name == "enum" => is_type = true,
             TokenTree::Punct(punct) if punct.as_char() == ';' => {
-                (is_serde, is_type) = (in_response_macro, false)
+                (is_serde, is_type) = (in_response_macro, false);
             }
             TokenTree::Group(group) => {
                 let text = group.stream().to_string();
@@ -119,7 +119,7 @@ fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<St
                     }
                     (is_serde, is_type) = (in_response_macro, false);
                 }
-                collect(group.stream(), previous_ident == "answers", words);
+                collect(group.stream(), previous_ident == "responses", words);
             }
             TokenTree::Ident(name) => previous_ident = name.to_string(),
             TokenTree::Punct(_) => {}

@@ -58,7 +58,7 @@ fn check(criterion: &mut Criterion) {
             group.throughput(Throughput::Elements(records.len() as u64));
             group.bench_function(format!("{} transfers, {name}", records.len()), |bencher| {
                 bencher.iter(|| {
-                    assert!(authorize(black_box(&access), black_box(&principal), black_box(records)))
+                    assert!(authorize(black_box(&access), black_box(&principal), black_box(records)));
                 });
             });
         }

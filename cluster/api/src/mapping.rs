@@ -35,15 +35,15 @@ pub(crate) trait MessageField<M>: Sized {
 }
 
 macro_rules! fields {
-    ($($value:ty as $message:ty: |$one:ident| $tell:expr, |$told:ident| $read:expr;)*) => {$(
+    ($($value:ty as $message:ty: |$one:ident| $to_wire:expr, |$wire:ident| $from_wire:expr;)*) => {$(
         impl MessageField<$message> for $value {
             fn to_wire(&self) -> $message {
                 let $one = self;
-                $tell
+                $to_wire
             }
 
-            fn from_wire($told: &$message) -> Result<Self, String> {
-                $read
+            fn from_wire($wire: &$message) -> Result<Self, String> {
+                $from_wire
             }
         }
     )*};
@@ -114,49 +114,49 @@ pub(crate) fn field<T: MessageField<M>, M>(name: &str, wire_value: &M) -> Result
 /// encode the message.
 macro_rules! message_mappings {
     ($($(
-        $(#[doc = $to:literal])+ $vis:vis $read:ident, $(#[doc = $from:literal])+ $tell:ident:
-    )? $value:ident as $message:ident { $($field:ident),+ $(,)? } $(and { $($own:ident: $told:ident),+ })? $(.. $rest:expr)? $(, .. $more:expr)?;)*) => {$(
-        impl $crate::message_mappings::MessageField<$crate::wire::$message> for $value {
+        $(#[doc = $to:literal])+ $vis:vis $from_wire:ident, $(#[doc = $from:literal])+ $to_wire:ident:
+    )? $value:ident as $message:ident { $($field:ident),+ $(,)? } $(and { $($own:ident: $wire:ident),+ })? $(.. $rest:expr)? $(, .. $more:expr)?;)*) => {$(
+        impl $crate::mapping::MessageField<$crate::wire::$message> for $value {
             fn to_wire(&self) -> $crate::wire::$message {
                 $crate::wire::$message {
-                    $($field: $crate::message_mappings::MessageField::to_wire(&self.$field),)+
-                    $($($told: $crate::message_mappings::MessageField::to_wire(&self.$own),)+)?
+                    $($field: $crate::mapping::MessageField::to_wire(&self.$field),)+
+                    $($($wire: $crate::mapping::MessageField::to_wire(&self.$own),)+)?
                     $(..$more)?
                 }
             }
 
             fn from_wire(message: &$crate::wire::$message) -> Result<Self, String> {
                 Ok(Self {
-                    $($field: $crate::message_mappings::field(stringify!($field), &message.$field)?,)+
-                    $($($own: $crate::message_mappings::field(stringify!($told), &message.$told)?,)+)?
+                    $($field: $crate::mapping::field(stringify!($field), &message.$field)?,)+
+                    $($($own: $crate::mapping::field(stringify!($wire), &message.$wire)?,)+)?
                     $(..$rest)?
                 })
             }
         }
 
         /// An absent message is decoded as an empty one.
-        impl $crate::message_mappings::MessageField<Option<$crate::wire::$message>> for $value {
+        impl $crate::mapping::MessageField<Option<$crate::wire::$message>> for $value {
             fn to_wire(&self) -> Option<$crate::wire::$message> {
-                Some($crate::message_mappings::MessageField::to_wire(self))
+                Some($crate::mapping::MessageField::to_wire(self))
             }
 
             fn from_wire(message: &Option<$crate::wire::$message>) -> Result<Self, String> {
                 match message {
-                    Some(message) => $crate::message_mappings::MessageField::from_wire(message),
-                    None => $crate::message_mappings::MessageField::from_wire(&$crate::wire::$message::default()),
+                    Some(message) => $crate::mapping::MessageField::from_wire(message),
+                    None => $crate::mapping::MessageField::from_wire(&$crate::wire::$message::default()),
                 }
             }
         }
 
         $(
             $(#[doc = $to])+
-            $vis fn $read(message: &$crate::wire::$message) -> Result<$value, String> {
-                $crate::message_mappings::MessageField::from_wire(message)
+            $vis fn $from_wire(message: &$crate::wire::$message) -> Result<$value, String> {
+                $crate::mapping::MessageField::from_wire(message)
             }
 
             $(#[doc = $from])+
-            $vis fn $tell(value: &$value) -> $crate::wire::$message {
-                $crate::message_mappings::MessageField::to_wire(value)
+            $vis fn $to_wire(value: &$value) -> $crate::wire::$message {
+                $crate::mapping::MessageField::to_wire(value)
             }
         )?
     )*};

@@ -185,7 +185,7 @@ fn recover(
     match frame {
         RecoveredFrame::Entry(entry) => {
             let state = states.entry(GroupId(entry.group.get())).or_default();
-            state.found(log_position(entry.index, entry.term), position)?;
+            state.recover_entry(log_position(entry.index, entry.term), position)?;
         }
         RecoveredFrame::Control(Control::Keep { group, name, body }) => {
             let state = states.entry(GroupId(group.get())).or_default();
@@ -354,7 +354,7 @@ impl LogWorker {
             }
             #[cfg(feature = "planted")]
             LogCommand::Vote { completion: done, .. } if mutations::is_injected(Bug::LostVote) => {
-                done.complete(Ok(()))
+                done.complete(Ok(()));
             }
             #[cfg(feature = "planted")]
             LogCommand::Truncate { .. } if mutations::is_injected(Bug::ForgottenTruncation) => {}

@@ -315,7 +315,7 @@ impl SnapshotReceiver {
             match tokio::time::timeout(KEEPALIVE_INTERVAL, &mut work).await {
                 Ok(output) => return output,
                 Err(_elapsed) => {
-                    drop(self.reply.send(kind::STATE_SNAPSHOT_KEEPALIVE, FrameBody::EMPTY).await)
+                    _ = self.reply.send(kind::STATE_SNAPSHOT_KEEPALIVE, FrameBody::EMPTY).await;
                 }
             }
         }

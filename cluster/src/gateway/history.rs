@@ -436,13 +436,13 @@ impl Gateway {
 
 service! {
     History {
-        search_transfers(TransferSearch) -> FoundTransfers: |gateway, asked: request, call| gateway.search_transfers(request, call);
-        search_accounts(AccountSearch) -> FoundAccounts: |gateway, asked: request, call| gateway.search_accounts(request, call);
-        get_turnover(TurnoverRequest) -> Turnovers: |gateway, asked: request, call| gateway.turnover(request, call), as search::turnovers_message;
-        export(ExportRequest) -> ExportPage: |gateway, asked: request, call| gateway.export(request, call);
-        get_heads(HeadsRequest) -> Heads: |gateway, asked: request, call| gateway.heads(request, call);
-        prove_inclusion(InclusionRequest) -> InclusionReply: |gateway, asked: request, call| gateway.prove_inclusion(request, call);
-        prove_consistency(ConsistencyRequest) -> ConsistencyReply: |gateway, asked: request, call| gateway.prove_consistency(request, call);
+        search_transfers(TransferSearch) -> FoundTransfers: |gateway, request, call| gateway.search_transfers(request, call);
+        search_accounts(AccountSearch) -> FoundAccounts: |gateway, request, call| gateway.search_accounts(request, call);
+        get_turnover(TurnoverRequest) -> Turnovers: |gateway, request, call| gateway.turnover(request, call), as search::turnovers_message;
+        export(ExportRequest) -> ExportPage: |gateway, request, call| gateway.export(request, call);
+        get_heads(HeadsRequest) -> Heads: |gateway, request, call| gateway.heads(request, call);
+        prove_inclusion(InclusionRequest) -> InclusionReply: |gateway, request, call| gateway.prove_inclusion(request, call);
+        prove_consistency(ConsistencyRequest) -> ConsistencyReply: |gateway, request, call| gateway.prove_consistency(request, call);
     }
 }
 

@@ -67,7 +67,7 @@ fn feed_returns_every_change_once_in_order() {
     let other_ledger = Ledger::in_memory(Timestamp::new(1));
     match other_ledger.feed(&FeedRequest { from: end, limit: 1, ..FeedRequest::default() }) {
         Err(LedgerError::Cursor(message)) => {
-            assert!(message.contains("another ledger or shard"), "{message}")
+            assert!(message.contains("another ledger or shard"), "{message}");
         }
         other => panic!("{other:?}"),
     }

@@ -159,7 +159,7 @@ fn scan_directory(directory: &Path, depth: u8, files: &mut Vec<((usize, bool), P
 /// A glyph in one of the fonts.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(crate) struct Glyph {
-    pub(crate) glyph: u16,
+    pub(crate) id: u16,
     /// The advance width, as a fraction of the font size.
     pub(crate) advance: f32,
     pub(crate) face: FaceKind,
@@ -187,7 +187,7 @@ pub(crate) struct GlyphCache<'f> {
 fn glyph_of(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
     let glyph = face.glyph_index(character)?;
     let advance = f32::from(face.glyph_hor_advance(glyph).unwrap_or_default());
-    Some(Glyph { glyph: glyph.0, advance: advance / f32::from(face.units_per_em()), face: kind })
+    Some(Glyph { id: glyph.0, advance: advance / f32::from(face.units_per_em()), face: kind })
 }
 
 impl<'f> GlyphCache<'f> {
@@ -205,7 +205,7 @@ impl<'f> GlyphCache<'f> {
             if character.is_alphabetic() {
                 self.missing.get_or_insert(character);
             }
-            let fallback = Glyph { glyph: 0, advance: 0.5, face: FaceKind::Regular };
+            let fallback = Glyph { id: 0, advance: 0.5, face: FaceKind::Regular };
             self.look_up('?', is_bold).unwrap_or(fallback)
         });
         self.cache.insert((character, is_bold), glyph);

@@ -38,7 +38,7 @@ struct UsedGlyphs {
 
 impl UsedGlyphs {
     fn glyph_id(&mut self, character: char, glyph: Glyph) -> u16 {
-        let glyph_id = self.remapper.remap(glyph.glyph);
+        let glyph_id = self.remapper.remap(glyph.id);
         if usize::from(glyph_id) > self.characters.len() {
             self.characters.push((character, glyph.advance));
         }

@@ -146,9 +146,9 @@ impl FileOverlap {
         self.equal_amount_count += u64::from(!duplicate.is_changed);
         self.has_explicit_id |= duplicate.has_explicit_id;
         if confidence == MatchConfidence::Certain {
-            certain.push(duplicate)
+            certain.push(duplicate);
         } else {
-            self.likely.push(duplicate)
+            self.likely.push(duplicate);
         }
     }
 

@@ -350,7 +350,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let (planner, source_item) = (&self.planner, &sent_item.item);
         match self.pass {
             ItemPass::Execute if is_transfer => {
-                self.chunk.transfers.push(planner.transfer(source_item, sent_item.id))
+                self.chunk.transfers.push(planner.transfer(source_item, sent_item.id));
             }
             ItemPass::Execute => self.chunk.loan_operations.push(planner.loan_command(
                 source_item,

@@ -158,7 +158,7 @@ impl Schema {
                     entry.insert(feature.clone());
                 }
                 std::collections::btree_map::Entry::Occupied(mut entry) => {
-                    merge_feature(entry.get_mut(), feature)?
+                    merge_feature(entry.get_mut(), feature)?;
                 }
             }
         }

@@ -332,7 +332,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 if self.is_in_block { self.block.sum = Some(sum) } else { self.header_mut().sum = Some(sum) }
             }
             Tag::PartyName if self.owner == Tag::Initiator => {
-                text.clone_into(&mut self.header_mut().initiator)
+                text.clone_into(&mut self.header_mut().initiator);
             }
             Tag::PartyId if self.owner == Tag::Initiator && self.header_mut().initiator.is_empty() => {
                 text.clone_into(&mut self.header_mut().initiator);

@@ -59,7 +59,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
                 Attempt::NoFunds => break,
                 Attempt::Retry => {}
                 Attempt::Collected(amount, collected_at) => {
-                    (moved, timestamp) = (moved + amount, collected_at)
+                    (moved, timestamp) = (moved + amount, collected_at);
                 }
                 Attempt::Rejected(status) => {
                     let status = if moved > 0 { ItemStatus::Partly } else { status };

@@ -196,25 +196,25 @@ impl DecisionRecorder<'_> {
         decider: &Decider,
         product: Option<ProductId>,
     ) -> Result<RecordedDecision, OrderError> {
-        let to_log_record = self.to_log_record((case, id), decision, decider);
+        let entry = self.log_record((case, id), decision, decider);
         let loan = product.and_then(|product| disbursement_command((case, id), decision, product));
         let Some(order) = loan else {
-            let account_id = AccountId::new(case.account.unwrap_or(to_log_record.id));
-            let act = AgreementAction::Decide(Box::new(to_log_record));
+            let account_id = AccountId::new(case.account.unwrap_or(entry.id));
+            let act = AgreementAction::Decide(Box::new(entry));
             let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
             let status = self.execute_single(&AgreementCommand::Orders(vec![order]))?;
             return Ok(RecordedDecision { recorded: Some(status), disbursement: None });
         };
         let (loan_id, event_id) = (order.loan_id, order.id);
-        let loan = DecidedLoan { decision: to_log_record, order };
+        let loan = DecidedLoan { decision: entry, order };
         let status = self.execute_single(&AgreementCommand::Lend(vec![loan]))?;
         let AgreementStatus::Loan(status) = status else {
             return Ok(RecordedDecision { recorded: Some(status), disbursement: None });
         };
         let is_repeated = status == LoanStatus::Exists;
-        let to_log_record = if is_repeated { AgreementStatus::Exists } else { AgreementStatus::Created };
+        let status = if is_repeated { AgreementStatus::Exists } else { AgreementStatus::Created };
         Ok(RecordedDecision {
-            recorded: Some(to_log_record),
+            recorded: Some(status),
             disbursement: Some(Disbursement { status, loan_id, event_id }),
         })
     }
@@ -230,7 +230,7 @@ impl DecisionRecorder<'_> {
     }
 
     /// Converts a decision to its form in the ledger's log.
-    fn to_log_record(
+    fn log_record(
         &self,
         (case, id): (&Case, &str),
         decision: &Decision,

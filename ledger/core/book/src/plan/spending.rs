@@ -196,7 +196,7 @@ impl Book {
             (Spending::Own, Effect::Post | Effect::Reserve(_)) => pays = Some(amount),
             (Spending::Own, Effect::Settle { reserved }) => refunded = reserved.get().saturating_sub(amount),
             (Spending::Own, Effect::Release { reserved, .. }) => {
-                (refunded, is_final) = (reserved.get(), true)
+                (refunded, is_final) = (reserved.get(), true);
             }
             (Spending::Exempt(_) | Spending::Reversal(_), _) => return None,
         }

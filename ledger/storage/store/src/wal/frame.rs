@@ -202,7 +202,7 @@ impl Header {
     }
 
     /// Returns the frame as reported to the log's users, or `None` for the log's internal markers.
-    pub(super) fn to_recovered<'a>(&self, body: &'a [u8]) -> Option<RecoveredFrame<'a>> {
+    pub(super) fn recovered_frame<'a>(&self, body: &'a [u8]) -> Option<RecoveredFrame<'a>> {
         let group = GroupId::new(self.group);
         let index = LogIndex::new(self.index);
         let control = match FrameType::of(self.class)? {
@@ -262,7 +262,7 @@ mod tests {
             let header = sealed(&entry);
             let mut bytes = header.as_bytes().to_vec();
             let decoded = Header::decode(&bytes, IDENTITY, SEGMENT).unwrap();
-            prop_assert_eq!(decoded.to_recovered(&body), Some(RecoveredFrame::Entry(entry)));
+            prop_assert_eq!(decoded.recovered_frame(&body), Some(RecoveredFrame::Entry(entry)));
             prop_assert_eq!(decoded.body_checksum, checksum_of(&body));
 
             prop_assert_eq!(Header::decode(&bytes, IDENTITY + 1, SEGMENT), None);

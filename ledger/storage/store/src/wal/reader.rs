@@ -49,7 +49,7 @@ impl StoredEntry {
 
     /// Returns the entry, or `None` if the position held a control frame.
     pub fn entry(&self) -> Option<Entry<'_>> {
-        match self.header.to_recovered(self.body())? {
+        match self.header.recovered_frame(self.body())? {
             RecoveredFrame::Entry(entry) => Some(entry),
             RecoveredFrame::Control(_) => None,
         }

@@ -217,7 +217,7 @@ impl<'a> SegmentScanner<'a> {
         }
         let frame = self.window.view(offset, header.frame_bytes())?.unwrap_or(&[]);
         let body = frame.get(HEADER_BYTES..HEADER_BYTES + header.body_bytes()).unwrap_or(&[]);
-        let Some(found) = header.to_recovered(body) else { return Ok(()) };
+        let Some(found) = header.recovered_frame(body) else { return Ok(()) };
         self.frames += 1;
         self.bytes += u64::from(header.length);
         visit(header.position(offset), found).map_err(|reason| WalError::Rejected {
