@@ -67,7 +67,7 @@ fn feed_returns_every_change_once_in_order() {
     let other_ledger = Ledger::in_memory(Timestamp::new(1));
     match other_ledger.feed(&FeedRequest { from: end, limit: 1, ..FeedRequest::default() }) {
         Err(LedgerError::Cursor(message)) => {
-            assert!(message.contains("another ledger or shard"), "{message}")
+            assert!(message.contains("another ledger or shard"), "{message}");
         }
         other => panic!("{other:?}"),
     }
@@ -76,7 +76,7 @@ fn feed_returns_every_change_once_in_order() {
     let forged = FeedRequest { from: parts.join(".").parse().unwrap(), limit: 1, ..FeedRequest::default() };
     match world.ledger.feed(&forged) {
         Err(LedgerError::Cursor(message)) => {
-            assert!(message.contains("what stands before it here is something else"), "{message}");
+            assert!(message.contains("the preceding entry in this ledger is different"), "{message}");
         }
         other => panic!("{other:?}"),
     }
