@@ -74,6 +74,7 @@ const _: () = assert!(
 pub const DESCRIPTORS: &[u8] = include_bytes!("descriptors.bin");
 
 pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
+pub use sites::{accepts_data_loss, promote_request};
 pub use client::{Client, ClientFuture, ClientOptions};
 pub use cluster_status::ClusterStatus;
 #[allow(deprecated, reason = "programs written for earlier releases use these names")]

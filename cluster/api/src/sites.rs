@@ -3,23 +3,46 @@
 use crate::client::ClientFuture;
 use crate::services::cluster;
 use crate::{Client, ClientError, MESSAGE_BYTES_MAX, wire};
+use tonic::Request;
+use tonic::metadata::MetadataValue;
+
+/// The metadata key that makes a promotion accept data loss. It is not a field of [`wire::PromoteRequest`], because
+/// released programs construct that message with a struct literal.
+const ACCEPT_DATA_LOSS: &str = "fen-accept-data-loss";
+
+/// Builds the request that promotes `site`.
+#[doc(hidden)]
+pub fn promote_request(site: &str, accept_data_loss: bool) -> Request<wire::PromoteRequest> {
+    let mut request = Request::new(wire::PromoteRequest { site: site.to_owned() });
+    if accept_data_loss {
+        request.metadata_mut().insert(ACCEPT_DATA_LOSS, MetadataValue::from_static("1"));
+    }
+    request
+}
+
+/// Returns whether a promotion request accepts data loss.
+#[doc(hidden)]
+pub fn accepts_data_loss(request: &Request<wire::PromoteRequest>) -> bool {
+    request.metadata().get(ACCEPT_DATA_LOSS).is_some_and(|value| value == "1")
+}
 
 impl Client {
     /// Promotes the standby site with this name. If grants are enforced, the call is rejected until a second
     /// user requests the same promotion.
     pub fn promote(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote(wire::PromoteRequest { site: site.to_owned(), accept_data_loss: false })
+        self.send_promote(site, false)
     }
 
     /// Like [`Client::promote`], but the standby takes over even if it knows that it lacks data: see `StandbyStatus::data_loss`.
     pub fn promote_accepting_data_loss(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote(wire::PromoteRequest { site: site.to_owned(), accept_data_loss: true })
+        self.send_promote(site, true)
     }
 
-    fn send_promote(&self, message: wire::PromoteRequest) -> ClientFuture<'_, ()> {
+    fn send_promote(&self, site: &str, accept_data_loss: bool) -> ClientFuture<'_, ()> {
+        let site = site.to_owned();
         Box::pin(async move {
             let request = |channel| {
-                let message = message.clone();
+                let message = promote_request(&site, accept_data_loss);
                 async move { cluster(channel).promote(message).await }
             };
             self.call(request).await.map(drop)

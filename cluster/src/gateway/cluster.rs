@@ -148,7 +148,8 @@ impl Cluster for Gateway {
 
     async fn promote(&self, request: Request<wire::PromoteRequest>) -> RpcReply<wire::ChangeReply> {
         let call = Call::from_metadata(request.metadata());
-        Self::promote(self, request.into_inner(), &call).await?;
+        let accept_data_loss = fen_api::accepts_data_loss(&request);
+        Self::promote(self, request.into_inner(), accept_data_loss, &call).await?;
         Ok(Response::new(wire::ChangeReply {}))
     }
 

@@ -68,7 +68,7 @@ impl Gateway {
     }
 
     /// Promotes the standby site, or records the request until a second operator approves it.
-    pub(super) async fn promote(&self, request: wire::PromoteRequest, call: &Call) -> Result<(), Status> {
+    pub(super) async fn promote(&self, request: wire::PromoteRequest, accept_data_loss: bool, call: &Call) -> Result<(), Status> {
         let directory = self.context.router.latest_directory(call.deadline).await.map_err(status)?;
         if directory.standby.is_none()
             && directory.takeover.as_ref().is_some_and(|takeover| takeover.site == request.site)
@@ -84,7 +84,6 @@ impl Gateway {
             return Err(Status::invalid_argument(reason));
         }
         let requested_by = Caller::current().and_then(|caller| caller.principal.clone());
-        let accept_data_loss = request.accept_data_loss;
         self.change_site(SiteChange::Promote { by: requested_by, at: self.now_ms(), accept_data_loss }, call)
             .await
             .map_err(status)?;

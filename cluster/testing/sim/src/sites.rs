@@ -369,8 +369,8 @@ impl TwoSiteRun {
             if let Some(endpoint) =
                 self.client_context.random_endpoint(&mut self.rng).filter(|_| !is_promotion_requested)
             {
-                let promote = wire::PromoteRequest { site: STANDBY_SITE.to_owned(), accept_data_loss };
-                let promotion = Cluster::promote(&endpoint.gateway, Request::new(promote));
+                let promote = fen_api::promote_request(STANDBY_SITE, accept_data_loss);
+                let promotion = Cluster::promote(&endpoint.gateway, promote);
                 let promotion = tokio::time::timeout(Duration::from_secs(5), promotion).await;
                 is_promotion_requested = promotion.is_ok_and(|response| response.is_ok());
             }
