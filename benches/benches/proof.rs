@@ -63,7 +63,7 @@ fn proof(criterion: &mut Criterion) {
     let path = inclusion(&mut SealedSegments(&journal), index, size).expect("the segments are intact");
     group.bench_function("a stranger's check of a path", |bencher| {
         bencher.iter(|| {
-            check_inclusion(&leaf, index, size, &path, &head.root).expect("the inclusion proof is valid")
+            check_inclusion(&leaf, index, size, &path, &head.root).expect("the inclusion proof is valid");
         });
     });
     let key = SigningKey::from_seed("bench.example", [7; 32]).expect("a name");

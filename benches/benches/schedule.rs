@@ -81,7 +81,7 @@ fn schedules(criterion: &mut Criterion) {
         });
         group.bench_function(BenchmarkId::new("exact", name), |bencher| {
             bencher.iter(cycle_loans(|k| {
-                drop(black_box(exact_schedule(&terms_of_loan(k)).expect("a schedule")))
+                drop(black_box(exact_schedule(&terms_of_loan(k)).expect("a schedule")));
             }));
         });
     }

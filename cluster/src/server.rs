@@ -196,35 +196,18 @@ impl Node {
         let (links, executor) = (builder.links.clone(), builder.environment.executor.clone());
         let stale_disk_task = stale_disk::watch(records, executor, (links, router.clone()), stale_tx);
         let background_tasks = tokio::spawn(async move {
-            let background_tasks = reconciler::run(router.clone(), router.plan());
-            let archiving = async {
-                if let Some(archiver) = archiver {
-                    archiver.run().await;
-                }
-            };
-            let sampling = async {
-                if let Some(context) = sampled_context {
-                    tokio::join!(last_hour::sample_loop(context.clone()), customers::catch_up(context));
-                }
-            };
-            let (texts, log_notice_task) =
-                (catch_up::run(router.clone()), log_notices::watch(router.clone()));
-            let monitoring = async { tokio::join!(clock_monitor::watch(router), log_notice_task, sampling) };
+            let periodic_tasks = run_periodic_tasks(router, archiver, sampled_context);
             tokio::join!(
-                background_tasks,
-                monitoring,
-                texts,
+                periodic_tasks,
                 certificate_task,
-                archiving,
                 disk_full_task,
                 stale_disk_task,
                 failed_commands_task,
                 sites
             );
         });
-        let (release, changes_clone) = (builder.environment.release, changes.clone());
-        let shard_supervisor = tokio::spawn(builder.supervise_shards(changes));
-        let changes = changes_clone;
+        let release = builder.environment.release;
+        let shard_supervisor = tokio::spawn(builder.supervise_shards(changes.clone()));
         Ok(Self {
             context,
             gateway,
@@ -567,6 +550,28 @@ impl Builder {
         Driver::start(self.router.clone(), proposer, board);
         Ok(StartOutcome::Yes)
     }
+}
+
+/// Runs reconciliation, archiving, monitoring and catch-up until the node stops. Metrics history and customer
+/// catch-up run only with a `sampled_context`.
+async fn run_periodic_tasks(
+    router: Router,
+    archiver: Option<Archiver>,
+    sampled_context: Option<Arc<NodeContext>>,
+) {
+    let reconciliation = reconciler::run(router.clone(), router.plan());
+    let archiving = async {
+        if let Some(archiver) = archiver {
+            archiver.run().await;
+        }
+    };
+    let sampling = async {
+        if let Some(context) = sampled_context {
+            tokio::join!(last_hour::sample_loop(context.clone()), customers::catch_up(context));
+        }
+    };
+    let (texts, log_notice_task) = (catch_up::run(router.clone()), log_notices::watch(router.clone()));
+    tokio::join!(reconciliation, clock_monitor::watch(router), log_notice_task, sampling, texts, archiving);
 }
 
 /// Opens the node's log and recovers the entries of all its groups.

@@ -74,7 +74,6 @@ const _: () = assert!(
 pub const DESCRIPTORS: &[u8] = include_bytes!("descriptors.bin");
 
 pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
-pub use sites::{accepts_data_loss, promote_request};
 pub use client::{Client, ClientFuture, ClientOptions};
 pub use cluster_status::ClusterStatus;
 #[allow(deprecated, reason = "programs written for earlier releases use these names")]
@@ -83,6 +82,7 @@ pub use error::ClientError;
 pub use feed::Feed;
 pub use network::Network;
 pub use security::ClientSecurity;
+pub use sites::{accepts_data_loss, promote_request};
 pub use token::{TOKEN_VARIABLE, Token};
 
 /// Maximum message size in either direction: a full batch of records plus framing.

@@ -203,7 +203,7 @@ impl CommandContent<'_> {
 
     /// Returns a stable fingerprint of the command: the SHA-256 of its proposal form.
     pub(crate) fn fingerprint(&self) -> String {
-        HEXLOWER.encode(&Sha256::digest(serde_json::to_vec(&self.to_proposed()).unwrap_or_default()))
+        HEXLOWER.encode(&Sha256::digest(serde_json::to_vec(&self.proposed_command()).unwrap_or_default()))
     }
 
     /// Returns the number of events.
@@ -348,7 +348,7 @@ impl CommandContent<'_> {
     }
 
     /// Converts the command to the form stored in a proposal.
-    pub(crate) fn to_proposed(&self) -> ProposedCommand {
+    pub(crate) fn proposed_command(&self) -> ProposedCommand {
         match self {
             Self::Records(kind, records) => {
                 ProposedCommand::Records { kind: *kind, records: HEXLOWER.encode(records) }

@@ -213,7 +213,7 @@ impl Gateway {
                 subject: scope,
             }));
         }
-        let stored = serde_json::to_string(&content.to_proposed()).map_err(forbidden)?;
+        let stored = serde_json::to_string(&content.proposed_command()).map_err(forbidden)?;
         let text = self.describe(content, call).await;
         let proposal = Proposal::new(content.operation(), text, stored, principal, self.now_ms());
         let directory = self.context.router.directory();

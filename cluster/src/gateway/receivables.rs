@@ -114,7 +114,7 @@ fn mark_remote_holder(order: &mut ReceivableOrder, is_found: bool) {
     match &mut order.act {
         ReceivableAction::Confirm { is_elsewhere, .. } => *is_elsewhere = is_found,
         ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
-            assignment.is_elsewhere = is_found
+            assignment.is_elsewhere = is_found;
         }
         ReceivableAction::Settle { .. } => {}
     }

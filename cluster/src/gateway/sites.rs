@@ -68,7 +68,12 @@ impl Gateway {
     }
 
     /// Promotes the standby site, or records the request until a second operator approves it.
-    pub(super) async fn promote(&self, request: wire::PromoteRequest, accept_data_loss: bool, call: &Call) -> Result<(), Status> {
+    pub(super) async fn promote(
+        &self,
+        request: wire::PromoteRequest,
+        accept_data_loss: bool,
+        call: &Call,
+    ) -> Result<(), Status> {
         let directory = self.context.router.latest_directory(call.deadline).await.map_err(status)?;
         if directory.standby.is_none()
             && directory.takeover.as_ref().is_some_and(|takeover| takeover.site == request.site)

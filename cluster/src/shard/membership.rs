@@ -31,13 +31,13 @@ pub(crate) async fn serve<M: StateMachine>(
             return Ok(Bytes::from(status_message(group.id(), &status).encode_to_vec()));
         }
         MembershipRequest::AddLearner(node) => {
-            group.add_learner_nowait(NodeId(node.id), Peer { address: node.peer_address }).await?
+            group.add_learner_nowait(NodeId(node.id), Peer { address: node.peer_address }).await?;
         }
         MembershipRequest::SetVoters(nodes) => {
-            group.set_voters(nodes.ids.into_iter().map(NodeId).collect()).await?
+            group.set_voters(nodes.ids.into_iter().map(NodeId).collect()).await?;
         }
         MembershipRequest::RemoveLearners(nodes) => {
-            group.remove_learners(nodes.ids.into_iter().map(NodeId).collect()).await?
+            group.remove_learners(nodes.ids.into_iter().map(NodeId).collect()).await?;
         }
         MembershipRequest::TransferLeadership(to) => {
             let to = to.ids.first().copied().map(NodeId);
@@ -181,7 +181,7 @@ mod tests {
                     return voters;
                 }
                 MembershipStep::RemoveLearners(nodes) => {
-                    current.learners.retain(|node| !nodes.contains(node))
+                    current.learners.retain(|node| !nodes.contains(node));
                 }
                 MembershipStep::AddLearner(node) => {
                     current.learners.push(node);

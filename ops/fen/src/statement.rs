@@ -312,8 +312,9 @@ fn loan_statement(
     json: bool,
 ) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
-    let loan_view =
-        connection.loan(loan)?.ok_or_else(|| Failure::rejected(translate!("loan {} does not exist", loan)))?;
+    let loan_view = connection
+        .loan(loan)?
+        .ok_or_else(|| Failure::rejected(translate!("loan {} does not exist", loan)))?;
     let postings = connection.loan_postings(loan, direction, arguments.limit)?;
     let requester_names =
         arguments.requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;

@@ -176,7 +176,7 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         let contents = Contents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
         let segments: u64 = contents.segments.iter().map(|segment| segment.size).sum();
         self.update_progress(|progress| {
-            progress.bytes += segments + (contents.pages.len() * PAGE_BYTES) as u64
+            progress.bytes += segments + (contents.pages.len() * PAGE_BYTES) as u64;
         });
         for segment in &contents.segments {
             self.segment(part, segment).await?;

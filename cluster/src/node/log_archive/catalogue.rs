@@ -86,7 +86,8 @@ impl Catalogue {
             match files::read_summary(disk, &path, owner) {
                 Ok(range) if (range.first, range.last) == (first, last) => self.ranges.push(range),
                 Ok(_other) => {
-                    self.corrupt.push(format!("{}: the file name does not match its content", path.display()))
+                    self.corrupt
+                        .push(format!("{}: the file name does not match its content", path.display()));
                 }
                 Err(error @ ArchiveError::Io { .. }) => return Err(error),
                 Err(error) => self.corrupt.push(error.to_string()),

@@ -158,7 +158,7 @@ async fn run_batch(
             let outcome = tokio::select! {
                 biased;
                 outcome = outcomes.wait_for(index, milestone) => outcome,
-                error = &mut given_up => return Err(error),
+                error = &mut aborted => return Err(error),
             };
             if disposition == Disposition::RetryAfterDecision {
                 retries.push(index);

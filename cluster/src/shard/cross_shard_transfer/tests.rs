@@ -253,7 +253,7 @@ fn flagged(flags: TransferFlags, transfer: Transfer) -> Transfer {
     Transfer { flags, ..transfer }
 }
 
-/// A SplitMix generator, which is random enough for these scenarios.
+/// A `SplitMix` generator, which is random enough for these scenarios.
 fn next_random(seed: &mut u64) -> u32 {
     *seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut bits = *seed;

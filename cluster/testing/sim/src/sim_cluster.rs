@@ -306,7 +306,7 @@ impl SimCluster {
         network.on_restart(id);
         let network_handle = network.clone();
         let disk_session = DiskSession::begin(host.disk.clone(), trace.clone(), move || {
-            network_handle.disconnect(id, false)
+            network_handle.disconnect(id, false);
         });
         let environment = Environment {
             disk: Arc::new(disk_session.clone()),

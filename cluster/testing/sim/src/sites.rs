@@ -27,7 +27,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
-use tonic::Request;
 
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum time that customers may wait after a site is lost.

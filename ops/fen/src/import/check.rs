@@ -213,7 +213,7 @@ impl FirstPass {
                 Err(row)
                     if row.non_transaction_text.is_some() && non_data_lines.len() < NON_DATA_LINES_MAX =>
                 {
-                    non_data_lines.push(row)
+                    non_data_lines.push(row);
                 }
                 Err(row) => {
                     non_data_lines.drain(..).for_each(|row| self.record_bad_row(&row));

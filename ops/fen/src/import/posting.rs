@@ -159,7 +159,7 @@ impl<'a> BatchPoster<'a> {
         self.timestamps.set_day(row.day);
         match self.mapping.records {
             ImportedKind::Transfers if id.is_duplicate => {
-                self.counts.count(RowOutcome::Duplicate, PendingRow::of(row), "exists")
+                self.counts.count(RowOutcome::Duplicate, PendingRow::of(row), "exists");
             }
             ImportedKind::Transfers => self.push_transfer(row, id, accounts),
             ImportedKind::Accounts => self.push_account(row, accounts)?,

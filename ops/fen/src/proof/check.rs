@@ -50,7 +50,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let checked = check(&text, &key).map_err(|error| rejected(&arguments.file, &error))?;
     match &checked {
         Checked::Digest(digest) | Checked::Inclusion { digest, .. } => {
-            arguments.require_digest(&key, &[digest])?
+            arguments.require_digest(&key, &[digest])?;
         }
         Checked::Consistency { older, newer } => arguments.require_digest(&key, &[older, newer])?,
     }

@@ -69,10 +69,10 @@ impl SimRun {
                 self.schedule_fault_end(duration_ms, FaultEnd::SlowDisk(node));
             }
             PlannedFault::ClockSkew { node, skew_ms } => {
-                self.sim_cluster.hosts[node].clock.set_skew_ms(skew_ms)
+                self.sim_cluster.hosts[node].clock.set_skew_ms(skew_ms);
             }
             PlannedFault::TransferLeadership { shard, to } => {
-                self.transfer_leadership(shard, to as u64 + 1).await
+                self.transfer_leadership(shard, to as u64 + 1).await;
             }
             PlannedFault::StateSnapshot { node } => self.trigger_snapshots(node).await,
             PlannedFault::DiskFull { node, duration_ms } => {
@@ -86,7 +86,7 @@ impl SimRun {
                 self.sim_cluster.hosts[node].disk.fail(DiskTrouble { call, after: after_calls, effect });
             }
             PlannedFault::SilentCorruption { node, after_writes, mode } => {
-                self.inject_silent_corruption(node, after_writes, mode).await
+                self.inject_silent_corruption(node, after_writes, mode).await;
             }
             PlannedFault::BitRot { node, bits } => self.inject_bit_rot(node, bits).await,
             PlannedFault::LongOutage { node, down_ms } => {

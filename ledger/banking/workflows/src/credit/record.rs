@@ -212,9 +212,9 @@ impl DecisionRecorder<'_> {
             return Ok(RecordedDecision { recorded: Some(status), disbursement: None });
         };
         let is_repeated = status == LoanStatus::Exists;
-        let status = if is_repeated { AgreementStatus::Exists } else { AgreementStatus::Created };
+        let recorded = if is_repeated { AgreementStatus::Exists } else { AgreementStatus::Created };
         Ok(RecordedDecision {
-            recorded: Some(status),
+            recorded: Some(recorded),
             disbursement: Some(Disbursement { status, loan_id, event_id }),
         })
     }
