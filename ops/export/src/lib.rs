@@ -16,12 +16,12 @@ pub mod spreadsheet;
 mod text;
 
 pub use address::Address;
-pub use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS, kind};
+pub use fen_json::report::export::{ACCOUNT_COLUMNS, LIMIT_COLUMN, TRANSFER_COLUMNS, kind};
 pub use holders::{write_customers, write_deposits};
 pub use lending::{write_instalments, write_loan_table};
 pub use loans::write_loans;
 pub use output::{Output, is_pipe_closed, output};
-pub use text::{LIMIT_COLUMN, write_accounts, write_transfers};
+pub use text::{write_accounts, write_transfers};
 
 use clap::{Args, ValueEnum};
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Network, Token};

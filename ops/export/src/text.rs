@@ -1,15 +1,13 @@
 //! CSV output (RFC 4180): a header, then one line per record or account.
 
 use crate::{
-    ACCOUNT_COLUMNS, ExportError, Selection, TRANSFER_COLUMNS, WrittenRecords, file_error, temp_path,
+    ACCOUNT_COLUMNS, ExportError, LIMIT_COLUMN, Selection, TRANSFER_COLUMNS, WrittenRecords, file_error,
+    temp_path,
 };
 use fen_json::report::export;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
-
-/// The last column of an account row: the limit by which the account may exceed its balance constraint.
-pub const LIMIT_COLUMN: &str = "limit";
 
 pub(crate) type CsvWriter<'a> = csv::Writer<&'a mut dyn Write>;
 

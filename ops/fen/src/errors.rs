@@ -4,6 +4,7 @@ use crate::exit::Failure;
 use crate::i18n::translate;
 use fen_cluster::certificates::CertificateError;
 use fen_connection::ConnectionError;
+use fen_import::{ImportError, ImportErrorCause};
 use fen_ledger::{Ledger, LedgerError};
 use fen_workflows::order::OrderError;
 use std::path::Path;
@@ -89,6 +90,18 @@ impl From<ConnectionError> for Failure {
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
             ConnectionError::Ledger(error) => ledger_failure(&error),
         }
+    }
+}
+
+impl From<ImportError> for Failure {
+    fn from(error: ImportError) -> Self {
+        let failure = match error.cause {
+            ImportErrorCause::Rejected(message) => Self::rejected(message),
+            ImportErrorCause::Usage(message) => Self::usage(message),
+            ImportErrorCause::Unreachable(message) => Self::unreachable(message),
+            ImportErrorCause::Connection(error) => (*error).into(),
+        };
+        error.help.into_iter().fold(failure, Self::help)
     }
 }
 

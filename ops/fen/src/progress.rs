@@ -1,8 +1,10 @@
 //! Progress bars for long operations. They are drawn on standard error, and only if that is a terminal.
 
 use crate::i18n::translate;
+use fen_import::{ImportProgress, ProgressEvent};
 use indicatif::{ProgressBar, ProgressStyle};
-use std::io::Read;
+use std::cell::RefCell;
+use std::rc::Rc;
 
 /// Creates a progress bar for bytes read.
 pub(crate) fn bytes(label: &'static str, total: u64) -> ProgressBar {
@@ -14,30 +16,18 @@ pub(crate) fn items(label: &'static str, total: u64) -> ProgressBar {
     bar(label, total, "{msg:>10} {wide_bar} {human_pos}/{human_len}  {per_sec}  {eta}")
 }
 
+/// Returns a callback that draws a progress bar for each phase of an import.
+pub(crate) fn import_bars() -> ImportProgress {
+    let bar = RefCell::new(ProgressBar::hidden());
+    Rc::new(move |event| match event {
+        ProgressEvent::Checking { bytes: total } => *bar.borrow_mut() = bytes("checking", total),
+        ProgressEvent::Posting { rows } => *bar.borrow_mut() = items("posting", rows),
+        ProgressEvent::Advanced(amount) => bar.borrow().inc(amount),
+        ProgressEvent::Finished => bar.borrow().finish_and_clear(),
+    })
+}
+
 fn bar(label: &'static str, total: u64, template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
     ProgressBar::new(total).with_style(style).with_message(translate(label))
-}
-
-/// A reader that advances a progress bar and passes each chunk to `on_chunk`.
-pub(crate) struct ProgressReader<R, W> {
-    reader: R,
-    bar: ProgressBar,
-    on_chunk: W,
-}
-
-impl<R, W> ProgressReader<R, W> {
-    /// Wraps `reader`.
-    pub(crate) fn new(reader: R, bar: ProgressBar, on_chunk: W) -> Self {
-        Self { reader, bar, on_chunk }
-    }
-}
-
-impl<R: Read, W: FnMut(&[u8])> Read for ProgressReader<R, W> {
-    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
-        let size = self.reader.read(buffer)?;
-        (self.on_chunk)(&buffer[..size]);
-        self.bar.inc(u64::try_from(size).unwrap_or_default());
-        Ok(size)
-    }
 }

@@ -122,7 +122,7 @@ fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> 
     match (parsed, map) {
         (Ok(parsed), _) => Ok(parsed),
         (Err(_no_statement), Some(map)) if !bank_statement::has_known_format(&bytes) => {
-            crate::import::statements(path, map)
+            Ok(fen_import::statements(path, map, &crate::progress::import_bars())?)
         }
         (Err(message), _) => {
             let failure = Failure::rejected(format!("{}: {message}", path.display()));

@@ -1,25 +1,12 @@
-//! `fen import --guess`: proposes a mapping for a bank's export, and shows how it interprets the first rows.
-//!
-//! Columns are recognised by their names in the languages of `words`, and their format by their values. Where
-//! the file is ambiguous, the mapping has a comment for the user to resolve. The command only proposes and
-//! posts nothing.
+//! `fen import --guess`: prints a proposed mapping and shows how it interprets the first rows.
 
-mod draft;
-
-use super::check::{Checked, check};
-use super::days::Days;
-use super::mapping::Mapping;
-use super::report::date_text;
-use super::{BalanceRule, plain_form};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
-use draft::MappingDraft;
+use crate::progress::import_bars;
+use fen_import::{MappingDraft, MappingPreview, preview};
 use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
-
-/// The number of rows in the preview.
-const PREVIEW_ROWS: usize = 5;
 
 /// Runs the command: prints the mapping and, on a terminal, offers to save it next to the file.
 /// `display_path` is the file's display name, since `file` may be a temporary copy of a pipe.
@@ -33,11 +20,12 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
     let unknown = draft.ledger_is_unknown();
     // The interpretation of the rows does not depend on the currency.
     let readable = if unknown { text.replacen("\nnumber = 0 ", "\nnumber = 1 ", 1) } else { text.clone() };
-    let (rows, preview_warnings) = preview(file, &readable);
+    let MappingPreview { rows, warnings: preview_warnings, error } = preview(file, &readable, &import_bars());
+    let error = error.map(|error| Failure::from(error).to_string());
     let currency =
         unknown.then(|| "the file does not specify a currency: set its number under [ledger]".to_owned());
     let warnings: Vec<String> =
-        draft.warnings().iter().cloned().chain(currency).chain(preview_warnings).collect();
+        draft.warnings().iter().cloned().chain(currency).chain(preview_warnings).chain(error).collect();
     if json {
         let object = serde_json::json!({ "map": text, "rows": rows, "doubts": warnings });
         print_stdout(&format!("{object}\n"))?;
@@ -49,44 +37,6 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
         offer_to_save(display_path, &text)?;
     }
     Ok(if warnings.is_empty() { Exit::Done } else { Exit::Rejected })
-}
-
-/// Returns the first rows as the mapping reads them, together with warnings or the error that prevents
-/// reading the file.
-fn preview(file: &Path, text: &str) -> (Vec<[String; 5]>, Vec<String>) {
-    let read = || -> Result<_, Failure> {
-        let mapping = Mapping::read(Path::new("the proposed mapping"), text)?;
-        let checked = check(&[file.to_owned()], &mapping, text, None)?;
-        let rows = first_rows(&mapping, &checked)?;
-        let balances = BalanceRule::from_mapping(&mapping)?.check(&mapping, &checked);
-        Ok((
-            rows,
-            checked.warnings.into_iter().chain(balances.err().map(|failure| failure.to_string())).collect(),
-        ))
-    };
-    read().unwrap_or_else(|failure: Failure| (Vec::new(), vec![failure.to_string()]))
-}
-
-fn first_rows(mapping: &Mapping, checked: &Checked) -> Result<Vec<[String; 5]>, Failure> {
-    let form = plain_form(mapping);
-    let mut days = Days::new(&checked.spool, checked.convention)?;
-    let mut rows = Vec::new();
-    while rows.len() < PREVIEW_ROWS {
-        let day = days.next_day()?;
-        if day.is_empty() {
-            break;
-        }
-        rows.extend(day.iter().take(PREVIEW_ROWS - rows.len()).map(|row| {
-            [
-                date_text(row.day),
-                checked.accounts.get(row.account).name.to_string(),
-                form.write(row.amount),
-                row.balance.map(|balance| form.write(balance)).unwrap_or_default(),
-                row.display_key().to_string(),
-            ]
-        }));
-    }
-    Ok(rows)
 }
 
 fn format_preview(file: &Path, rows: &[[String; 5]], warnings: &[String]) -> String {

@@ -46,6 +46,9 @@ pub const ACCOUNT_COLUMNS: [&str; 12] = [
     "flags",
 ];
 
+/// The last column of an account row: the limit by which the account may exceed its balance constraint.
+pub const LIMIT_COLUMN: &str = "limit";
+
 /// Returns the name of the record's kind.
 pub fn kind(line: &ExportLine) -> &'static str {
     RecordKind::of(&line.record).name()

@@ -1,0 +1,229 @@
+//! Orders a day's rows and reconciles each with the balance printed in the source file.
+//!
+//! The running balance is the source's own. After a mismatch, the next row is checked against the printed
+//! balance, so one break produces one finding rather than a cascade. The sum of the rows, which the ledger
+//! will hold, is tracked separately, and the report shows both.
+
+use crate::mapping::{OpeningRule, RowOrder};
+use crate::row::Row;
+use crate::running_balance::{Agreement, PrintedRow, agreement, running_order};
+use std::collections::HashMap;
+
+/// A row in its final order, with the result of its check.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct CheckedRow {
+    /// The row.
+    pub(crate) row: Row,
+    /// The previous printed balance plus the row's amount.
+    pub(crate) expected: i128,
+    /// How that compares with the row's printed balance, or `None` if it has none.
+    pub(crate) agreement: Option<Agreement>,
+    /// The sum of the account's rows up to and including this one.
+    pub(crate) sum: i128,
+    /// Whether the account has an earlier printed balance.
+    pub(crate) has_previous_balance: bool,
+}
+
+/// The running totals of one account.
+#[derive(Clone, Copy, Default)]
+struct RunningTotals {
+    printed: Option<i128>,
+    sum: i128,
+}
+
+/// Counts of the check results.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct CheckCounts {
+    /// All rows.
+    pub rows: u64,
+    /// Rows whose printed balance matches.
+    pub agree: u64,
+    /// Rows that differ within the source's rounding tolerance.
+    pub rounded: u64,
+    /// Rows that differ by more.
+    pub breaks: u64,
+    /// Rows without a printed balance.
+    pub unprinted: u64,
+    /// Rows with a negative printed balance.
+    pub below_zero: u64,
+}
+
+impl CheckCounts {
+    fn count(&mut self, checked: &CheckedRow) {
+        self.rows += 1;
+        match checked.agreement {
+            Some(Agreement::Agrees) => self.agree += 1,
+            Some(Agreement::Rounded) => self.rounded += 1,
+            Some(Agreement::Breaks) => self.breaks += 1,
+            None => self.unprinted += 1,
+        }
+        self.below_zero += u64::from(checked.row.balance.is_some_and(|balance| balance < 0));
+    }
+}
+
+/// Checks running balances day by day.
+pub(crate) struct BalanceChecker {
+    order: RowOrder,
+    rounding: i128,
+    opening: OpeningRule,
+    running: Vec<RunningTotals>,
+    counts: CheckCounts,
+}
+
+impl BalanceChecker {
+    /// Creates a checker with a mapping's rules. `rounding` is in minor units.
+    pub(crate) fn new(order: RowOrder, rounding: i128, opening: OpeningRule) -> Self {
+        Self { order, rounding, opening, running: Vec::new(), counts: CheckCounts::default() }
+    }
+
+    /// Returns the counts so far.
+    pub(crate) fn counts(&self) -> CheckCounts {
+        self.counts
+    }
+
+    /// Returns the sum of an account's rows so far.
+    pub(crate) fn sum(&self, account: u32) -> i128 {
+        self.running.get(account as usize).map_or(0, |running| running.sum)
+    }
+
+    /// Orders and checks the rows of one day, account by account.
+    pub(crate) fn check_day(&mut self, rows: Vec<Row>) -> Vec<CheckedRow> {
+        match self.order {
+            RowOrder::AsInTheFile => rows.into_iter().map(|row| self.check_row(row)).collect(),
+            RowOrder::ByRunningBalance => {
+                let mut checked = Vec::with_capacity(rows.len());
+                for group in by_account(rows) {
+                    let order = self.order_of(&group);
+                    let mut group: Vec<Option<Row>> = group.into_iter().map(Some).collect();
+                    checked.extend(
+                        order.iter().filter_map(|index| group[*index].take()).map(|row| self.check_row(row)),
+                    );
+                }
+                checked
+            }
+        }
+    }
+
+    /// Returns the order of one account's rows for one day. The file order is used if any row has no printed
+    /// balance.
+    fn order_of(&mut self, group: &[Row]) -> Vec<usize> {
+        let Some(first) = group.first() else { return Vec::new() };
+        let printed: Vec<PrintedRow> = group
+            .iter()
+            .filter_map(|row| row.balance.map(|balance| PrintedRow { amount: row.amount, balance }))
+            .collect();
+        if printed.len() < group.len() {
+            return (0..group.len()).collect();
+        }
+        let opening = self.balance_before(first);
+        running_order(opening, &printed, self.rounding)
+    }
+
+    fn running(&mut self, account: u32) -> &mut RunningTotals {
+        let index = account as usize;
+        if index >= self.running.len() {
+            self.running.resize(index + 1, RunningTotals::default());
+        }
+        &mut self.running[index]
+    }
+
+    /// Returns the printed balance before a row.
+    fn balance_before(&mut self, row: &Row) -> i128 {
+        let opening = match (self.opening, row.balance) {
+            (OpeningRule::FromTheFirstRow, Some(balance)) => balance - row.amount,
+            (OpeningRule::FromTheFirstRow, None) | (OpeningRule::Zero, _) => 0,
+        };
+        self.running(row.account).printed.unwrap_or(opening)
+    }
+
+    fn check_row(&mut self, row: Row) -> CheckedRow {
+        let expected = self.balance_before(&row) + row.amount;
+        let comparison = row.balance.map(|balance| agreement(expected - balance, self.rounding));
+        let running = self.running(row.account);
+        let has_previous_balance = running.printed.is_some();
+        running.printed = Some(row.balance.unwrap_or(expected));
+        running.sum += row.amount;
+        let checked =
+            CheckedRow { sum: running.sum, row, expected, agreement: comparison, has_previous_balance };
+        self.counts.count(&checked);
+        checked
+    }
+}
+
+/// Groups rows by account, in order of each account's first row.
+fn by_account(rows: Vec<Row>) -> Vec<Vec<Row>> {
+    let mut groups: Vec<Vec<Row>> = Vec::new();
+    let mut group_of: HashMap<u32, usize> = HashMap::new();
+    for row in rows {
+        let group = *group_of.entry(row.account).or_insert(groups.len());
+        if group == groups.len() {
+            groups.push(Vec::new());
+        }
+        groups[group].push(row);
+    }
+    groups
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(number: u64, account: u32, amount: i128, balance: Option<i128>) -> Row {
+        Row {
+            number,
+            line: number + 1,
+            key: number.to_string().into(),
+            is_fee: false,
+            account,
+            day: 1,
+            amount,
+            balance,
+            contra: 0,
+            code: 1,
+            user_data: (0, 0, 0),
+        }
+    }
+
+    fn numbers(checked: &[CheckedRow]) -> Vec<u64> {
+        checked.iter().map(|checked| checked.row.number).collect()
+    }
+
+    #[test]
+    fn rows_are_grouped_by_account_in_running_balance_order() {
+        let mut checker = BalanceChecker::new(RowOrder::ByRunningBalance, 10, OpeningRule::Zero);
+        let day = vec![
+            row(1, 7, -5, Some(95)),
+            row(2, 3, 40, Some(40)),
+            row(3, 7, 100, Some(100)),
+            row(4, 3, 1, Some(51)),
+            row(5, 3, 1, Some(99)),
+        ];
+        let checked = checker.check_day(day);
+        assert_eq!(numbers(&checked), [3, 1, 2, 4, 5]);
+        let comparison: Vec<_> = checked.iter().filter_map(|checked| checked.agreement).collect();
+        assert_eq!(
+            comparison,
+            [Agreement::Agrees, Agreement::Agrees, Agreement::Agrees, Agreement::Rounded, Agreement::Breaks]
+        );
+        assert_eq!((checked[4].expected, checked[4].sum), (52, 42));
+        assert_eq!(checker.sum(3), 42);
+    }
+
+    #[test]
+    fn row_without_balance_is_not_checked() {
+        let mut checker = BalanceChecker::new(RowOrder::ByRunningBalance, 0, OpeningRule::Zero);
+        let checked = checker.check_day(vec![row(1, 0, 5, None), row(2, 0, 5, Some(10))]);
+        assert_eq!(checked[0].agreement, None);
+        assert_eq!(checked[1].agreement, Some(Agreement::Agrees));
+        assert_eq!(checker.counts().unprinted, 1);
+    }
+
+    #[test]
+    fn opening_balance_comes_from_the_first_row() {
+        let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::FromTheFirstRow);
+        let checked = checker.check_day(vec![row(1, 0, 5, Some(105)), row(2, 0, 5, Some(-1))]);
+        assert_eq!(checked[0].agreement, Some(Agreement::Agrees));
+        assert_eq!(checked[1].agreement, Some(Agreement::Breaks));
+        assert_eq!(checker.counts().below_zero, 1);
+    }
+}

@@ -1,0 +1,66 @@
+//! Compares the rows with the balances that the source prints, before anything is posted.
+
+use crate::balance_check::BalanceChecker;
+use crate::check::Checked;
+use crate::days::Days;
+use crate::error::ImportError;
+use crate::mapping::{Mapping, OpeningRule};
+use crate::misread::Evidence;
+use fen_tabular::AmountFormat;
+
+/// Returns the amount format used in reports and in the mapping itself: the mapping's currency with a decimal
+/// point.
+pub(crate) fn plain_form(mapping: &Mapping) -> AmountFormat {
+    let decimals = mapping.amount.as_ref().map_or(0, |amount| amount.decimals);
+    AmountFormat { decimal: Some('.'), ..AmountFormat::of(decimals) }
+}
+
+/// The rules for comparing printed balances.
+#[derive(Clone, Copy)]
+pub(crate) struct BalanceRule {
+    rounding: i128,
+    opening: OpeningRule,
+}
+
+impl BalanceRule {
+    pub(crate) fn from_mapping(mapping: &Mapping) -> Result<Self, ImportError> {
+        let Some(rule) = &mapping.balance else {
+            return Ok(Self { rounding: 0, opening: OpeningRule::Zero });
+        };
+        let rounding = rule.rounding.as_ref().map_or(Ok(0), |text| plain_form(mapping).read(text));
+        let rounding = rounding
+            .map_err(|error| ImportError::usage(format!("balance.rounding: {error}")).help(error.help()))?;
+        Ok(Self { rounding, opening: rule.opening })
+    }
+
+    pub(crate) fn checker(self, mapping: &Mapping) -> BalanceChecker {
+        BalanceChecker::new(mapping.order, self.rounding, self.opening)
+    }
+
+    /// Makes one pass over the rows without posting, to detect from the printed balances whether they are
+    /// being misread.
+    pub(crate) fn check(self, mapping: &Mapping, checked: &Checked) -> Result<(), ImportError> {
+        if mapping.balance.is_none() {
+            return Ok(());
+        }
+        let mut checker = self.checker(mapping);
+        let mut evidence = Evidence::default();
+        let mut days = Days::new(&checked.spool, checked.convention)?;
+        loop {
+            let day = days.next_day()?;
+            if day.is_empty() {
+                break;
+            }
+            checker
+                .check_day(day)
+                .iter()
+                .for_each(|checked_row| evidence.observe(checked_row, self.rounding));
+        }
+        match evidence.objection() {
+            None => Ok(()),
+            Some((message, help)) => {
+                Err(ImportError::rejected(format!("{message}; nothing was imported")).help(help))
+            }
+        }
+    }
+}

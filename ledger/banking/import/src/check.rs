@@ -1,0 +1,313 @@
+//! The first pass of an import: every row must be valid for the mapping, and the file must be
+//! self-consistent. Nothing is posted before this pass succeeds.
+
+use crate::accounts::ImportedAccounts;
+use crate::error::ImportError;
+use crate::mapping::Mapping;
+use crate::progress::{ImportProgress, ProgressEvent, ProgressReader};
+use crate::report::SkippedLine;
+use crate::row::{Convention, ImportRow, KEY_SEPARATOR, MinusInference, Side};
+use crate::row_order::OrderDetector;
+use crate::source::{BadRow, ParsedRow, Source, specified_decimal};
+use crate::spool::Spool;
+use crate::summary_rows::SummaryDetector;
+use data_encoding::HEXLOWER;
+use fen_tabular::{SeparatorDetector, Separators};
+use fen_terms::shown::{count, plural};
+use sha2::{Digest as _, Sha256};
+use std::cell::RefCell;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+/// The number of invalid rows that are listed. The rest are only counted.
+const BAD_ROWS_LISTED_MAX: usize = 20;
+
+/// The maximum number of consecutive lines treated as titles, totals or notes. A longer run counts as rows
+/// that do not fit the mapping.
+const NON_DATA_LINES_MAX: usize = 20;
+
+/// The significant digits that a spreadsheet retains. It replaces the rest with zeros.
+const SPREADSHEET_DIGITS: usize = 15;
+
+/// This many zeros occur by chance in one file in a thousand.
+const SUSPICIOUS_ZEROS: usize = 3;
+
+/// Evidence of whether a spreadsheet has rounded the long numbers.
+#[derive(Default)]
+struct LongNumbers {
+    /// The count of numbers that end in zeros as if rounded, and the first such number.
+    rounded: u64,
+    first: Option<(u64, String)>,
+    /// The total number of those zeros.
+    zeros: usize,
+    has_exact: bool,
+}
+
+impl LongNumbers {
+    fn observe(&mut self, line: u64, cell: &str) {
+        let is_long = cell.len() > SPREADSHEET_DIGITS && cell.bytes().all(|byte| byte.is_ascii_digit());
+        if !is_long {
+            return;
+        }
+        if cell[SPREADSHEET_DIGITS..].bytes().all(|byte| byte == b'0') {
+            self.rounded += 1;
+            self.zeros += cell.len() - SPREADSHEET_DIGITS;
+            self.first.get_or_insert_with(|| (line, cell.to_owned()));
+        } else {
+            self.has_exact = true;
+        }
+    }
+
+    /// Returns a warning if several numbers in the key look rounded. Numbers that are times of day may
+    /// legitimately end in zeros.
+    fn key_warning(self) -> Option<String> {
+        let (line, number) = self.first.filter(|_| self.rounded > 1 && !self.has_exact)?;
+        Some(format!(
+            "line {line}: {number} and all other long numbers in the key have only zeros after their \
+             {SPREADSHEET_DIGITS}th digit: if a spreadsheet rounded them, rows already in the ledger \
+             will not be recognised; import the bank's original file"
+        ))
+    }
+
+    /// Returns a warning if account numbers look rounded. Each account must have been observed once.
+    fn account_warning(self) -> Option<String> {
+        let (_, number) = self.first.filter(|_| self.zeros >= SUSPICIOUS_ZEROS && !self.has_exact)?;
+        Some(format!(
+            "account {number} has only zeros after its {SPREADSHEET_DIGITS}th digit: if a \
+             spreadsheet rounded it, several customers' money goes to an account that belongs to \
+             none of them; import the bank's original file"
+        ))
+    }
+}
+
+/// The result of the first pass.
+pub(crate) struct Checked {
+    /// The rows, ready to be iterated by day.
+    pub(crate) spool: Spool,
+    /// How the rows are to be interpreted.
+    pub(crate) convention: Convention,
+    /// The accounts that the rows refer to.
+    pub(crate) accounts: ImportedAccounts,
+    /// A hash of the files and the mapping.
+    pub(crate) fingerprint: String,
+    /// The number of rows.
+    pub(crate) rows: u64,
+    /// The number of rows that the mapping's `[[skip]]` rules matched.
+    pub(crate) skipped: u64,
+    /// Lines that are not data rows.
+    pub(crate) ignored_lines: Vec<SkippedLine>,
+    /// Warnings for the user to review.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// Reads and validates all files. `spool_directory` is the directory in which rows may be spooled for
+/// sorting.
+pub(crate) fn check(
+    files: &[PathBuf],
+    mapping: &Mapping,
+    mapping_text: &str,
+    spool_directory: Option<&Path>,
+    progress: &ImportProgress,
+) -> Result<Checked, ImportError> {
+    let size = files.iter().filter_map(|path| fs::metadata(path).ok()).map(|metadata| metadata.len()).sum();
+    let signs = signs(files, mapping)?;
+    progress(ProgressEvent::Checking { bytes: size });
+    let hash = Rc::new(RefCell::new(Sha256::new()));
+    let mut pass = FirstPass::new(mapping, spool_directory);
+    for path in files {
+        let wrap_reader = {
+            let (hash, progress) = (Rc::clone(&hash), Rc::clone(progress));
+            move |file| -> Box<dyn std::io::Read> {
+                Box::new(ProgressReader::new(file, progress, move |chunk: &[u8]| {
+                    hash.borrow_mut().update(chunk);
+                }))
+            }
+        };
+        pass.read_file(path, Source::open(path, mapping, signs, pass.rows, wrap_reader)?)?;
+    }
+    progress(ProgressEvent::Finished);
+    let mut fingerprint = Sha256::new();
+    fingerprint.update(hash.borrow_mut().finalize_reset());
+    fingerprint.update(mapping_text.as_bytes());
+    pass.finish(mapping, HEXLOWER.encode(&fingerprint.finalize()[..8]))
+}
+
+/// Detects the decimal separator from the files, unless the mapping specifies it.
+fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, ImportError> {
+    if mapping.amount.is_none() || specified_decimal(mapping).is_some() {
+        return Ok(None);
+    }
+    let mut seen = SeparatorDetector::default();
+    for path in files {
+        Source::open(path, mapping, None, 0, |file| Box::new(file))?.scan_separators(&mut seen);
+    }
+    seen.separators().map_err(|[point, comma]| {
+        ImportError::rejected(format!(
+            "some amounts have a decimal point ('{point}') and others a decimal comma ('{comma}')"
+        ))
+        .help("set amount.decimal in the mapping, or correct the file")
+    })
+}
+
+/// The state accumulated while the files are read.
+struct FirstPass {
+    spool: Spool,
+    accounts: ImportedAccounts,
+    trend: OrderDetector,
+    debits: MinusInference,
+    fees: MinusInference,
+    rows: u64,
+    sections: u32,
+    skipped: u64,
+    bad: Vec<String>,
+    bad_count: u64,
+    ignored_lines: Vec<SkippedLine>,
+    numbers: LongNumbers,
+    warnings: Vec<String>,
+}
+
+impl FirstPass {
+    fn new(mapping: &Mapping, spool_directory: Option<&Path>) -> Self {
+        let minus = mapping.amount.as_ref().and_then(|amount| amount.minus);
+        Self {
+            spool: Spool::new(spool_directory),
+            accounts: ImportedAccounts::default(),
+            trend: OrderDetector::default(),
+            debits: MinusInference::new(minus),
+            fees: MinusInference::new(minus),
+            rows: 0,
+            sections: 0,
+            skipped: 0,
+            bad: Vec::new(),
+            bad_count: 0,
+            ignored_lines: Vec::new(),
+            numbers: LongNumbers::default(),
+            warnings: Vec::new(),
+        }
+    }
+
+    fn read_file(&mut self, path: &Path, mut source: Source<'_>) -> Result<(), ImportError> {
+        // Lines that may be titles, totals or notes. They are treated as such unless there are data rows both
+        // above and below.
+        let mut non_data_lines: Vec<BadRow> = Vec::new();
+        let mut sums = SummaryDetector::default();
+        let (mut good, bad_before, sections_before) = (0_u64, self.bad_count, self.sections);
+        while let Some(row) = source.next(&mut self.accounts) {
+            match row {
+                Ok(ParsedRow { mut entry, summary: sum }) => {
+                    entry.section += sections_before;
+                    self.sections = entry.section + 1;
+                    let entry = match sum {
+                        Some((kind, text)) => sums.hold_back(kind, entry, text),
+                        None => Some(entry),
+                    };
+                    let Some(entry) = entry else { continue };
+                    if good == 0 {
+                        self.ignore_lines(&mut non_data_lines);
+                    }
+                    non_data_lines.drain(..).for_each(|row| self.record_bad_row(&row));
+                    good += 1;
+                    sums.observe(&entry);
+                    self.add_row(entry)?;
+                }
+                Err(row)
+                    if row.non_transaction_text.is_some() && non_data_lines.len() < NON_DATA_LINES_MAX =>
+                {
+                    non_data_lines.push(row);
+                }
+                Err(row) => {
+                    non_data_lines.drain(..).for_each(|row| self.record_bad_row(&row));
+                    self.record_bad_row(&row);
+                }
+            }
+        }
+        let (rows, total_rows) = sums.finish();
+        good += rows.len() as u64;
+        rows.into_iter().try_for_each(|entry| self.add_row(entry))?;
+        for (account, row) in total_rows {
+            self.accounts.remove_total_label(account);
+            self.ignored_lines.push(row);
+        }
+        self.warnings.extend(source.warnings());
+        if good > 0 {
+            self.ignore_lines(&mut non_data_lines);
+        }
+        for row in &non_data_lines {
+            self.record_bad_row(row);
+        }
+        self.skipped += source.skipped();
+        let bad_count = self.bad_count - bad_before;
+        if bad_count > 0 {
+            let message = plural(bad_count, "row is invalid", "rows are invalid");
+            let message = format!("{}: {} {message}, nothing was imported", path.display(), count(bad_count));
+            return Err(ImportError::rejected(format!("{message}\n{}", self.bad.join("\n")))
+                .help("correct the file, or the mapping's rules for these columns"));
+        }
+        Ok(())
+    }
+
+    /// Adds a row that moves money.
+    fn add_row(&mut self, entry: ImportRow) -> Result<(), ImportError> {
+        if entry.side == Side::Debit {
+            self.debits.observe(entry.line, entry.amount);
+        }
+        self.fees.observe(entry.line, entry.fee);
+        self.trend.observe(&entry);
+        entry.key.text.split(KEY_SEPARATOR).for_each(|cell| self.numbers.observe(entry.line, cell));
+        self.rows = self.rows.max(entry.number);
+        self.spool.push(entry)
+    }
+
+    fn ignore_lines(&mut self, non_data_lines: &mut Vec<BadRow>) {
+        let lines = non_data_lines.drain(..);
+        self.ignored_lines.extend(
+            lines.map(|row| SkippedLine {
+                line: row.line,
+                text: row.non_transaction_text.unwrap_or_default(),
+            }),
+        );
+    }
+
+    fn record_bad_row(&mut self, row: &BadRow) {
+        self.bad_count += 1;
+        if self.bad.len() < BAD_ROWS_LISTED_MAX {
+            self.bad.push(format!("  line {}: {}", row.line, row.message));
+        }
+    }
+
+    fn finish(mut self, mapping: &Mapping, fingerprint: String) -> Result<Checked, ImportError> {
+        let minus = |directions: &MinusInference, prefix: &str| {
+            directions.minus().map_err(|ambiguity| {
+                ImportError::rejected(format!("{prefix}{ambiguity}; nothing was imported")).help(
+                    "set amount.minus = \"repeats the direction\" or \"reverses the row\" in the mapping",
+                )
+            })
+        };
+        let fee_contra = mapping.fee.as_ref().and_then(|fee| fee.contra.as_ref());
+        let fee_contra = fee_contra
+            .and_then(|record_bad_row| mapping.contra.iter().position(|rule| rule.name == *record_bad_row));
+        let convention = Convention {
+            minus: minus(&self.debits, "")?,
+            fee_minus: minus(&self.fees, "fees: ")?,
+            fee_contra: fee_contra.and_then(|index| u32::try_from(index).ok()),
+            fee_code: mapping.fee.as_ref().and_then(|fee| fee.code),
+            is_newest_first: self.trend.is_newest_first(),
+        };
+        self.spool.finish()?;
+        let mut accounts = LongNumbers::default();
+        self.accounts.iter().for_each(|account| accounts.observe(0, &account.name));
+        self.warnings.extend(accounts.account_warning());
+        self.warnings.extend(self.numbers.key_warning());
+        Ok(Checked {
+            spool: self.spool,
+            convention,
+            accounts: self.accounts,
+            fingerprint,
+            rows: self.rows,
+            skipped: self.skipped,
+            ignored_lines: self.ignored_lines,
+            warnings: self.warnings,
+        })
+    }
+}

@@ -1,0 +1,187 @@
+//! Resolves a mapping's columns against a file's header, and evaluates the rules that depend on their values.
+
+use crate::mapping::{Column, Condition, Mapping};
+use fen_tabular::{Table, TableRow, folded};
+use std::borrow::Cow;
+use std::io::Read;
+
+/// The resolved column indexes and rules.
+pub(super) struct ColumnIndexes {
+    pub(super) key: Vec<usize>,
+    pub(super) date: usize,
+    pub(super) amount: Option<AmountColumns>,
+    pub(super) account: Option<usize>,
+    pub(super) ledger: Option<usize>,
+    pub(super) contra: Rules,
+    pub(super) code: Rules,
+    pub(super) skip: Rules,
+    pub(super) user_data: [Option<usize>; 3],
+    pub(super) balance: Option<usize>,
+    pub(super) fee: Option<usize>,
+}
+
+/// The amount's column and the source of its direction.
+pub(super) enum AmountColumns {
+    Signed(usize),
+    BySign(usize, usize),
+    TwoColumns { credit: usize, debit: usize },
+}
+
+impl AmountColumns {
+    /// Returns the columns that contain amounts.
+    pub(super) fn columns(&self) -> Vec<usize> {
+        match self {
+            Self::Signed(column) | Self::BySign(column, _) => vec![*column],
+            Self::TwoColumns { credit, debit } => vec![*credit, *debit],
+        }
+    }
+}
+
+/// Rules given as lists of column values; the first match applies. Values are compared in normalised form,
+/// but if some differ only in spelling, each matches the rows that have exactly that spelling.
+pub(super) struct Rules {
+    columns: Vec<usize>,
+    /// The conditions of each rule, with columns given as indexes into `columns`.
+    conditions: Vec<Vec<(usize, Values)>>,
+}
+
+impl Rules {
+    fn new(rules: Vec<Vec<(usize, Values)>>) -> Self {
+        let mut columns: Vec<usize> = rules.iter().flatten().map(|(column, _)| *column).collect();
+        columns.sort_unstable();
+        columns.dedup();
+        let index_of = |column: usize| columns.binary_search(&column).unwrap_or_default();
+        let conditions = rules.into_iter();
+        let conditions = conditions.map(|conditions| {
+            conditions.into_iter().map(|(column, values)| (index_of(column), values)).collect()
+        });
+        Self { conditions: conditions.collect(), columns }
+    }
+
+    /// Returns the first rule whose conditions all match the row.
+    pub(super) fn first_match(&self, row: TableRow<'_>) -> Option<usize> {
+        let value = |(index, column): (usize, &usize)| {
+            let lists = self
+                .conditions
+                .iter()
+                .flatten()
+                .filter(move |(condition_index, _)| *condition_index == index);
+            Value::of(row.cell(*column), lists.map(|(_, values)| values))
+        };
+        let cells: Vec<Value<'_>> = self.columns.iter().enumerate().map(value).collect();
+        self.conditions
+            .iter()
+            .position(|conditions| conditions.iter().all(|(index, values)| values.contains(&cells[*index])))
+    }
+}
+
+/// The values that a condition accepts in a column.
+pub(super) struct Values {
+    exact: Vec<String>,
+    folded: Vec<String>,
+}
+
+impl Values {
+    pub(super) fn new(values: &[String]) -> Self {
+        Self {
+            exact: values.iter().map(|value| value.trim().to_owned()).collect(),
+            folded: values.iter().map(|value| folded(value).into_owned()).collect(),
+        }
+    }
+
+    pub(super) fn contains(&self, value: &Value<'_>) -> bool {
+        match value {
+            Value::Exact(cell) => self.exact.iter().any(|candidate| candidate == cell),
+            Value::Folded(cell) => self.folded.iter().any(|candidate| candidate == cell),
+        }
+    }
+}
+
+/// A cell's content, in the form used for matching.
+pub(super) enum Value<'r> {
+    Exact(&'r str),
+    Folded(Cow<'r, str>),
+}
+
+impl<'r> Value<'r> {
+    /// Prepares a cell for matching against all of these lists.
+    pub(super) fn of<'v>(cell: &'r str, mut lists: impl Iterator<Item = &'v Values>) -> Self {
+        let is_exact = lists.any(|list| list.exact.iter().any(|candidate| candidate == cell));
+        if is_exact { Self::Exact(cell) } else { Self::Folded(folded(cell)) }
+    }
+}
+
+impl ColumnIndexes {
+    /// Resolves all columns, or returns an error that names the mapping key whose column is missing.
+    pub(super) fn find<R: Read>(mapping: &Mapping, table: &Table<R>) -> Result<Self, String> {
+        let resolve = |key: &str, column: &Column| {
+            column_index(table, column).map_err(|message| format!("{key}: {message}"))
+        };
+        let resolve_optional = |key: &str, column: &Option<Column>| {
+            column.as_ref().map(|column| resolve(key, column)).transpose()
+        };
+        let rules = |key: &str, rule_conditions: Vec<&Condition>| -> Result<Rules, String> {
+            let mut found = Vec::new();
+            for when in rule_conditions {
+                let columns = when.iter().map(|(name, values)| {
+                    let column = name.parse().map_or_else(|_| Column::Name(name.clone()), Column::Number);
+                    resolve(key, &column).map(|index| (index, Values::new(values)))
+                });
+                found.push(columns.collect::<Result<Vec<_>, String>>()?);
+            }
+            Ok(Rules::new(found))
+        };
+        let amount = match &mapping.amount {
+            None => None,
+            Some(amount) => Some(match (&amount.column, &amount.sign) {
+                (Some(column), None) => AmountColumns::Signed(resolve("amount.column", column)?),
+                (Some(column), Some(sign)) => AmountColumns::BySign(
+                    resolve("amount.column", column)?,
+                    resolve("amount.sign.column", &sign.column)?,
+                ),
+                (None, _) => AmountColumns::TwoColumns {
+                    credit: resolve_optional("amount.credit_column", &amount.credit_column)?
+                        .unwrap_or_default(),
+                    debit: resolve_optional("amount.debit_column", &amount.debit_column)?.unwrap_or_default(),
+                },
+            }),
+        };
+        Ok(Self {
+            key: mapping.key.iter().map(|column| resolve("key", column)).collect::<Result<_, _>>()?,
+            date: resolve("date.column", &mapping.date.column)?,
+            amount,
+            account: resolve_optional("account.column", &mapping.account.column)?,
+            ledger: resolve_optional("ledger.column", &mapping.ledger.column)?,
+            contra: rules("contra.when", mapping.contra.iter().map(|rule| &rule.when).collect())?,
+            code: rules("code.when", mapping.code.iter().map(|rule| &rule.when).collect())?,
+            skip: rules("skip.when", mapping.skip.iter().map(|rule| &rule.when).collect())?,
+            user_data: [
+                resolve_optional("user_data.number_128", &mapping.user_data.wide)?,
+                resolve_optional("user_data.number_64", &mapping.user_data.long)?,
+                resolve_optional("user_data.number_32", &mapping.user_data.short)?,
+            ],
+            balance: mapping
+                .balance
+                .as_ref()
+                .map(|rule| resolve("balance.column", &rule.column))
+                .transpose()?,
+            fee: mapping.fee.as_ref().map(|rule| resolve("fee.column", &rule.column)).transpose()?,
+        })
+    }
+}
+
+/// Returns the index of a column.
+fn column_index<R: Read>(table: &Table<R>, column: &Column) -> Result<usize, String> {
+    let width = table.header().len();
+    match column {
+        Column::Number(0) => Err("column numbers start at 1".into()),
+        Column::Number(number) if width == 0 || *number <= width => Ok(number - 1),
+        Column::Number(number) => Err(format!("there is no column {number}")),
+        Column::Name(_) if width == 0 => Err(format!("{column} is a name, but the file has no header")),
+        Column::Name(name) => match table.column(name) {
+            Ok(Some(index)) => Ok(index),
+            Ok(None) => Err(format!("there is no column {column}")),
+            Err(error) => Err(error.to_string()),
+        },
+    }
+}

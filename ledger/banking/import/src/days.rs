@@ -1,0 +1,116 @@
+//! Groups the rows of an import by day, oldest first, in posting order.
+
+use crate::error::ImportError;
+use crate::row::{Convention, ImportRow, Row};
+use crate::spool::{Spool, SpooledRows};
+use std::collections::{HashMap, HashSet};
+
+/// An iterator over the days of an import.
+pub(crate) struct Days<'s> {
+    rows: SpooledRows<'s>,
+    next: Option<ImportRow>,
+    convention: Convention,
+    overlapping: u64,
+}
+
+impl<'s> Days<'s> {
+    /// Starts at the oldest day.
+    pub(crate) fn new(spool: &'s Spool, convention: Convention) -> Result<Self, ImportError> {
+        let mut rows = spool.rows()?;
+        let next = rows.next()?;
+        Ok(Self { rows, next, convention, overlapping: 0 })
+    }
+
+    /// Returns the rows of the next non-empty day in the bank's posting order, or an empty list at the end.
+    pub(crate) fn next_day(&mut self) -> Result<Vec<Row>, ImportError> {
+        let mut day: Vec<ImportRow> = Vec::new();
+        while let Some(entry) =
+            self.next.take_if(|entry| day.first().is_none_or(|first| first.day == entry.day))
+        {
+            day.push(entry);
+            self.next = self.rows.next()?;
+        }
+        let count = day.len();
+        let mut day = without_overlap(day);
+        self.overlapping += (count - day.len()) as u64;
+        if self.convention.is_newest_first {
+            day.reverse();
+        }
+        Ok(day.into_iter().flat_map(|entry| entry.rows(&self.convention)).collect())
+    }
+
+    /// Returns the number of rows dropped so far because another export in the import also contains them.
+    pub(crate) fn overlapping(&self) -> u64 {
+        self.overlapping
+    }
+}
+
+/// Removes a day's rows that occur in several exports. Of identical rows, it keeps the highest count found in
+/// any one export.
+fn without_overlap(day: Vec<ImportRow>) -> Vec<ImportRow> {
+    if day.iter().all(|entry| Some(entry.section) == day.first().map(|first| first.section)) {
+        return day;
+    }
+    // For each distinct row: how many were kept, and how many the current export has contained so far.
+    let mut seen = HashMap::new();
+    // A spreadsheet may have re-saved one of the exports. If a row has no seconds, the seconds of other rows
+    // must be ignored.
+    let minute_key = |entry: &ImportRow| (entry.key.as_resaved(false), entry.account, entry.amount);
+    let minutes: HashSet<_> = day.iter().filter(|entry| entry.key.has_no_seconds()).map(minute_key).collect();
+    let is_new = |entry: &ImportRow| {
+        let row = Some(minute_key(entry)).filter(|row| minutes.contains(row));
+        let row = row.unwrap_or_else(|| (entry.key.as_resaved(true), entry.account, entry.amount));
+        let (kept, section, count) = seen.entry(row).or_insert((0_u32, entry.section, 0_u32));
+        if *section != entry.section {
+            (*section, *count) = (entry.section, 0);
+        }
+        *count += 1;
+        let is_new = *count > *kept;
+        *kept = (*kept).max(*count);
+        is_new
+    };
+    day.into_iter().filter(is_new).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::row::Side;
+
+    #[test]
+    fn overlapping_exports_count_once() {
+        let entry = |number: u64, section, key: &str| ImportRow {
+            number,
+            line: number,
+            section,
+            day: 1,
+            account: 0,
+            amount: -250,
+            side: Side::Signed,
+            fee: 0,
+            balance: None,
+            contra: 0,
+            code: 1,
+            user_data: (0, 0, 0),
+            key: key.into(),
+        };
+        let day = vec![
+            entry(1, 0, "coffee"),
+            entry(2, 0, "book"),
+            entry(3, 1, "coffee"),
+            entry(4, 1, "coffee"),
+            entry(5, 2, "book"),
+            entry(6, 2, "coffee"),
+        ];
+        let kept: Vec<u64> = without_overlap(day).iter().map(|entry| entry.number).collect();
+        assert_eq!(kept, [1, 2, 4]);
+        let timed = |keys: &[(u32, &str)]| {
+            let day = keys.iter().zip(1..).map(|((section, key), number)| entry(number, *section, key));
+            without_overlap(day.collect()).len()
+        };
+        assert_eq!(timed(&[(0, "x 14:05:33"), (0, "x 14:05:47"), (1, "x 14:05"), (1, "x 14:05")]), 2);
+        assert_eq!(timed(&[(0, "x 14:05:33"), (1, "x 14:05:47")]), 2, "two payments in the same minute");
+        let single_export = vec![entry(1, 3, "coffee"), entry(2, 3, "coffee")];
+        assert_eq!(without_overlap(single_export).len(), 2);
+    }
+}

@@ -1,0 +1,132 @@
+//! Imports the output of `fen export` into a new ledger, without a mapping: the accounts, transfers and loans
+//! of one ledger.
+//!
+//! Everything is replayed in order (`replay`), so every record keeps its id, date and timestamp,
+//! reservations expire at their original time, and loans keep their schedules. Finally the new ledger is
+//! compared with the export.
+//!
+//! Without the loans file, only the loans' money is imported: their postings become plain transfers between
+//! the same accounts.
+//!
+//! **Limits.** The source must be the complete export of one embedded ledger, and the target must have no
+//! newer records. Payment files and standing instructions are not imported. A cluster only accepts accounts
+//! and transfers, and reservations stay open there until they are posted or voided.
+
+mod commands;
+mod replay;
+mod rows;
+
+use crate::error::ImportError;
+use crate::target::ImportTarget;
+use commands::is_loans_export;
+use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS};
+use fen_ledger::{Clock, Ledger, Options, Timestamp};
+use fen_store::disk::{Disk, RealDisk};
+use replay::Replay;
+use rows::ExportedRows;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The number of rejected records that are listed. The rest are only counted.
+const LISTED_MAX: usize = 20;
+
+/// The kind of data in an export file.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum ExportKind {
+    /// Accounts.
+    Accounts,
+    /// Journal records.
+    Transfers,
+    /// Loans and the commands that shaped them.
+    Loans,
+}
+
+/// Detects which kind of `fen export` output a file contains. Returns `None` for any other file.
+pub fn detect_export_kind(path: &Path) -> Result<Option<ExportKind>, ImportError> {
+    if is_loans_export(path)? {
+        return Ok(Some(ExportKind::Loans));
+    }
+    let rows = ExportedRows::open(path)?;
+    let has_all = |names: &[&str]| names.iter().all(|name| rows.has(name));
+    Ok(match () {
+        () if has_all(&TRANSFER_COLUMNS) => Some(ExportKind::Transfers),
+        () if has_all(&ACCOUNT_COLUMNS) => Some(ExportKind::Accounts),
+        () => None,
+    })
+}
+
+/// The outcome of a replay.
+#[derive(Default)]
+pub struct ImportSummary {
+    /// Accounts created.
+    pub accounts: u64,
+    /// Journal records created.
+    pub transfers: u64,
+    /// Loan events applied.
+    pub loans: u64,
+    /// Records that the ledger already had.
+    pub present: u64,
+    /// Records that the ledger rejected.
+    pub rejected: u64,
+    /// The line and reason of the first rejections.
+    pub rejections: Vec<String>,
+}
+
+impl ImportSummary {
+    fn reject(&mut self, line: u64, reason: &str) {
+        self.rejected += 1;
+        if self.rejections.len() < LISTED_MAX {
+            self.rejections.push(format!("line {line}: {reason}"));
+        }
+    }
+}
+
+/// A clock that is set to the original time of each replayed record.
+#[derive(Default, Debug)]
+struct ReplayClock(AtomicU64);
+
+impl ReplayClock {
+    fn set(&self, timestamp: u64) {
+        self.0.store(timestamp, Ordering::SeqCst);
+    }
+}
+
+impl Clock for ReplayClock {
+    fn now(&self) -> Timestamp {
+        Timestamp::new(self.0.load(Ordering::SeqCst))
+    }
+}
+
+/// Imports exports into a directory or, without one, into a temporary ledger as a dry run.
+pub fn replay_into_directory(
+    files: &[(ExportKind, PathBuf)],
+    data: Option<&Path>,
+) -> Result<ImportSummary, ImportError> {
+    let scratch = tempfile::tempdir().map_err(|error| {
+        ImportError::unreachable(format!("cannot create a temporary directory for the dry run: {error}"))
+    })?;
+    let directory = data.unwrap_or(scratch.path());
+    let open_failure = |error: &dyn std::fmt::Display| {
+        ImportError::unreachable(format!("{}: {error}", directory.display()))
+            .help("check the directory, and whether another process uses it")
+    };
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory).map_err(|error| open_failure(&error))?);
+    let clock = Arc::new(ReplayClock::default());
+    let ledger = Ledger::open_on(&disk, Arc::<ReplayClock>::clone(&clock), &Options::default());
+    let books = ImportTarget(Arc::new(ledger.map_err(|error| open_failure(&error))?));
+    Replay::new(&books, Some(&clock)).run(files)
+}
+
+/// Imports exports into a cluster.
+pub fn replay_into_cluster(
+    files: &[(ExportKind, PathBuf)],
+    books: &ImportTarget,
+) -> Result<ImportSummary, ImportError> {
+    if files.iter().any(|(kind, _)| *kind == ExportKind::Loans) {
+        return Err(ImportError::usage("loans can only be imported into a directory").help(
+            "import into --data DIR and then move the ledger into the cluster, or omit the loans file",
+        ));
+    }
+    Replay::new(books, None).run(files)
+}

@@ -1,0 +1,171 @@
+//! Reads the loans file that `fen export` writes: the commands that shaped the loans, in order, and the final
+//! state of each loan.
+
+use crate::error::ImportError;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::control::product_bits;
+use fen_book::loan::day_end::TIMESTAMPS_PER_CHUNK;
+use fen_book::non_money::{Applied, NonMoneyRecord};
+use fen_book::{AccountId, BusinessDate, Code, LedgerCode, Timestamp};
+use fen_tabular::TextReader;
+use serde_json::Value;
+use std::collections::HashSet;
+use std::fs::File;
+use std::io::{BufRead, BufReader, Read};
+use std::path::{Path, PathBuf};
+
+/// The number of timestamps that one loan event uses after its first.
+pub(super) const EXTRA_TIMESTAMPS: u64 = 31;
+
+/// A line reader for the loans file.
+pub(super) struct LoanFileReader {
+    path: PathBuf,
+    reader: BufReader<TextReader<File>>,
+    line: u64,
+}
+
+/// A command to replay.
+pub(super) struct Command {
+    pub(super) line: u64,
+    pub(super) applied: Applied,
+    /// Everything booked before this timestamp must be replayed first.
+    pub(super) after: u64,
+    /// The clock value at which the command is replayed.
+    pub(super) now: u64,
+}
+
+/// A line of the file.
+pub(super) enum CommandLine {
+    Command(Command),
+    /// The exported state of a loan.
+    Loan(u64, Value),
+}
+
+/// Returns whether a file starts with the header of a loans export.
+pub(super) fn is_loans_export(path: &Path) -> Result<bool, ImportError> {
+    let mut prefix = Vec::new();
+    let mut reader = TextReader::new(open(path)?, None).take(4_096);
+    // Invalid text is reported later, when the file is read as another format.
+    let _is_text = reader.read_to_end(&mut prefix);
+    let line = prefix.split(|byte| *byte == b'\n').next();
+    let header: Option<Value> = line.and_then(|line| serde_json::from_slice(line).ok());
+    Ok(header.is_some_and(|header| header["export"] == "loans"))
+}
+
+fn open(path: &Path) -> Result<File, ImportError> {
+    File::open(path)
+        .map_err(|error| ImportError::unreachable(format!("{}: cannot open: {error}", path.display())))
+}
+
+impl LoanFileReader {
+    pub(super) fn open(path: &Path) -> Result<Self, ImportError> {
+        let mut lines = Self {
+            path: path.to_owned(),
+            reader: BufReader::with_capacity(1 << 18, TextReader::new(open(path)?, None)),
+            line: 0,
+        };
+        let header = lines.next_value()?.unwrap_or_default();
+        if header["version"] != 1 {
+            return Err(lines
+                .error_at_line("the file is from a newer release")
+                .help("import it with that release"));
+        }
+        Ok(lines)
+    }
+
+    fn error_at_line(&self, reason: &str) -> ImportError {
+        ImportError::rejected(format!("{}: line {}: {reason}", self.path.display(), self.line))
+    }
+
+    fn next_value(&mut self) -> Result<Option<Value>, ImportError> {
+        let mut text = String::new();
+        loop {
+            text.clear();
+            self.line += 1;
+            let size = self.reader.read_line(&mut text);
+            if size.map_err(|error| self.error_at_line(&error.to_string()))? == 0 {
+                return Ok(None);
+            }
+            if !text.trim().is_empty() {
+                break;
+            }
+        }
+        let value = serde_json::from_str(&text);
+        value
+            .map(Some)
+            .map_err(|error| self.error_at_line(&format!("{error}")).help("import the file unmodified"))
+    }
+
+    pub(super) fn next(&mut self) -> Result<Option<CommandLine>, ImportError> {
+        let Some(mut value) = self.next_value()? else { return Ok(None) };
+        if let Some(loan) = value.get_mut("loan") {
+            return Ok(Some(CommandLine::Loan(self.line, loan.take())));
+        }
+        let record =
+            parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
+        let applied = record.applied().map_err(|reason| self.error_at_line(&reason))?;
+        let timestamp = record.stamp.get();
+        let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();
+        let (after, now) = match &applied {
+            // A day-end has the timestamp of the last posting before the new date.
+            Applied::Loans(LoanCommand::DayEnd { .. }) => (timestamp + 1, timestamp + chunk),
+            Applied::Loans(LoanCommand::Orders(_))
+            | Applied::Agreements(AgreementCommand::Orders(_) | AgreementCommand::Lend(_)) => {
+                (timestamp, timestamp + EXTRA_TIMESTAMPS)
+            }
+            // A limit set when an account is opened has the account's timestamp.
+            Applied::Limit(_) => (timestamp + 1, timestamp + 1),
+            Applied::Loans(LoanCommand::PutProduct(_))
+            | Applied::Agreements(AgreementCommand::PutProduct(_))
+            | Applied::File(_)
+            | Applied::Caller(_)
+            | Applied::Grants(_) => (timestamp, timestamp),
+        };
+        Ok(Some(CommandLine::Command(Command { line: self.line, applied, after, now })))
+    }
+}
+
+fn parse_record(value: &Value) -> Option<NonMoneyRecord> {
+    let encoded = value["encoded"].as_str()?;
+    let digits = encoded.as_bytes().chunks(2);
+    let byte = |digits: &[u8]| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok();
+    Some(NonMoneyRecord {
+        code: Code::new(value["code"].as_u64()?.try_into().ok()?),
+        stamp: Timestamp::new(value["timestamp"].as_u64()?),
+        body: digits.map(byte).collect::<Option<_>>()?,
+        ledger: LedgerCode::default(),
+        about: 0,
+        product_id: 0,
+        day: BusinessDate::default(),
+    })
+}
+
+/// The control accounts of a file's products, which the ledger opens and posts to itself.
+#[derive(Default)]
+pub(super) struct ControlAccounts(HashSet<u64>);
+
+impl ControlAccounts {
+    pub(super) fn read_from(path: &Path) -> Result<Self, ImportError> {
+        let mut products = HashSet::new();
+        let mut lines = LoanFileReader::open(path)?;
+        while let Some(line) = lines.next()? {
+            let CommandLine::Command(Command { applied, .. }) = line else { continue };
+            let product = if let Applied::Loans(LoanCommand::PutProduct(product)) = &applied {
+                product.id
+            } else if let Applied::Agreements(AgreementCommand::PutProduct(product)) = &applied {
+                product.id
+            } else {
+                continue;
+            };
+            products.insert(product_bits(product));
+        }
+        Ok(Self(products))
+    }
+
+    pub(super) fn contains(&self, account: AccountId) -> bool {
+        let id = account.get();
+        let product = u64::try_from((id & u128::from(u64::MAX)) >> 8).unwrap_or_default();
+        id >> 64 == u128::from(u64::MAX) && self.0.contains(&product)
+    }
+}

@@ -1,0 +1,494 @@
+//! Replays an export in timestamp order.
+//!
+//! Accounts and transfers are imported with their original timestamps. Anything that depends on the time or
+//! on earlier bookings is instead executed at its original time under the ledger's own rules: loan events,
+//! business dates, products, limits, and reservations that can still expire. This recreates their postings,
+//! so the exported ones are skipped.
+//!
+//! **Invariants.** The original order is preserved. Any difference in the final state is reported.
+
+use super::commands::{Command, CommandLine, ControlAccounts, EXTRA_TIMESTAMPS, LoanFileReader};
+use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, with_timeout};
+use super::{ExportKind, ImportSummary, ReplayClock};
+use crate::error::ImportError;
+use crate::posting::exists_in_same_ledger;
+use crate::target::ImportTarget;
+use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::status::LoanStatus;
+use fen_book::non_money::Applied;
+use fen_book::receivables;
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, BusinessDate, CreateAccountStatus, CreateTransferStatus,
+    EVENTS_MAX, LimitChange, SetLimitStatus, Timestamp, Transfer, TransferFlags, TransferId,
+};
+use serde_json::{Value, json};
+use std::collections::{HashMap, VecDeque};
+use std::path::{Path, PathBuf};
+
+/// The temporary limit of every account with a limit while transfers are replayed. Historical limits are
+/// unknown without the loans file.
+const UNLIMITED: Amount = Amount::new(u128::MAX >> 1);
+
+/// The number of loans compared per lookup.
+const LOANS_MAX: usize = 500;
+
+/// The state of a replay in progress.
+pub(super) struct Replay<'a> {
+    books: &'a ImportTarget,
+    /// The ledger's clock, if it can be set.
+    clock: Option<&'a ReplayClock>,
+    controls: ControlAccounts,
+    /// Whether there is a loans file whose commands are replayed.
+    has_commands: bool,
+    /// The timestamps of reservations that were still open and can expire.
+    expiring: VecDeque<u64>,
+    /// The latest timestamp assigned to a transfer.
+    last_timestamp: u64,
+    summary: ImportSummary,
+}
+
+/// A row reader with one row of lookahead, so that reading can stop at a timestamp.
+struct Lookahead<T> {
+    rows: Option<ExportedRows>,
+    next: Option<T>,
+}
+
+impl<T> Lookahead<T> {
+    fn advance(
+        &mut self,
+        read: impl Fn(&ExportedRows, &super::rows::ExportedRow) -> Result<T, ImportError>,
+    ) -> Result<Option<T>, ImportError> {
+        let next = match &mut self.rows {
+            Some(rows) => rows.next()?.map(|record| read(rows, &record)).transpose()?,
+            None => None,
+        };
+        Ok(std::mem::replace(&mut self.next, next))
+    }
+}
+
+impl<'a> Replay<'a> {
+    pub(super) fn new(books: &'a ImportTarget, clock: Option<&'a ReplayClock>) -> Self {
+        let (controls, expiring, summary) =
+            (ControlAccounts::default(), VecDeque::new(), ImportSummary::default());
+        Self { books, clock, controls, has_commands: false, expiring, last_timestamp: 0, summary }
+    }
+
+    pub(super) fn run(mut self, files: &[(ExportKind, PathBuf)]) -> Result<ImportSummary, ImportError> {
+        let file_of = |expected: ExportKind| {
+            let mut paths =
+                files.iter().filter(|(kind, _)| *kind == expected).map(|(_, path)| path.as_path());
+            match (paths.next(), paths.next()) {
+                (path, None) => Ok(path),
+                (_, Some(second)) => Err(ImportError::usage(format!(
+                    "{}: only one file of each kind can be imported at a time",
+                    second.display()
+                ))
+                .help(
+                    "export the entire ledger as one accounts file, one transfers file and one loans file",
+                )),
+            }
+        };
+        let (accounts, transfers, loans) =
+            (file_of(ExportKind::Accounts)?, file_of(ExportKind::Transfers)?, file_of(ExportKind::Loans)?);
+        if let Some(loans) = loans {
+            if accounts.is_none() || transfers.is_none() {
+                return Err(ImportError::usage(
+                    "loans must be imported together with their accounts and transfers",
+                )
+                .help(
+                    "fen export --what accounts; fen export; fen import accounts.csv all.csv loans.ndjson",
+                ));
+            }
+            (self.controls, self.has_commands) = (ControlAccounts::read_from(loans)?, true);
+        }
+        if let (Some(transfers), Some(_)) = (transfers, self.clock) {
+            self.expiring = open_expiring_reservations(transfers)?;
+        }
+        self.replay_all(accounts, transfers, loans)?;
+        if let Some(accounts) = accounts {
+            self.finish_accounts(accounts, transfers.is_some(), loans.is_some())?;
+        }
+        if let Some(loans) = loans {
+            self.compare_loans(loans)?;
+        }
+        Ok(self.summary)
+    }
+
+    /// Sets the clock, if it can be set.
+    fn set_clock(&self, timestamp: u64) {
+        if let Some(clock) = self.clock {
+            clock.set(timestamp);
+        }
+    }
+
+    fn replay_all(
+        &mut self,
+        accounts: Option<&Path>,
+        transfers: Option<&Path>,
+        loans: Option<&Path>,
+    ) -> Result<(), ImportError> {
+        let mut account_rows = Lookahead { rows: accounts.map(ExportedRows::open).transpose()?, next: None };
+        let mut transfer_rows =
+            Lookahead { rows: transfers.map(ExportedRows::open).transpose()?, next: None };
+        let mut lines = loans.map(LoanFileReader::open).transpose()?;
+        account_rows.advance(ExportedRows::account)?;
+        transfer_rows.advance(ExportedRows::transfer)?;
+        let has_loans = loans.is_some();
+        let mut command = next_command(&mut lines)?;
+        loop {
+            let command_after = command.as_ref().map_or(u64::MAX, |command| command.after);
+            let next_expiring = self.expiring.front().copied().unwrap_or(u64::MAX);
+            let until = command_after.min(next_expiring);
+            self.open_until(until, &mut account_rows, has_loans)?;
+            self.book_until(until, &mut transfer_rows)?;
+            if until == u64::MAX {
+                return Ok(());
+            }
+            if next_expiring < command_after {
+                self.expiring.pop_front();
+                self.reserve(&mut transfer_rows)?;
+            } else if let Some(due) = command.take() {
+                self.execute(due)?;
+                command = next_command(&mut lines)?;
+            }
+        }
+    }
+
+    fn open_until(
+        &mut self,
+        until: u64,
+        account_rows: &mut Lookahead<ExportedAccount>,
+        has_loans: bool,
+    ) -> Result<(), ImportError> {
+        let mut batch: Vec<ExportedAccount> = Vec::new();
+        loop {
+            let is_next = account_rows.next.as_ref().is_some_and(|next| next.account.timestamp.get() < until);
+            if batch.len() == EVENTS_MAX || (!is_next && !batch.is_empty()) {
+                self.open_accounts(&batch, has_loans)?;
+                batch.clear();
+            }
+            if !is_next {
+                return Ok(());
+            }
+            let next = account_rows.advance(ExportedRows::account)?;
+            batch.extend(next.filter(|next| !self.controls.contains(next.account.id)));
+        }
+    }
+
+    fn open_accounts(&mut self, batch: &[ExportedAccount], has_loans: bool) -> Result<(), ImportError> {
+        let events: Vec<Account> = batch.iter().map(|opened| opened.account).collect();
+        self.set_clock(events.last().map_or(0, |last_timestamp| last_timestamp.timestamp.get() + 1));
+        for (opened, outcome) in batch.iter().zip(self.books.create_accounts(&events)?) {
+            let mut status = outcome.status;
+            if status == CreateAccountStatus::ImportedEventTimestampMustNotRegress {
+                // The ledger opened its internal accounts slightly later than originally.
+                let flags = opened.account.flags.without(AccountFlags::IMPORTED);
+                let retimed = Account { flags, timestamp: Timestamp::ZERO, ..opened.account };
+                status =
+                    self.books.create_accounts(&[retimed])?.first().map_or(status, |outcome| outcome.status);
+            }
+            match status == CreateAccountStatus::Created {
+                true => self.summary.accounts += 1,
+                false if exists_in_same_ledger(status) => self.summary.present += 1,
+                false => self.summary.reject(opened.line, status.name()),
+            }
+        }
+        let limited = batch.iter().filter(|opened| opened.limit > 0 && !has_loans);
+        let limits: Vec<(u64, LimitChange)> = limited
+            .map(|opened| (opened.line, LimitChange { account_id: opened.account.id, limit: UNLIMITED }))
+            .collect();
+        self.set_limits(&limits)
+    }
+
+    fn set_limits(&mut self, limits: &[(u64, LimitChange)]) -> Result<(), ImportError> {
+        for limits in limits.chunks(EVENTS_MAX) {
+            let events: Vec<LimitChange> = limits.iter().map(|(_, change)| *change).collect();
+            for ((line, _), status) in limits.iter().zip(self.books.set_limits(&events)?) {
+                if status != SetLimitStatus::Set.name() {
+                    self.summary.reject(*line, &format!("cannot set the limit: {status}"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn book_until(
+        &mut self,
+        until: u64,
+        transfer_rows: &mut Lookahead<ExportedTransfer>,
+    ) -> Result<(), ImportError> {
+        let mut batch: Vec<ExportedTransfer> = Vec::new();
+        loop {
+            let is_next =
+                transfer_rows.next.as_ref().is_some_and(|next| next.transfer.timestamp.get() < until);
+            if batch.len() == EVENTS_MAX || (!is_next && !batch.is_empty()) {
+                self.book(&batch)?;
+                batch.clear();
+            }
+            if !is_next {
+                return Ok(());
+            }
+            let next = transfer_rows.advance(ExportedRows::transfer)?;
+            let is_recreated = |ExportedTransfer { transfer, is_automatic, .. }: &ExportedTransfer| {
+                let sides = [transfer.debit_account_id, transfer.credit_account_id];
+                // The ledger recreates its automatic postings: interest, sweeps and others that follow from a
+                // rule. Sales and due dates of receivables also post automatically. Settlements with funders
+                // and others come only from the client.
+                *is_automatic
+                    || (receivables::CODES.contains(&transfer.code.get()) && transfer.user_data_128 != 0)
+                    || (sides.into_iter().any(|account| self.controls.contains(account))
+                        && fen_ledger::loan_posting(transfer).is_some())
+            };
+            // Without the loans file, all of these are imported as plain transfers.
+            batch.extend(next.filter(|next| !self.has_commands || !is_recreated(next)));
+        }
+    }
+
+    /// Books a batch of transfers. Automatic postings end slightly later than originally, so the transfers
+    /// right after them get new timestamps, still in the original order.
+    fn book(&mut self, batch: &[ExportedTransfer]) -> Result<(), ImportError> {
+        let with_floor = batch.iter().zip(self.last_timestamp..);
+        let late = with_floor
+            .take_while(|(booked, last_timestamp)| booked.transfer.timestamp.get() <= *last_timestamp)
+            .count();
+        let (late, others) = batch.split_at(late);
+        self.book_all(late, true)?;
+        self.book_all(others, false)
+    }
+
+    fn book_all(&mut self, batch: &[ExportedTransfer], is_late: bool) -> Result<(), ImportError> {
+        let Some(last_timestamp) = batch.last() else { return Ok(()) };
+        let to_event = |booked: &ExportedTransfer, is_late: bool| {
+            let flags = booked.transfer.flags.without(TransferFlags::IMPORTED);
+            if is_late {
+                Transfer { flags, timestamp: Timestamp::ZERO, ..booked.transfer }
+            } else {
+                booked.transfer
+            }
+        };
+        let events: Vec<Transfer> = batch.iter().map(|booked| to_event(booked, is_late)).collect();
+        self.set_clock(last_timestamp.transfer.timestamp.get() + 1);
+        for (booked, outcome) in batch.iter().zip(self.books.create_transfers(&events)?) {
+            let (mut timestamp, mut status) = (outcome.timestamp, outcome.status);
+            if matches!(
+                status,
+                CreateTransferStatus::ImportedEventTimestampMustNotRegress
+                    | CreateTransferStatus::ExistsWithDifferentFlags
+            ) {
+                // An earlier import may have booked it in the other timestamp mode.
+                let other = self.books.create_transfers(&[to_event(booked, !is_late)])?;
+                (timestamp, status) =
+                    other.first().map_or((timestamp, status), |other| (other.timestamp, other.status));
+            }
+            if status == CreateTransferStatus::Created {
+                self.last_timestamp = self.last_timestamp.max(timestamp.get());
+            }
+            self.count(booked, status);
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, booked: &ExportedTransfer, status: CreateTransferStatus) {
+        match status == CreateTransferStatus::Created {
+            true => self.summary.transfers += 1,
+            false if status == CreateTransferStatus::Exists => self.summary.present += 1,
+            false if booked.is_expiry && status == CreateTransferStatus::PendingTransferExpired => {
+                self.summary.present += 1;
+            }
+            false => self.summary.reject(booked.line, status.name()),
+        }
+    }
+
+    /// Creates a reservation that expires at its original time.
+    fn reserve(&mut self, transfer_rows: &mut Lookahead<ExportedTransfer>) -> Result<(), ImportError> {
+        let Some(next) = transfer_rows.advance(ExportedRows::transfer)? else { return Ok(()) };
+        self.set_clock(next.transfer.timestamp.get());
+        for outcome in self.books.create_transfers(&[with_timeout(&next)])? {
+            self.last_timestamp = self.last_timestamp.max(outcome.timestamp.get());
+            self.count(&next, outcome.status);
+        }
+        Ok(())
+    }
+
+    fn execute(&mut self, command: Command) -> Result<(), ImportError> {
+        let Command { line, applied, now, .. } = command;
+        self.set_clock(now);
+        match applied {
+            Applied::Limit(change) => self.set_limits(&[(line, change)]),
+            Applied::Loans(LoanCommand::DayEnd { through, .. }) => self.close_day(line, through),
+            Applied::Loans(command) => {
+                let statuses: Vec<&str> = match self.books.execute_loan_command(&command)? {
+                    LoanReply::Product(outcome) => vec![outcome.status.name()],
+                    LoanReply::Orders(outcomes) => {
+                        let created = outcomes.iter().filter(|outcome| outcome.status == LoanStatus::Created);
+                        let last_timestamp =
+                            created.map(|outcome| outcome.timestamp.get() + EXTRA_TIMESTAMPS).max();
+                        self.last_timestamp = self.last_timestamp.max(last_timestamp.unwrap_or_default());
+                        outcomes.iter().map(|outcome| outcome.status.name()).collect()
+                    }
+                    LoanReply::DayEnd(_) => Vec::new(),
+                };
+                self.count_statuses(line, &statuses);
+                Ok(())
+            }
+            Applied::Agreements(command) => {
+                let statuses = self.books.execute_agreements(&command)?;
+                self.count_statuses(line, &statuses);
+                Ok(())
+            }
+            // Caller records stay with the original ledger.
+            Applied::File(_) | Applied::Caller(_) | Applied::Grants(_) => Ok(()),
+        }
+    }
+
+    fn count_statuses(&mut self, line: u64, statuses: &[&str]) {
+        for status in statuses {
+            match *status {
+                "created" => self.summary.loans += 1,
+                "exists" => self.summary.present += 1,
+                other => self.summary.reject(line, other),
+            }
+        }
+    }
+
+    /// Closes a business date. Does nothing if it is already closed.
+    fn close_day(&mut self, line: u64, through: BusinessDate) -> Result<(), ImportError> {
+        loop {
+            let LoanReply::DayEnd(step) =
+                self.books.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?
+            else {
+                return Ok(());
+            };
+            if step.is_done {
+                let status = step.outcome.status;
+                if status == LoanStatus::Created {
+                    self.last_timestamp = self.last_timestamp.max(step.outcome.timestamp.get());
+                }
+                if !matches!(status, LoanStatus::Created | LoanStatus::DayAlreadyClosed) {
+                    self.summary.reject(line, status.name());
+                }
+                return Ok(());
+            }
+        }
+    }
+
+    /// Sets the accounts' final limits and compares their balances with the export.
+    fn finish_accounts(
+        &mut self,
+        path: &Path,
+        has_transfers: bool,
+        has_loans: bool,
+    ) -> Result<(), ImportError> {
+        let mut rows = ExportedRows::open(path)?;
+        loop {
+            let mut batch = Vec::new();
+            while batch.len() < EVENTS_MAX
+                && let Some(record) = rows.next()?
+            {
+                batch.push(rows.account(&record)?);
+            }
+            if batch.is_empty() {
+                return Ok(());
+            }
+            let limited = batch.iter().filter(|opened| opened.limit > 0 && !has_loans);
+            let limits: Vec<(u64, LimitChange)> = limited
+                .map(|opened| {
+                    let (account_id, limit) = (opened.account.id, Amount::new(opened.limit));
+                    (opened.line, LimitChange { account_id, limit })
+                })
+                .collect();
+            self.set_limits(&limits)?;
+            if has_transfers {
+                self.compare_accounts(&batch)?;
+            }
+        }
+    }
+
+    fn compare_accounts(&mut self, batch: &[ExportedAccount]) -> Result<(), ImportError> {
+        let ids: Vec<AccountId> = batch.iter().map(|opened| opened.account.id).collect();
+        for (opened, account) in batch.iter().zip(self.books.accounts(ids.clone())?) {
+            let Some(account) = account else { continue };
+            let actual = [
+                ("debits_posted", account.debits_posted),
+                ("credits_posted", account.credits_posted),
+                ("debits_pending", account.debits_pending),
+                ("credits_pending", account.credits_pending),
+            ];
+            for ((name, actual), exported) in actual.into_iter().zip(opened.balances) {
+                if actual.get() != exported {
+                    let message =
+                        format!("{name} of account {} is {actual}, but {exported} in the export", account.id);
+                    self.summary.reject(opened.line, &message);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares each loan, including its schedule and arrears, with the export.
+    fn compare_loans(&mut self, path: &Path) -> Result<(), ImportError> {
+        let mut lines = LoanFileReader::open(path)?;
+        let mut batch: Vec<(u64, Value)> = Vec::new();
+        loop {
+            let next = lines.next()?;
+            let is_end = next.is_none();
+            if let Some(CommandLine::Loan(line, loan)) = next {
+                batch.push((line, loan));
+            }
+            if batch.len() == LOANS_MAX || (is_end && !batch.is_empty()) {
+                let ids: Vec<&Value> = batch.iter().map(|(_, loan)| &loan["id"]).collect();
+                let found = self.books.execute(&json!({"op": "lookup_loans", "ids": ids}))?;
+                for (index, (line, loan)) in batch.drain(..).enumerate() {
+                    if let Some(mismatch) = difference(&loan, &found["results"][index]) {
+                        self.summary.reject(line, &format!("loan {}: {mismatch}", loan["id"]));
+                    }
+                }
+            }
+            if is_end {
+                return Ok(());
+            }
+        }
+    }
+}
+
+fn difference(exported: &Value, actual: &Value) -> Option<String> {
+    let mut fields = exported.as_object()?.iter();
+    let (name, expected) = fields.find(|(name, value)| actual[name.as_str()] != **value)?;
+    let imported = &actual[name.as_str()];
+    let is_short = expected.to_string().len() + imported.to_string().len() < 200;
+    Some(if is_short {
+        format!("{name} is {imported}, but {expected} in the export")
+    } else {
+        format!("mismatch in {name}")
+    })
+}
+
+fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<Command>, ImportError> {
+    let Some(lines) = lines else { return Ok(None) };
+    loop {
+        match lines.next()? {
+            Some(CommandLine::Command(command)) => return Ok(Some(command)),
+            Some(CommandLine::Loan(..)) => {}
+            None => return Ok(None),
+        }
+    }
+}
+
+/// Returns the timestamps of reservations that have a timeout and were never ended. Only those open at the
+/// same time are held in memory.
+fn open_expiring_reservations(path: &Path) -> Result<VecDeque<u64>, ImportError> {
+    let mut rows = ExportedRows::open(path)?;
+    let mut open: HashMap<TransferId, u64> = HashMap::new();
+    while let Some(record) = rows.next()? {
+        let ExportedTransfer { transfer, timeout, .. } = rows.transfer(&record)?;
+        if timeout > 0 {
+            open.insert(transfer.id, transfer.timestamp.get());
+        }
+        if !transfer.pending_id.is_zero() {
+            open.remove(&transfer.pending_id);
+        }
+    }
+    let mut timestamps: Vec<u64> = open.into_values().collect();
+    timestamps.sort_unstable();
+    Ok(timestamps.into())
+}

@@ -1,0 +1,421 @@
+//! The stable key of a row or account, independent of how its file was saved, and the legacy keys that
+//! identified it before.
+//!
+//! Ids are derived from the key. Values that spreadsheets reformat are normalised ([`spelling`]), so that a
+//! statement re-saved by one still matches its rows in the ledger. Records imported by an earlier release are
+//! found through the keys that it used: the file's raw text, that release's normal form, and the result of
+//! reading UTF-8 as ISO 8859-1.
+//!
+//! Data that a spreadsheet drops cannot be normalised, because it may distinguish two rows: leading zeros
+//! ([`Padding`]), trailing decimal zeros and seconds. A key keeps it as in the file, and a key that is not in
+//! the ledger is looked up both with and without it.
+
+mod spelling;
+
+use crate::date::canonical_date;
+use crate::row::KEY_SEPARATOR;
+use fen_tabular::{AmountFormat, TableRow, padded, plain_number, strip_leading_zeros, tidy};
+use jiff::ToSpan as _;
+use jiff::civil::Date;
+use spelling::{normalize_cell, normalize_time, other_decimals};
+use std::borrow::Cow;
+
+/// The separator between the keys in [`Key::alternatives`]. No bank uses this character.
+const TEXT_SEPARATOR: char = '\u{1e}';
+
+/// The key that identifies a row.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Key {
+    /// The cells of the key columns, joined by [`KEY_SEPARATOR`].
+    pub(crate) text: Box<str>,
+    /// The raw text in the file, if it differs.
+    pub(crate) raw: Option<Box<str>>,
+    /// Alternative keys, joined by a separator: that of release 0.2.0, and variants with different trailing
+    /// decimal zeros.
+    pub(crate) alternatives: Box<str>,
+}
+
+impl From<&str> for Key {
+    fn from(text: &str) -> Self {
+        Self { text: text.into(), raw: None, alternatives: "".into() }
+    }
+}
+
+impl From<String> for Key {
+    fn from(text: String) -> Self {
+        Self { text: text.into(), raw: None, alternatives: "".into() }
+    }
+}
+
+impl Key {
+    /// Returns the raw text in the file.
+    pub(crate) fn raw_text(&self) -> &str {
+        self.raw.as_deref().unwrap_or(&self.text)
+    }
+
+    /// Returns the keys that earlier releases may have used for the row.
+    pub(crate) fn legacy_keys(&self) -> Vec<String> {
+        let mut legacy = legacy(self.raw_text());
+        legacy.retain(|text| **text != *self.text);
+        legacy
+    }
+
+    /// Returns the keys that the row has if re-saving its file removed or changed zeros.
+    pub(crate) fn resaved_variants(&self) -> Vec<String> {
+        let mut variants = self.variants();
+        variants.retain(|text| **text != *self.text);
+        variants
+    }
+
+    /// Returns the key and its alternatives, each also without leading zeros.
+    fn variants(&self) -> Vec<String> {
+        let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
+        let mut variants: Vec<String> =
+            std::iter::once(&*self.text).chain(alternatives).map(str::to_owned).collect();
+        let stripped: Vec<String> = variants.iter().filter_map(|text| bare(text)).collect();
+        variants.extend(stripped);
+        variants.dedup();
+        variants
+    }
+
+    /// Returns the variants in which a time has lost or gained seconds. Spreadsheets omit the seconds after a
+    /// date.
+    pub(crate) fn seconds_variants(&self) -> Vec<String> {
+        if timed_cell(&self.text).is_none() {
+            return Vec::new();
+        }
+        self.variants().iter().flat_map(|text| seconds_variants(text)).collect()
+    }
+
+    /// Returns whether the key has a time with seconds.
+    pub(crate) fn has_seconds(&self) -> bool {
+        timed_cell(&self.text).is_some_and(|(_, has_seconds)| has_seconds)
+    }
+
+    /// Returns whether the key has a time without seconds, which may have been dropped.
+    pub(crate) fn has_no_seconds(&self) -> bool {
+        timed_cell(&self.text).is_some_and(|(_, has_seconds)| !has_seconds)
+    }
+
+    /// Returns the key as a spreadsheet would save it, with or without seconds.
+    pub(crate) fn as_resaved(&self, with_seconds: bool) -> Box<str> {
+        let text = bare(&self.text).unwrap_or_else(|| self.text.to_string());
+        let cells = text.split(KEY_SEPARATOR).map(|cell| {
+            other_decimals(cell).filter(|other| other.len() < cell.len()).unwrap_or_else(|| cell.to_owned())
+        });
+        let text = cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string());
+        let drops_seconds = !with_seconds && timed_cell(&text).is_some_and(|(_, has_seconds)| has_seconds);
+        if drops_seconds { seconds_variants(&text).concat().into() } else { text.into() }
+    }
+}
+
+/// Strips leading zeros from a key's numbers. Returns `None` if there are none.
+fn bare(text: &str) -> Option<String> {
+    if !text.split(KEY_SEPARATOR).any(|cell| strip_leading_zeros(cell).is_some()) {
+        return None;
+    }
+    let cells = text.split(KEY_SEPARATOR).map(|cell| strip_leading_zeros(cell).unwrap_or(cell));
+    Some(cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string()))
+}
+
+/// Returns the first cell of a key that ends with a time, and whether that time has seconds.
+fn timed_cell(text: &str) -> Option<(usize, bool)> {
+    text.split(KEY_SEPARATOR).enumerate().find_map(|(index, cell)| {
+        let time = cell.rsplit(' ').next().unwrap_or_default();
+        let is_time =
+            matches!(time.len(), 5 | 8) && normalize_time(time).is_some_and(|normalized| normalized == time);
+        is_time.then_some((index, time.len() == 8))
+    })
+}
+
+/// Returns the key without its seconds or, if it has none, with every possible value of them.
+fn seconds_variants(text: &str) -> Vec<String> {
+    let Some((index, has_seconds)) = timed_cell(text) else { return Vec::new() };
+    let cells: Vec<&str> = text.split(KEY_SEPARATOR).collect();
+    let with_cell = |cell: &str| {
+        let mut cells = cells.clone();
+        cells[index] = cell;
+        cells.join(&KEY_SEPARATOR.to_string())
+    };
+    let cell = cells[index];
+    if has_seconds {
+        return vec![with_cell(&cell[..cell.len() - 3])];
+    }
+    (1..60).map(|second| with_cell(&format!("{cell}:{second:02}"))).collect()
+}
+
+impl Key {
+    /// Returns whether the key has numbers without leading zeros, which may have been dropped.
+    pub(crate) fn has_unpadded_numbers(&self) -> bool {
+        let is_unpadded =
+            |cell: &str| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none();
+        self.text.split(KEY_SEPARATOR).any(is_unpadded)
+    }
+
+    /// Returns the key's variants with the given zero padding, or none if a number already has that many
+    /// digits.
+    pub(crate) fn padded(&self, padding: &Padding) -> Vec<String> {
+        let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
+        let variants =
+            std::iter::once(&*self.text).chain(alternatives).filter_map(|text| padded_key(text, padding));
+        let with_seconds = |text: String| {
+            let alternatives = seconds_variants(&text);
+            std::iter::once(text).chain(alternatives)
+        };
+        variants.flat_map(with_seconds).collect()
+    }
+
+    /// Returns every possible zero padding of one of the key's numbers and, with `pairs`, of two.
+    pub(crate) fn paddings(&self, pairs: bool) -> Vec<Padding> {
+        let lengths: Vec<(usize, usize)> = self
+            .text
+            .split(KEY_SEPARATOR)
+            .enumerate()
+            .filter(|(_, cell)| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none())
+            .map(|(index, cell)| (index, cell.len()))
+            .collect();
+        let widths =
+            |(index, length): (usize, usize)| (length + 1..=DIGITS_MAX).map(move |digits| (index, digits));
+        let mut paddings: Vec<Padding> =
+            lengths.iter().flat_map(|number| widths(*number)).map(|one| Padding(vec![one])).collect();
+        for (index, first) in lengths.iter().enumerate().filter(|_| pairs) {
+            for second in &lengths[index + 1..] {
+                paddings.extend(
+                    widths(*first)
+                        .flat_map(|one| widths(*second).map(move |other| Padding(vec![one, other]))),
+                );
+            }
+        }
+        paddings
+    }
+}
+
+fn padded_key(text: &str, padding: &Padding) -> Option<String> {
+    let mut cells: Vec<Cow<'_, str>> = text.split(KEY_SEPARATOR).map(Cow::Borrowed).collect();
+    for (index, digits) in &padding.0 {
+        let cell = cells.get_mut(*index)?;
+        *cell = Cow::Owned(padded(cell, *digits)?);
+    }
+    Some(cells.join(&KEY_SEPARATOR.to_string()))
+}
+
+/// The maximum number of digits in a bank's reference number.
+const DIGITS_MAX: usize = 24;
+
+/// The widths to which some cells of a key are padded with zeros.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Padding(Vec<(usize, usize)>);
+
+/// Returns the keys that earlier releases derived from a raw text, starting with the text itself.
+pub(crate) fn legacy(raw: &str) -> Vec<String> {
+    let mut texts = vec![raw.to_owned()];
+    if !raw.is_ascii() {
+        let cells = raw.split(KEY_SEPARATOR).map(|cell| {
+            let decoded: String = cell.bytes().map(char::from).collect();
+            decoded.trim().to_owned()
+        });
+        texts.push(cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string()));
+        let by_number: String =
+            raw.chars().map(|character| latin_1(character).unwrap_or(character)).collect();
+        if by_number != raw {
+            texts.push(by_number);
+        }
+    }
+    texts
+}
+
+/// Returns the ISO 8859-1 character with the same code as a Windows-1252 character.
+fn latin_1(character: char) -> Option<char> {
+    const WINDOWS: [char; 32] = [
+        '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}',
+        '\u{90}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
+    ];
+    let index = WINDOWS.iter().position(|windows| *windows == character)?;
+    char::from_u32(0x80 + u32::try_from(index).ok()?)
+}
+
+/// The columns of a row's key and their formats.
+pub(super) struct KeyFormat {
+    /// The columns of the key.
+    pub(super) columns: Vec<usize>,
+    /// The date column and its format.
+    pub(super) date: (usize, String),
+    /// The amount columns.
+    pub(super) amounts: Vec<usize>,
+    /// The amount format of the file.
+    pub(super) input_format: AmountFormat,
+    /// The amount format of the mapping, which is independent of the file's.
+    pub(super) output_format: AmountFormat,
+}
+
+impl KeyFormat {
+    /// Builds the key of a row. `day` is its date in days since 1970-01-01.
+    pub(super) fn key(&self, row: TableRow<'_>, day: u32) -> Key {
+        let row_date = Date::constant(1970, 1, 1).checked_add(i64::from(day).days()).unwrap_or(Date::MAX);
+        let cells: Vec<KeyCell<'_>> =
+            self.columns.iter().map(|column| self.cell(*column, row.cell(*column), row_date)).collect();
+        let normalized: Vec<&str> = cells.iter().map(|cell| &*cell.normalized).collect();
+        let others = [join_variant(&cells, KeyCell::legacy), join_variant(&cells, KeyCell::with_other_zeros)];
+        let others: Vec<Box<str>> = others.into_iter().flatten().collect();
+        Key {
+            text: normalized.join(&KEY_SEPARATOR.to_string()).into(),
+            raw: join_variant(&cells, KeyCell::differing),
+            alternatives: others.join(&TEXT_SEPARATOR.to_string()).into(),
+        }
+    }
+
+    fn cell<'r>(&self, column: usize, raw: &'r str, row_date: Date) -> KeyCell<'r> {
+        if self.amounts.contains(&column) {
+            let amount = self.input_format.read(raw);
+            let normalized = amount
+                .map_or_else(|_| tidy(raw), |minor| Cow::Owned(self.output_format.write_grouped(minor)));
+            return KeyCell { raw, normalized, legacy: None, zeros: None };
+        }
+        if column == self.date.0 {
+            let (normalized, legacy) = self.day(raw);
+            return KeyCell { raw, normalized, legacy, zeros: None };
+        }
+        let normalized = normalize_cell(raw, &self.date.1, row_date);
+        let legacy = plain_number(raw).map_or_else(|| tidy(raw), |(digits, _)| digits);
+        let legacy = (legacy != normalized).then(|| legacy.into_owned());
+        KeyCell { raw, zeros: other_decimals(&normalized), normalized, legacy }
+    }
+
+    /// Returns the row's normalised date and time, and their form in release 0.2.0 if that differs.
+    fn day<'r>(&self, cell: &'r str) -> (Cow<'r, str>, Option<String>) {
+        if let Some(day) = canonical_date(cell, &self.date.1) {
+            return (Cow::Owned(day), None);
+        }
+        let with_time = || {
+            let (date, time) = cell.split_once([' ', 'T'])?;
+            Some(canonical_date(date, &self.date.1)? + " " + &normalize_time(time)?)
+        };
+        let legacy = tidy(cell);
+        match with_time().filter(|normalized| **normalized != *legacy) {
+            Some(normalized) => (Cow::Owned(normalized), Some(legacy.into_owned())),
+            None => (legacy, None),
+        }
+    }
+}
+
+/// A cell of a key.
+struct KeyCell<'r> {
+    /// The raw text in the file.
+    raw: &'r str,
+    /// The normalised form.
+    normalized: Cow<'r, str>,
+    /// The normalised form of release 0.2.0, if it differs.
+    legacy: Option<String>,
+    /// The variant with different trailing decimal zeros.
+    zeros: Option<String>,
+}
+
+impl KeyCell<'_> {
+    fn differing(&self) -> Option<&str> {
+        (self.raw != self.normalized).then_some(self.raw)
+    }
+
+    fn legacy(&self) -> Option<&str> {
+        self.legacy.as_deref()
+    }
+
+    fn with_other_zeros(&self) -> Option<&str> {
+        self.zeros.as_deref()
+    }
+}
+
+/// Builds the key from an alternative form of its cells, if any cell has one.
+fn join_variant<'r>(
+    cells: &[KeyCell<'r>],
+    form: for<'c> fn(&'c KeyCell<'r>) -> Option<&'c str>,
+) -> Option<Box<str>> {
+    cells.iter().find_map(form)?;
+    let texts: Vec<&str> = cells.iter().map(|cell| form(cell).unwrap_or(&cell.normalized)).collect();
+    Some(texts.join(&KEY_SEPARATOR.to_string()).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_tabular::{Table, TableConfig};
+
+    fn keys(file: &str) -> Vec<Key> {
+        let comma = AmountFormat { decimal: Some(','), thousands: Some('.'), ..AmountFormat::of(2) };
+        let is_comma = file.contains(",5");
+        let form = KeyFormat {
+            columns: vec![0, 1, 2, 3],
+            date: (0, "%d.%m.%Y".to_owned()),
+            amounts: vec![2],
+            input_format: if is_comma {
+                comma
+            } else {
+                AmountFormat { decimal: Some('.'), ..AmountFormat::of(2) }
+            },
+            output_format: comma,
+        };
+        let mut table = Table::open(file.as_bytes(), &TableConfig::default()).unwrap();
+        let mut keys = Vec::new();
+        while let Some(row) = table.next_row().unwrap() {
+            keys.push(form.key(row, 20_148));
+        }
+        keys
+    }
+
+    #[test]
+    fn key_is_independent_of_how_the_file_was_saved() {
+        let clean = keys("Datum;Text;Betrag;Nr\n01.03.2025;Bäcker;-1.234,50;100001\n");
+        assert_eq!(&*clean[0].text, "01.03.2025\u{1f}Bäcker\u{1f}-1.234,50\u{1f}100001");
+        assert_eq!(clean[0].raw, None);
+        for resaved in [
+            "Datum;Text;Betrag;Nr\n1.3.2025;Ba\u{308}cker;-1234,5;100001,0\n",
+            "Datum\tText\tBetrag\tNr\n01.03.2025 00:00:00\tB\u{e4}cker\t-1,234.50\t100,001\n",
+        ] {
+            assert_eq!(keys(resaved)[0].text, clean[0].text, "{resaved}");
+        }
+        let timed = keys("Datum;Text;Betrag;Nr\n01.03.2025 10:15;Bäcker;-1,50;1\n");
+        assert!(timed[0].text.starts_with("01.03.2025 10:15"), "the time distinguishes rows");
+    }
+
+    #[test]
+    fn leading_zeros_are_added_and_stripped() {
+        let clean = Key::from("DE\u{1f}0017\u{1f}5");
+        assert_eq!(clean.resaved_variants(), ["DE\u{1f}17\u{1f}5"]);
+        let saved = Key::from("DE\u{1f}17\u{1f}5");
+        let paddings = saved.paddings(false);
+        let pads_to = |padding: &Padding, text: &str| saved.padded(padding) == [text];
+        assert!(paddings.iter().any(|padding| pads_to(padding, &clean.text)));
+        assert!(saved.padded(&Padding(vec![(1, 2)])).is_empty(), "the number already has that many digits");
+        let both = saved.paddings(true);
+        assert!(both.iter().any(|padding| pads_to(padding, "DE\u{1f}0017\u{1f}05")));
+        assert!(Key::from("rent\u{1f}5.00").paddings(true).is_empty());
+    }
+
+    #[test]
+    fn legacy_keys_are_generated() {
+        let key = Key::from("Bäcker\u{1f}5 €");
+        assert_eq!(
+            key.legacy_keys(),
+            ["B\u{c3}\u{a4}cker\u{1f}5 \u{e2}\u{82}\u{ac}", "Bäcker\u{1f}5 \u{80}"]
+        );
+        assert!(Key::from("rent\u{1f}5.00").legacy_keys().is_empty());
+        let saved = Key { text: "5,00".into(), raw: Some("5".into()), alternatives: "".into() };
+        assert_eq!(saved.legacy_keys(), ["5"]);
+        let spelt = &keys("Datum;Text;Betrag;Nr\n01.03.2025;OCT1;-1,50;12.50\n")[0];
+        assert_eq!(&*spelt.text, "01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.50");
+        let legacy = spelt.legacy_keys();
+        assert!(legacy.contains(&"01.03.2025\u{1f}OCT1\u{1f}-1,50\u{1f}12.50".to_owned()), "{legacy:?}");
+        assert!(spelt.resaved_variants().contains(&"01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.5".to_owned()));
+    }
+
+    #[test]
+    fn seconds_are_added_and_stripped() {
+        let (clean, saved) = (Key::from("2026-03-02 14:05:33\u{1f}x"), Key::from("2026-03-02 14:05\u{1f}x"));
+        assert_eq!(clean.seconds_variants(), [&*saved.text]);
+        assert!(saved.seconds_variants().iter().any(|text| **text == *clean.text));
+        assert!(clean.has_seconds() && !saved.has_seconds());
+        assert!(Key::from("5.00\u{1f}DE 14").seconds_variants().is_empty());
+        let bank = Key::from("2026-03-02 14:05:33\u{1f}0017\u{1f}12.50");
+        assert_eq!(&*bank.as_resaved(false), "2026-03-02 14:05\u{1f}17\u{1f}12.5");
+        assert_eq!(&*bank.as_resaved(true), "2026-03-02 14:05:33\u{1f}17\u{1f}12.5");
+    }
+}

@@ -1,0 +1,127 @@
+//! Detects from the printed balances whether the file is being misread.
+//!
+//! A single inconsistent balance is a missing row or a bank error, and is only reported. If most balances are
+//! inconsistent, or they become consistent when an amount's sign is inverted, the mapping is wrong and
+//! nothing may be posted.
+
+use crate::balance_check::CheckedRow;
+use crate::running_balance::Agreement;
+
+/// Up to one row in this many may have an inverted sign and only be reported, as a bank error in a long file.
+const INVERTED_RATIO: u64 = 20;
+
+/// The evidence from the balances so far.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct Evidence {
+    /// The number of rows that follow another balance of their account, and how many of those are
+    /// inconsistent.
+    checked: u64,
+    broken: u64,
+    debits: Direction,
+    credits: Direction,
+}
+
+/// Counts for the rows that move money in one direction.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+struct Direction {
+    /// Rows whose balance is consistent.
+    consistent: u64,
+    /// Rows whose balance would be consistent with the opposite sign, and the line of the first one.
+    inverted: u64,
+    line: u64,
+}
+
+impl Evidence {
+    /// Adds a row to the evidence. `rounding` is the source's rounding tolerance.
+    pub(crate) fn observe(&mut self, checked_row: &CheckedRow, rounding: i128) {
+        let row = &checked_row.row;
+        let (Some(agreement), Some(balance)) = (checked_row.agreement, row.balance) else { return };
+        let is_broken = agreement == Agreement::Breaks;
+        self.checked += u64::from(checked_row.has_previous_balance);
+        self.broken += u64::from(checked_row.has_previous_balance && is_broken);
+        if row.amount == 0 {
+            return;
+        }
+        let direction = if row.amount < 0 { &mut self.debits } else { &mut self.credits };
+        let inverted = checked_row.expected - 2 * row.amount;
+        if !is_broken {
+            direction.consistent += 1;
+        } else if (inverted - balance).unsigned_abs() <= rounding.unsigned_abs() {
+            direction.inverted += 1;
+            if direction.inverted == 1 {
+                direction.line = row.line;
+            }
+        }
+    }
+
+    /// Returns the reason why nothing may be posted and a hint, or `None` if at most isolated balances are
+    /// inconsistent.
+    pub(crate) fn objection(&self) -> Option<(String, &'static str)> {
+        for (direction, parsed_as, actual) in
+            [(self.credits, "deposits", "withdrawals"), (self.debits, "withdrawals", "deposits")]
+        {
+            if direction.inverted * INVERTED_RATIO > direction.inverted + direction.consistent {
+                let Direction { inverted, line, .. } = direction;
+                return Some((
+                    format!(
+                        "by the printed balances, {inverted} {parsed_as} are {actual} (the first on \
+                         line {line}): the mapping inverts their sign"
+                    ),
+                    "correct amount.sign, amount.credit_column and amount.debit_column, or amount.minus in the mapping",
+                ));
+            }
+        }
+        let Self { checked, broken, .. } = self;
+        (*broken > 1 && broken * 2 > *checked).then(|| {
+            (
+                format!("{broken} of {checked} printed balances do not follow from the rows"),
+                "check the mapping's [amount] and [balance]; if only the order within a day is lost, \
+                 set order = \"by running balance\"",
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::balance_check::BalanceChecker;
+    use crate::mapping::{OpeningRule, RowOrder};
+    use crate::row::Row;
+
+    fn objection(rows: &[(i128, i128)]) -> Option<String> {
+        let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::Zero);
+        let mut evidence = Evidence::default();
+        let rows = rows.iter().copied().zip(1..).map(|((amount, balance), number)| Row {
+            number,
+            line: number,
+            key: "".into(),
+            is_fee: false,
+            account: 0,
+            day: 1,
+            amount,
+            balance: Some(balance),
+            contra: 0,
+            code: 1,
+            user_data: (0, 0, 0),
+        });
+        checker.check_day(rows.collect()).iter().for_each(|checked_row| evidence.observe(checked_row, 0));
+        evidence.objection().map(|(message, _)| message)
+    }
+
+    #[test]
+    fn inverted_sign_is_distinguished_from_a_single_break() {
+        assert!(objection(&[(900, 900), (400, 500), (100, 600), (100, 700), (50, 750)]).is_some());
+        let mut long: Vec<(i128, i128)> = (1..=40).map(|number| (1, number)).collect();
+        long.push((5, 35));
+        assert_eq!(objection(&long), None, "one row in forty is only reported, like any other break");
+        let misread = objection(&[(900, 900), (400, 500), (35, 465)]).unwrap();
+        assert!(
+            misread.starts_with("by the printed balances, 2 deposits are withdrawals (the first on line 2)")
+        );
+        assert_eq!(objection(&[(900, 900), (-400, 500), (-35, 400), (-5, 395)]), None);
+        assert_eq!(objection(&[(100, 700), (-5, 695)]), None, "the file starts after the account was opened");
+        let shuffled = objection(&[(1, 10), (2, 30), (3, 60), (4, 100)]).unwrap();
+        assert_eq!(shuffled, "3 of 3 printed balances do not follow from the rows");
+    }
+}

@@ -1,0 +1,614 @@
+//! Posts validated rows to the ledger in batches. Accounts are opened on the date of their first row, and
+//! rows become transfers timestamped on their own date. If the rows are accounts, each is opened on its date.
+//!
+//! **Invariants.** The timestamp of a row posted on its own date depends only on the file and its mapping,
+//! never on the clock or on an earlier import's progress. A repeated, resumed or replayed import therefore
+//! produces a byte-identical ledger. A row dated before the ledger's latest entry is booked after that entry
+//! ([`super::timestamps`]). An existing row is recognised by its id and date; the same key with a different
+//! date is a different row, and is reported. A row that the ledger rejected earlier is retried under a new id
+//! derived from the consumed one.
+//!
+//! **Limits.** 10^9 new accounts and 8.6 * 10^13 rows per day.
+
+mod leading_zeros;
+
+use crate::accounts::ImportedAccounts;
+use crate::error::ImportError;
+use crate::key::Padding;
+use crate::mapping::{ImportedKind, Mapping};
+use crate::row::Row;
+use crate::row_ids::{AlternativeIds, RowId};
+use crate::target::ImportTarget;
+use crate::timestamps::{DayField, TimestampGenerator, after};
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
+    LedgerCode, Timestamp, Transfer, TransferFlags, TransferId,
+};
+use std::collections::{HashMap, HashSet};
+
+/// Maximum number of rejected or duplicate rows listed in the output. All of them are counted.
+const LISTED_MAX: usize = 1_000;
+
+/// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
+const CLAIMED_MAX: usize = 1 << 20;
+
+/// Maximum number of retries of a rejected row, across all imports.
+const ATTEMPTS_MAX: u16 = 100;
+
+/// The outcome counts of the rows.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct PostingCounts {
+    /// Rows posted by this import.
+    pub created: u64,
+    /// Rows that were already in the ledger.
+    pub present: u64,
+    /// Posted rows that were booked after their own date, because the ledger had later entries.
+    pub late: u64,
+    /// Rows omitted because another row has the same key.
+    pub duplicates: u64,
+    /// Rows rejected by the ledger.
+    pub rejected: u64,
+    /// Accounts opened by this import, including the bank's own.
+    pub accounts_opened: u64,
+    /// The first rejected and duplicate rows.
+    pub not_posted: Vec<UnpostedRow>,
+}
+
+/// A row that was not posted, and the reason.
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
+pub struct UnpostedRow {
+    /// The 1-based row number.
+    pub row: u64,
+    /// The line on which the row starts.
+    pub line: u64,
+    /// The cells of the row's key.
+    pub key: Box<str>,
+    /// The status returned by the ledger.
+    pub status: &'static str,
+}
+
+/// A row that is being posted.
+struct PendingRow {
+    row: u64,
+    line: u64,
+    day: u32,
+    key: Box<str>,
+    /// Other ids that the row may have in the ledger.
+    alternatives: Option<Box<AlternativeIds>>,
+    /// The number of times that the ledger has rejected it before.
+    rejections: u16,
+}
+
+/// A transfer and the row that it comes from.
+type PendingTransfer = (Transfer, PendingRow);
+
+/// Collects rows into batches and posts them.
+pub(crate) struct BatchPoster<'a> {
+    ledger: &'a ImportTarget,
+    mapping: &'a Mapping,
+    customer_flags: AccountFlags,
+    batch: usize,
+    skip: u64,
+    seen: u64,
+    timestamps: TimestampGenerator,
+    day_field: DayField,
+    opened: HashSet<u128>,
+    account_names: HashMap<u128, String>,
+    accounts: Vec<Account>,
+    transfers: Vec<PendingTransfer>,
+    openings: Vec<(Account, PendingRow)>,
+    /// Rows to retry under their next id, because the previous one is consumed.
+    retries: Vec<PendingTransfer>,
+    /// The zero paddings found so far in rows that are in the ledger.
+    paddings: Vec<Padding>,
+    /// Transfer ids claimed by rows of this import, as their own or as an alternative id. No other row may
+    /// match them.
+    claimed: HashSet<TransferId>,
+    probes: usize,
+    counts: PostingCounts,
+}
+
+impl<'a> BatchPoster<'a> {
+    /// Creates a poster. The first `skip` rows are known to be in the ledger already.
+    pub(crate) fn new(
+        ledger: &'a ImportTarget,
+        mapping: &'a Mapping,
+        batch: usize,
+        skip: u64,
+    ) -> Result<Self, ImportError> {
+        let batch = batch.clamp(1, EVENTS_MAX);
+        Ok(Self {
+            ledger,
+            mapping,
+            customer_flags: account_flags(&mapping.account.flags)?,
+            batch,
+            skip,
+            seen: 0,
+            timestamps: TimestampGenerator::new(ledger.booked_until()?),
+            day_field: DayField::free_in(&mapping.user_data),
+            opened: HashSet::new(),
+            account_names: HashMap::new(),
+            accounts: Vec::new(),
+            transfers: Vec::with_capacity(batch),
+            openings: Vec::new(),
+            retries: Vec::new(),
+            paddings: Vec::new(),
+            claimed: HashSet::new(),
+            probes: leading_zeros::PROBES_MAX,
+            counts: PostingCounts { present: skip, ..PostingCounts::default() },
+        })
+    }
+
+    /// Returns whether the ledger has history that rows may already be part of.
+    pub(crate) fn has_history(&self) -> bool {
+        self.timestamps.until.only_now || self.timestamps.until.transfers > Timestamp::ZERO
+    }
+
+    /// Returns the outcome counts so far.
+    pub(crate) fn posted(&self) -> &PostingCounts {
+        &self.counts
+    }
+
+    /// Adds the next row. Returns `true` if that completed a batch and the batch has been posted.
+    pub(crate) fn push(
+        &mut self,
+        row: &Row,
+        id: RowId,
+        accounts: &ImportedAccounts,
+    ) -> Result<bool, ImportError> {
+        self.timestamps.set_day(row.day);
+        match self.mapping.records {
+            ImportedKind::Transfers if id.is_duplicate => {
+                self.counts.count(RowOutcome::Duplicate, PendingRow::of(row), "exists");
+            }
+            ImportedKind::Transfers => self.push_transfer(row, id, accounts),
+            ImportedKind::Accounts => self.push_account(row, accounts)?,
+        }
+        let is_full = self.transfers.len() + self.openings.len() >= self.batch;
+        if is_full {
+            self.flush()?;
+        }
+        Ok(is_full)
+    }
+
+    /// Adds an account row. The bank's own accounts of its ledger are opened first, so that they are the
+    /// oldest.
+    fn push_account(&mut self, row: &Row, accounts: &ImportedAccounts) -> Result<(), ImportError> {
+        let imported = accounts.get(row.account);
+        let mapping = self.mapping;
+        for rule in &mapping.contra {
+            let id = contra_id(imported.ledger, rule.number);
+            if !self.opened.contains(&id) {
+                self.flush()?;
+                self.open(id, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
+                self.flush()?;
+            }
+        }
+        if !self.opened.insert(imported.id) {
+            self.counts.count(RowOutcome::Duplicate, PendingRow::of(row), "exists");
+            return Ok(());
+        }
+        let timestamp = self.timestamps.next_account();
+        self.seen += 1;
+        if self.seen > self.skip {
+            let account = Account {
+                user_data_128: row.user_data.0,
+                user_data_64: row.user_data.1,
+                user_data_32: row.user_data.2,
+                ..imported_account(imported.id, imported.ledger, row.code, self.customer_flags, timestamp)
+            };
+            self.openings.push((account, PendingRow::of(row)));
+        }
+        Ok(())
+    }
+
+    fn push_transfer(&mut self, row: &Row, row_id: RowId, accounts: &ImportedAccounts) {
+        let imported = accounts.get(row.account);
+        let rule = &self.mapping.contra[row.contra as usize];
+        let contra = contra_id(imported.ledger, rule.number);
+        self.open(contra, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
+        self.open(
+            imported.id,
+            imported.ledger,
+            self.mapping.account.code,
+            self.customer_flags,
+            &imported.name,
+        );
+        let (debit, credit) = if row.amount < 0 { (imported.id, contra) } else { (contra, imported.id) };
+        let timestamp = self.timestamps.next_transfer();
+        self.seen += 1;
+        if self.seen <= self.skip {
+            return;
+        }
+        let transfer = Transfer {
+            id: TransferId::new(row_id.id),
+            debit_account_id: AccountId::new(debit),
+            credit_account_id: AccountId::new(credit),
+            amount: Amount::new(row.amount.unsigned_abs()),
+            user_data_128: row.user_data.0,
+            user_data_64: row.user_data.1,
+            user_data_32: row.user_data.2,
+            ledger: LedgerCode::new(imported.ledger),
+            code: Code::new(row.code),
+            flags: TransferFlags::IMPORTED,
+            timestamp,
+            ..Transfer::default()
+        };
+        self.transfers
+            .push((transfer, PendingRow { alternatives: row_id.alternatives, ..PendingRow::of(row) }));
+    }
+
+    /// Posts the collected rows, opening accounts before the transfers that need them.
+    pub(crate) fn flush(&mut self) -> Result<(), ImportError> {
+        self.flush_openings()?;
+        for batch in std::mem::take(&mut self.accounts).chunks(self.batch) {
+            let statuses = self.open_all(batch.to_vec())?;
+            for (account, (status, _)) in batch.iter().zip(statuses) {
+                if status == CreateAccountStatus::Created {
+                    self.counts.accounts_opened += 1;
+                } else if !exists_in_same_ledger(status) {
+                    return Err(self.account_rejected(account, status));
+                }
+            }
+        }
+        let mut requested = std::mem::take(&mut self.transfers);
+        while !requested.is_empty() {
+            let new = self.skip_present(requested)?;
+            let new = self.skip_padded(new)?;
+            let overtaken = self.post(new)?;
+            self.post_now(overtaken)?;
+            requested = std::mem::take(&mut self.retries);
+        }
+        Ok(())
+    }
+
+    /// Counts a row as rejected or, if its id was consumed by an earlier rejection, retries it under the next
+    /// id, since the cause may be gone.
+    fn reject(&mut self, (transfer, pending): PendingTransfer, status: CreateTransferStatus) {
+        if status != CreateTransferStatus::IdAlreadyFailed || pending.rejections >= ATTEMPTS_MAX {
+            self.counts.count(RowOutcome::Rejected, pending, status.name());
+            return;
+        }
+        let id = TransferId::new(RowId::retry_id(transfer.id.get()));
+        let pending = PendingRow { alternatives: None, rejections: pending.rejections + 1, ..pending };
+        self.retries.push((Transfer { id, ..transfer }, pending));
+    }
+
+    /// Opens the accounts that are themselves rows.
+    fn flush_openings(&mut self) -> Result<(), ImportError> {
+        let (accounts, pending): (Vec<Account>, Vec<PendingRow>) = self.openings.drain(..).unzip();
+        let statuses = self.open_all(accounts)?;
+        for (pending, (status, is_late)) in pending.into_iter().zip(statuses) {
+            let row_outcome = match status == CreateAccountStatus::Created {
+                true => RowOutcome::Created,
+                false if status == CreateAccountStatus::Exists => RowOutcome::Present,
+                false => RowOutcome::Rejected,
+            };
+            self.counts.accounts_opened += u64::from(row_outcome == RowOutcome::Created);
+            self.counts.late += u64::from(row_outcome == RowOutcome::Created && is_late);
+            self.counts.count(row_outcome, pending, status.name());
+        }
+        Ok(())
+    }
+
+    /// Opens accounts, each on its own date or as soon after as the ledger allows. Returns each status and
+    /// whether the account was late.
+    fn open_all(
+        &mut self,
+        mut accounts: Vec<Account>,
+    ) -> Result<Vec<(CreateAccountStatus, bool)>, ImportError> {
+        let is_late = self.timestamp_accounts(&mut accounts)?;
+        let outcomes = self.ledger.create_accounts(&accounts)?;
+        let mut statuses = Vec::with_capacity(accounts.len());
+        for ((account, outcome), is_late) in accounts.iter().zip(outcomes).zip(is_late) {
+            let (mut status, mut timestamp) = (outcome.status, account.timestamp);
+            let is_overtaken = status == CreateAccountStatus::ImportedEventTimestampMustNotRegress;
+            if is_overtaken {
+                // Another client opened accounts in the meantime, or a transfer has this timestamp, so open
+                // the account at the current time.
+                let flags = account.flags.without(AccountFlags::IMPORTED);
+                let at_current_time = Account { flags, timestamp: Timestamp::ZERO, ..*account };
+                for outcome in self.ledger.create_accounts(&[at_current_time])? {
+                    (status, timestamp) = (outcome.status, outcome.timestamp);
+                }
+            }
+            if status == CreateAccountStatus::Created {
+                let until = &mut self.timestamps.until;
+                until.accounts = until.accounts.max(timestamp);
+                if is_late || is_overtaken {
+                    // The account's rows must be booked after it.
+                    until.transfers = until.transfers.max(timestamp);
+                }
+            }
+            statuses.push((status, is_late || is_overtaken));
+        }
+        Ok(statuses)
+    }
+
+    /// Moves the timestamps of new accounts past the ledger's latest one where necessary. Returns which
+    /// accounts were late.
+    fn timestamp_accounts(&self, accounts: &mut [Account]) -> Result<Vec<bool>, ImportError> {
+        let mut last = self.timestamps.until.accounts;
+        let overtaken = accounts.iter().filter(|account| account.timestamp <= last);
+        let ids: Vec<AccountId> = overtaken.map(|account| account.id).collect();
+        let lookup_transfers = if ids.is_empty() { Vec::new() } else { self.ledger.accounts(ids.clone())? };
+        let lookup_transfers: HashSet<AccountId> =
+            lookup_transfers.into_iter().flatten().map(|account| account.id).collect();
+        let timestamp = |account: &mut Account| {
+            let is_late = account.timestamp <= last && !lookup_transfers.contains(&account.id);
+            if !lookup_transfers.contains(&account.id) {
+                account.timestamp = account.timestamp.max(after(last));
+                last = account.timestamp;
+            }
+            is_late
+        };
+        Ok(accounts.iter_mut().map(timestamp).collect())
+    }
+
+    /// Counts the rows that are already in the ledger and returns the others.
+    fn skip_present(&mut self, requested: Vec<PendingTransfer>) -> Result<Vec<PendingTransfer>, ImportError> {
+        let until = self.timestamps.until;
+        let may_exist = |transfer: &Transfer| until.only_now || transfer.timestamp <= until.transfers;
+        if self.claimed.len() >= CLAIMED_MAX {
+            self.claimed.clear();
+        }
+        self.claimed.extend(requested.iter().map(|(transfer, _)| transfer.id));
+        let own_match = requested.iter().map(|(transfer, _)| transfer).filter(|transfer| may_exist(transfer));
+        let own_match: Vec<TransferId> = own_match.map(|transfer| transfer.id).collect();
+        if own_match.is_empty() {
+            return Ok(requested);
+        }
+        let found = self.lookup_transfers(&own_match)?;
+        let alternatives = |(transfer, pending): &PendingTransfer| -> Vec<TransferId> {
+            let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
+            let alternative_ids = pending.alternatives.iter().filter(|_| is_unmatched);
+            alternative_ids.flat_map(|alternative_ids| alternative_ids.ids()).map(TransferId::new).collect()
+        };
+        let alternatives: Vec<Vec<TransferId>> = requested.iter().map(alternatives).collect();
+        let found_by_alternative = self.lookup_transfers(&alternatives.concat())?;
+        let mut new = Vec::with_capacity(requested.len());
+        for ((transfer, pending), alternatives) in requested.into_iter().zip(alternatives) {
+            let other = || {
+                let ids = alternatives.iter().filter(|id| !self.claimed.contains(id));
+                ids.filter_map(|id| {
+                    Some((*id, Transfer { id: transfer.id, ..*found_by_alternative.get(id)? }))
+                })
+                .find(|(_, lookup_transfers)| self.is_same(lookup_transfers, &transfer))
+            };
+            let own_match =
+                found.get(&transfer.id).map(|lookup_transfers| (lookup_transfers.id, *lookup_transfers));
+            let lookup_transfers = own_match.or_else(other).map(|(id, lookup_transfers)| {
+                self.claimed.insert(id);
+                lookup_transfers
+            });
+            match lookup_transfers {
+                Some(lookup_transfers) if self.is_same(&lookup_transfers, &transfer) => {
+                    let row_outcome =
+                        RowOutcome::exists(self.day_field.belongs_to_day(&lookup_transfers, pending.day));
+                    self.counts.count(row_outcome, pending, "exists");
+                }
+                // If a transfer exists but differs, the ledger rejects the row and names the difference.
+                Some(_) | None => new.push((transfer, pending)),
+            }
+        }
+        Ok(new)
+    }
+
+    /// Looks up transfers in the ledger by id.
+    fn lookup_transfers(&self, ids: &[TransferId]) -> Result<HashMap<TransferId, Transfer>, ImportError> {
+        let mut lookup_transfers = HashMap::new();
+        for ids in ids.chunks(EVENTS_MAX) {
+            let transfers = self.ledger.transfers(ids.to_vec())?.into_iter().flatten();
+            lookup_transfers.extend(transfers.map(|transfer| (transfer.id, transfer)));
+        }
+        Ok(lookup_transfers)
+    }
+
+    /// Returns whether two transfers are equal, ignoring the booking time and how the date is stored.
+    fn is_same(&self, lookup_transfers: &Transfer, requested: &Transfer) -> bool {
+        let plain = |transfer: &Transfer| Transfer {
+            flags: transfer.flags.without(TransferFlags::IMPORTED),
+            timestamp: Timestamp::ZERO,
+            ..self.day_field.with_day(*transfer, 0)
+        };
+        plain(lookup_transfers) == plain(requested)
+    }
+
+    /// Posts rows on their own dates, or directly after the ledger's latest entry. Returns the rows that the
+    /// ledger has overtaken in the meantime.
+    fn post(&mut self, requested: Vec<PendingTransfer>) -> Result<Vec<PendingTransfer>, ImportError> {
+        if self.timestamps.until.only_now || requested.is_empty() {
+            return Ok(requested);
+        }
+        let mut last = self.timestamps.until.transfers;
+        let with_valid_timestamp = |(transfer, pending): &PendingTransfer| {
+            let is_late = transfer.timestamp <= last;
+            last = transfer.timestamp.max(after(last));
+            let transfer = Transfer { timestamp: last, ..*transfer };
+            if is_late { self.day_field.with_day(transfer, pending.day) } else { transfer }
+        };
+        let transfers: Vec<Transfer> = requested.iter().map(with_valid_timestamp).collect();
+        let outcomes = self.ledger.create_transfers(&transfers)?;
+        let mut overtaken = Vec::new();
+        for (((original, pending), transfer), outcome) in requested.into_iter().zip(transfers).zip(outcomes) {
+            if needs_current_timestamp(outcome.status) {
+                overtaken.push((original, pending));
+                continue;
+            }
+            let booked = Transfer { timestamp: outcome.timestamp, ..original };
+            let row_outcome = match outcome.status == CreateTransferStatus::Created {
+                true => RowOutcome::Created,
+                false if outcome.status != CreateTransferStatus::Exists => RowOutcome::Rejected,
+                false => RowOutcome::exists(self.day_field.belongs_to_day(&booked, pending.day)),
+            };
+            if row_outcome == RowOutcome::Rejected {
+                self.reject((original, pending), outcome.status);
+                continue;
+            }
+            if row_outcome == RowOutcome::Created {
+                self.timestamps.until.transfers = transfer.timestamp;
+                self.counts.late += u64::from(transfer.timestamp != original.timestamp);
+            }
+            self.counts.count(row_outcome, pending, outcome.status.name());
+        }
+        Ok(overtaken)
+    }
+
+    /// Posts rows with timestamps assigned by the ledger, like ordinary transfers.
+    fn post_now(&mut self, requested: Vec<PendingTransfer>) -> Result<(), ImportError> {
+        if requested.is_empty() {
+            return Ok(());
+        }
+        let at_current_time = |(transfer, pending): &PendingTransfer| Transfer {
+            flags: transfer.flags.without(TransferFlags::IMPORTED),
+            timestamp: Timestamp::ZERO,
+            ..self.day_field.with_day(*transfer, pending.day)
+        };
+        let transfers: Vec<Transfer> = requested.iter().map(at_current_time).collect();
+        let outcomes = self.ledger.create_transfers(&transfers)?;
+        for (row, outcome) in requested.into_iter().zip(outcomes) {
+            let until = &mut self.timestamps.until;
+            until.transfers = until.transfers.max(outcome.timestamp);
+            if outcome.status != CreateTransferStatus::Created {
+                self.reject(row, outcome.status);
+                continue;
+            }
+            self.counts.late += 1;
+            self.counts.count(RowOutcome::Created, row.1, outcome.status.name());
+        }
+        Ok(())
+    }
+
+    /// Queues an account for opening if this import has not seen it before.
+    fn open(&mut self, id: u128, ledger: u32, code: u16, flags: AccountFlags, name: &str) {
+        if !self.opened.insert(id) {
+            return;
+        }
+        let timestamp = self.timestamps.next_account();
+        if self.seen >= self.skip {
+            self.account_names.insert(id, name.to_owned());
+            self.accounts.push(imported_account(id, ledger, code, flags, timestamp));
+        }
+    }
+
+    fn account_rejected(&self, account: &Account, status: CreateAccountStatus) -> ImportError {
+        let name = self.account_names.get(&account.id.get()).map_or("", String::as_str);
+        let failure =
+            ImportError::rejected(format!("account '{name}' (id {}) was rejected: {status}", account.id));
+        failure.help(
+            "the account already exists with different fields; change the mapping's account rule to \
+                 match it",
+        )
+    }
+}
+
+impl PendingRow {
+    fn of(row: &Row) -> Self {
+        Self {
+            row: row.number,
+            line: row.line,
+            day: row.day,
+            key: row.display_key(),
+            alternatives: None,
+            rejections: 0,
+        }
+    }
+}
+
+/// The outcome of a row.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum RowOutcome {
+    Created,
+    Present,
+    Duplicate,
+    Rejected,
+}
+
+impl RowOutcome {
+    /// Classifies an existing transfer: it is either this row, or a row of another date with the same key.
+    fn exists(is_of_its_day: bool) -> Self {
+        if is_of_its_day { Self::Present } else { Self::Duplicate }
+    }
+}
+
+impl PostingCounts {
+    fn count(&mut self, row_outcome: RowOutcome, pending: PendingRow, status: &'static str) {
+        match row_outcome {
+            RowOutcome::Created => self.created += 1,
+            RowOutcome::Present => self.present += 1,
+            RowOutcome::Duplicate => self.duplicates += 1,
+            RowOutcome::Rejected => self.rejected += 1,
+        }
+        if matches!(row_outcome, RowOutcome::Duplicate | RowOutcome::Rejected)
+            && self.not_posted.len() < LISTED_MAX
+        {
+            self.not_posted.push(UnpostedRow {
+                row: pending.row,
+                line: pending.line,
+                key: pending.key,
+                status,
+            });
+        }
+    }
+}
+
+fn imported_account(id: u128, ledger: u32, code: u16, flags: AccountFlags, timestamp: Timestamp) -> Account {
+    Account {
+        id: AccountId::new(id),
+        ledger: LedgerCode::new(ledger),
+        code: Code::new(code),
+        flags: flags.with(AccountFlags::IMPORTED),
+        timestamp,
+        ..Account::default()
+    }
+}
+
+/// Returns whether a required account already exists in the right ledger. Another mapping may have opened it
+/// with different flags, code or user data.
+pub(super) fn exists_in_same_ledger(status: CreateAccountStatus) -> bool {
+    matches!(
+        status,
+        CreateAccountStatus::Exists
+            | CreateAccountStatus::ExistsWithDifferentFlags
+            | CreateAccountStatus::ExistsWithDifferentUserData128
+            | CreateAccountStatus::ExistsWithDifferentUserData64
+            | CreateAccountStatus::ExistsWithDifferentUserData32
+            | CreateAccountStatus::ExistsWithDifferentCode
+    )
+}
+
+/// Returns whether a row was rejected only because the ledger has later entries, or because it crosses
+/// shards, which imported transfers cannot.
+fn needs_current_timestamp(status: CreateTransferStatus) -> bool {
+    matches!(
+        status,
+        CreateTransferStatus::ImportedEventTimestampMustNotRegress
+            | CreateTransferStatus::ImportedEventTimestampMustPostdateDebitAccount
+            | CreateTransferStatus::ImportedEventTimestampMustPostdateCreditAccount
+            | CreateTransferStatus::ImportedEventCrossesShards
+    )
+}
+
+/// Returns the id of one of the bank's own accounts: all ones in the upper half, then the ledger and the
+/// account's number.
+pub(crate) fn contra_id(ledger: u32, number: u32) -> u128 {
+    u128::from(u64::MAX) << 64 | u128::from(ledger) << 32 | u128::from(number)
+}
+
+fn account_flags(names: &[String]) -> Result<AccountFlags, ImportError> {
+    let mut flags = AccountFlags::NONE;
+    for name in names {
+        let allowed = AccountFlags::NAMES.iter().filter(|(_, flag)| !is_set_by_the_import(*flag));
+        let Some((_, flag)) = allowed.clone().find(|(flag_name, _)| flag_name == name) else {
+            let flag_name: Vec<&str> = allowed.map(|(flag_name, _)| *flag_name).collect();
+            return Err(ImportError::usage(format!("account.flags: '{name}' is not an allowed flag"))
+                .help(format!("allowed flags are {}", flag_name.join(", "))));
+        };
+        flags = flags.with(*flag);
+    }
+    Ok(flags)
+}
+
+fn is_set_by_the_import(flag: AccountFlags) -> bool {
+    flag == AccountFlags::LINKED || flag == AccountFlags::IMPORTED || flag == AccountFlags::CLOSED
+}

@@ -1,0 +1,191 @@
+//! The results of an import. Every row whose printed balance differs is written to a report file with both
+//! amounts, and the totals are returned.
+
+use crate::accounts::ImportedAccounts;
+use crate::balance_check::{CheckCounts, CheckedRow};
+use crate::date::date_text;
+use crate::error::ImportError;
+use crate::mapping::ImportedKind;
+use crate::posting::PostingCounts;
+use crate::running_balance::Agreement;
+use fen_tabular::{AmountFormat, as_text_cell};
+use serde::Serialize;
+use std::fs::File;
+use std::io::BufWriter;
+use std::path::{Path, PathBuf};
+
+/// Maximum number of breaks listed in the output and the JSON. The report file has all of them.
+const BREAKS_NAMED_MAX: usize = 1_000;
+
+/// A row whose printed balance differs.
+#[derive(Serialize, Clone, PartialEq, Eq, Debug)]
+pub struct Difference {
+    /// The 1-based row number, excluding the header.
+    pub row: u64,
+    /// The line on which the row starts.
+    pub line: u64,
+    /// The cells of the row's key.
+    pub key: Box<str>,
+    /// The account's name as written in the file.
+    pub account: Box<str>,
+    /// The row's date.
+    pub date: String,
+    /// The amount. Positive values credit the account.
+    pub amount: String,
+    /// The previous printed balance plus the amount.
+    pub expected: String,
+    /// The balance that the source printed.
+    pub printed: String,
+    /// The printed balance minus the expected one.
+    pub differs_by: String,
+    /// `rounding` or `break`.
+    pub kind: &'static str,
+    /// The sum of the account's rows up to this one, as held in the ledger.
+    pub ledger_balance: String,
+}
+
+/// Writes differences as they are found.
+pub(crate) struct Report {
+    form: AmountFormat,
+    file: Option<(PathBuf, csv::Writer<BufWriter<File>>)>,
+    breaks: Vec<Difference>,
+}
+
+impl Report {
+    /// Starts a report. Without a path no file is written, but breaks are still collected.
+    pub(crate) fn new(path: Option<PathBuf>, form: AmountFormat) -> Result<Self, ImportError> {
+        let file = match path {
+            None => None,
+            Some(path) => {
+                let file = File::create(&path).map_err(|error| {
+                    ImportError::unreachable(format!("{}: cannot write the report: {error}", path.display()))
+                        .help("specify another file with --report")
+                })?;
+                Some((path, csv::Writer::from_writer(BufWriter::new(file))))
+            }
+        };
+        Ok(Self { form, file, breaks: Vec::new() })
+    }
+
+    /// Records a row if its balance differs.
+    pub(crate) fn record_row(
+        &mut self,
+        checked: &CheckedRow,
+        accounts: &ImportedAccounts,
+    ) -> Result<(), ImportError> {
+        let kind = match checked.agreement {
+            Some(Agreement::Rounded) => "rounding",
+            Some(Agreement::Breaks) => "break",
+            Some(Agreement::Agrees) | None => return Ok(()),
+        };
+        let row = &checked.row;
+        let printed = row.balance.unwrap_or_default();
+        let difference = Difference {
+            row: row.number,
+            line: row.line,
+            key: row.display_key(),
+            account: accounts.get(row.account).name.clone(),
+            date: date_text(row.day),
+            amount: self.form.write(row.amount),
+            expected: self.form.write(checked.expected),
+            printed: self.form.write(printed),
+            differs_by: self.form.write(printed - checked.expected),
+            kind,
+            ledger_balance: self.form.write(checked.sum),
+        };
+        if let Some((path, writer)) = &mut self.file {
+            let text = |text: &str| as_text_cell(text).into();
+            let cells = Difference {
+                key: text(&difference.key),
+                account: text(&difference.account),
+                ..difference.clone()
+            };
+            writer.serialize(&cells).map_err(|error| write_error(path, &error))?;
+        }
+        if kind == "break" && self.breaks.len() < BREAKS_NAMED_MAX {
+            self.breaks.push(difference);
+        }
+        Ok(())
+    }
+
+    /// Closes the file. Returns the collected breaks and the path of the full report.
+    pub(crate) fn close(self) -> Result<(Vec<Difference>, Option<PathBuf>), ImportError> {
+        let Some((path, mut writer)) = self.file else { return Ok((self.breaks, None)) };
+        writer.flush().map_err(|error| write_error(&path, &error.into()))?;
+        Ok((self.breaks, Some(path)))
+    }
+}
+
+fn write_error(path: &Path, error: &csv::Error) -> ImportError {
+    ImportError::unreachable(format!("{}: cannot write the report: {error}", path.display()))
+}
+
+/// Debits and credits of one ledger, over the accounts of the import.
+#[derive(Serialize, Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LedgerTotals {
+    /// The ledger's number.
+    pub ledger: u32,
+    /// The number of this import's accounts in the ledger, including the bank's own.
+    pub accounts: u64,
+    /// The total debits of those accounts, as held in the ledger.
+    #[serde(serialize_with = "as_text")]
+    pub debits: u128,
+    /// Their total credits.
+    #[serde(serialize_with = "as_text")]
+    pub credits: u128,
+}
+
+impl LedgerTotals {
+    /// Creates empty totals for a ledger.
+    pub(crate) fn of(ledger: u32) -> Self {
+        Self { ledger, accounts: 0, debits: 0, credits: 0 }
+    }
+
+    /// Adds an account. Sums of 128-bit balances may wrap by design: equal sums stay equal.
+    pub(crate) fn add(&mut self, debits: u128, credits: u128) {
+        self.accounts += 1;
+        self.debits = self.debits.wrapping_add(debits);
+        self.credits = self.credits.wrapping_add(credits);
+    }
+}
+
+fn as_text<S: serde::Serializer>(value: &u128, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(value)
+}
+
+/// A line that is not a data row: a title, a total or a note.
+#[derive(Serialize, Clone, PartialEq, Eq, Debug)]
+pub struct SkippedLine {
+    /// The line number in its file.
+    pub line: u64,
+    /// The line's text.
+    pub text: String,
+}
+
+/// The result of an import.
+pub struct ImportOutcome {
+    /// The kind of record that the rows represent.
+    pub records: ImportedKind,
+    /// The results of checking the printed balances.
+    pub balance_counts: CheckCounts,
+    /// The outcome counts of the rows.
+    pub posted: PostingCounts,
+    /// Lines that are not data rows.
+    pub skipped_lines: Vec<SkippedLine>,
+    /// The number of rows matched by the mapping's `[[skip]]` rules.
+    pub skipped: u64,
+    /// The number of rows that appear in several files and were imported once.
+    pub overlapping: u64,
+    /// The number of customer accounts in the file.
+    pub accounts: u64,
+    /// The number of those whose ledger balance equals the sum of their rows.
+    pub accounts_agree: u64,
+    /// The totals of each ledger.
+    pub totals: Vec<LedgerTotals>,
+    /// Rows that break the running balance.
+    pub breaks: Vec<Difference>,
+    /// The report file that lists every differing row.
+    pub report: Option<PathBuf>,
+    /// The digest of the entire ledger. Not available from a cluster.
+    pub digest: Option<String>,
+}

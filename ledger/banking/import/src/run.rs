@@ -1,0 +1,224 @@
+//! The two phases of an import with a mapping: checking the files, then posting their rows.
+
+use crate::balance_check::{BalanceChecker, CheckedRow};
+use crate::balance_rule::{BalanceRule, plain_form};
+use crate::check::{Checked, check};
+use crate::checkpoint::CheckpointFile;
+use crate::days::Days;
+use crate::error::ImportError;
+use crate::mapping::{AccountNaming, ImportedKind, Mapping};
+use crate::posting::{BatchPoster, contra_id};
+use crate::progress::{ImportProgress, ProgressEvent};
+use crate::report::{ImportOutcome, LedgerTotals, Report};
+use crate::row_ids::{IdAssigner, RowId};
+use crate::source::derived_account;
+use crate::target::ImportTarget;
+use fen_book::{AccountId, EVENTS_MAX};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// Settings for [`CheckedImport::post`].
+#[derive(Clone, Copy, Debug)]
+pub struct PostingOptions<'a> {
+    /// The data directory of an embedded ledger. Progress marks and reports are stored in it.
+    pub data_directory: Option<&'a Path>,
+    /// The report file, if it is not to be stored in the data directory.
+    pub report: Option<&'a Path>,
+    /// Rows per batch, from 1 to [`EVENTS_MAX`].
+    pub batch_size: usize,
+}
+
+/// Files that have been validated against a mapping and are ready to be posted.
+pub struct CheckedImport {
+    mapping: Mapping,
+    rule: BalanceRule,
+    checked: Checked,
+}
+
+impl CheckedImport {
+    /// Validates the files against the mapping `text`, which was read from `map`. Rows may be spooled in
+    /// `spool_directory` for sorting.
+    pub fn check(
+        files: &[PathBuf],
+        map: &Path,
+        text: &str,
+        spool_directory: Option<&Path>,
+        progress: &ImportProgress,
+    ) -> Result<Self, ImportError> {
+        let mapping = Mapping::read(map, text)?;
+        let rule = BalanceRule::from_mapping(&mapping)?;
+        let checked = check(files, &mapping, text, spool_directory, progress)?;
+        rule.check(&mapping, &checked)?;
+        Ok(Self { mapping, rule, checked })
+    }
+
+    /// Returns the number of rows.
+    pub fn rows(&self) -> u64 {
+        self.checked.rows
+    }
+
+    /// Returns warnings for the user to review.
+    pub fn warnings(&self) -> Vec<String> {
+        let ambiguous_name =
+            self.checked.accounts.ambiguous_name_warning().filter(|_| self.mapping.account.id.is_none());
+        ambiguous_name.into_iter().chain(self.checked.warnings.iter().cloned()).collect()
+    }
+
+    /// Posts the rows that the ledger does not have yet, and reads the accounts back.
+    pub fn post(
+        self,
+        ledger: &ImportTarget,
+        options: PostingOptions<'_>,
+        progress: &ImportProgress,
+    ) -> Result<ImportOutcome, ImportError> {
+        let Self { mapping, rule, mut checked } = self;
+        checked.accounts.resolve_former_ids(ledger)?;
+        if mapping.account.id != Some(AccountNaming::Number) {
+            let namespace = mapping.namespace();
+            checked.accounts.resolve_leading_zeros(ledger, &|name| derived_account(namespace, name))?;
+        }
+        let imports = imports_directory(options.data_directory)?;
+        let report_path = options
+            .report
+            .map(Path::to_owned)
+            .or_else(|| imports.as_ref().map(|dir| dir.join(checked.fingerprint.clone() + ".csv")));
+        let mark = CheckpointFile::new(imports.as_deref(), &checked.fingerprint);
+        let skip = mark.rows_present(mapping.records, ledger);
+        let posting = BatchPoster::new(ledger, &mapping, options.batch_size, skip)?;
+        let has_history = posting.has_history();
+        let mut import = Import {
+            posting,
+            balance_checker: rule.checker(&mapping),
+            report: Report::new(report_path, plain_form(&mapping))?,
+            names: IdAssigner::new(mapping.namespace(), mapping.distinguishes_equal_rows(), has_history),
+            mark,
+        };
+        let overlapping = import.post(&mapping, &checked, progress)?;
+
+        let (accounts_agree, totals) = import.read_back(ledger, &mapping, &checked)?;
+        let (breaks, report_path) = import.report.close()?;
+        let posted = import.posting.posted().clone();
+        Ok(ImportOutcome {
+            records: mapping.records,
+            balance_counts: import.balance_checker.counts(),
+            posted,
+            skipped_lines: checked.ignored_lines.clone(),
+            skipped: checked.skipped,
+            overlapping,
+            accounts: checked.accounts.len() as u64,
+            accounts_agree,
+            totals,
+            breaks,
+            report: report_path,
+            digest: ledger.digest()?,
+        })
+    }
+}
+
+/// Returns the directory for progress marks and reports, which is inside the data directory of the ledger
+/// that they describe.
+fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, ImportError> {
+    let Some(data) = data else { return Ok(None) };
+    let imports = data.join("imports");
+    fs::create_dir_all(&imports).map_err(|error| {
+        ImportError::unreachable(format!("{}: cannot be created: {error}", imports.display()))
+    })?;
+    Ok(Some(imports))
+}
+
+/// A running import.
+struct Import<'a> {
+    posting: BatchPoster<'a>,
+    balance_checker: BalanceChecker,
+    report: Report,
+    names: IdAssigner,
+    mark: CheckpointFile,
+}
+
+impl Import<'_> {
+    /// Orders, checks and posts the rows day by day. Returns the number of rows that occur in several files.
+    fn post(
+        &mut self,
+        mapping: &Mapping,
+        checked: &Checked,
+        progress: &ImportProgress,
+    ) -> Result<u64, ImportError> {
+        progress(ProgressEvent::Posting { rows: checked.rows });
+        let mut days = Days::new(&checked.spool, checked.convention)?;
+        let mut last = None;
+        loop {
+            let day = days.next_day()?;
+            if day.is_empty() {
+                break;
+            }
+            let day = self.balance_checker.check_day(day);
+            let names = self.names.assign_day(&day);
+            for (checked_row, name) in day.iter().zip(names) {
+                self.report.record_row(checked_row, &checked.accounts)?;
+                let id = id_in_ledger(checked_row, &name, mapping, checked);
+                if self.posting.push(&checked_row.row, name, &checked.accounts)? {
+                    self.save_progress(id);
+                }
+                last = Some(id);
+                progress(ProgressEvent::Advanced(1));
+            }
+        }
+        self.posting.flush()?;
+        if let Some(last) = last {
+            self.save_progress(last);
+        }
+        progress(ProgressEvent::Finished);
+        Ok(days.overlapping())
+    }
+
+    /// Records the import's progress, unless a row was rejected, in which case every later import must
+    /// encounter that row again.
+    fn save_progress(&self, last: u128) {
+        let posted = self.posting.posted();
+        if posted.rejected + posted.duplicates == 0 {
+            self.mark.write(posted.created + posted.present, last);
+        } else {
+            self.mark.remove();
+        }
+    }
+
+    /// Reads back every imported account. Returns how many have a balance equal to the sum of their rows, and
+    /// the totals.
+    fn read_back(
+        &self,
+        ledger: &ImportTarget,
+        mapping: &Mapping,
+        checked: &Checked,
+    ) -> Result<(u64, Vec<LedgerTotals>), ImportError> {
+        let mut expected: BTreeMap<u128, Option<i128>> = BTreeMap::new();
+        for (account, index) in checked.accounts.iter().zip(0_u32..) {
+            let bank = mapping.contra.iter().map(|rule| (contra_id(account.ledger, rule.number), None));
+            expected.extend(bank);
+            expected.insert(account.id, Some(self.balance_checker.sum(index)));
+        }
+        let ids: Vec<AccountId> = expected.keys().copied().map(AccountId::new).collect();
+        let mut matching = 0;
+        let mut totals: BTreeMap<u32, LedgerTotals> = BTreeMap::new();
+        for ids in ids.chunks(EVENTS_MAX) {
+            for account in ledger.accounts(ids.to_vec())?.into_iter().flatten() {
+                let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
+                if let Some(Some(sum)) = expected.get(&account.id.get()) {
+                    let same_size = credits.abs_diff(debits) == sum.unsigned_abs();
+                    matching += u64::from(same_size && (credits >= debits) == (*sum >= 0));
+                }
+                let number = account.ledger.get();
+                totals.entry(number).or_insert_with(|| LedgerTotals::of(number)).add(debits, credits);
+            }
+        }
+        Ok((matching, totals.into_values().collect()))
+    }
+}
+
+/// Returns a row's id in the ledger.
+fn id_in_ledger(checked_row: &CheckedRow, name: &RowId, mapping: &Mapping, checked: &Checked) -> u128 {
+    match mapping.records {
+        ImportedKind::Transfers => name.id,
+        ImportedKind::Accounts => checked.accounts.get(checked_row.row.account).id,
+    }
+}

@@ -1,0 +1,545 @@
+//! Reads the rows of a bank's CSV file one at a time, according to its mapping.
+//!
+//! This module does not access a ledger. A row is read, validated against the mapping and parsed, or rejected
+//! with its line, column and cell content.
+
+use crate::accounts::ImportedAccounts;
+use crate::column_names::{currency_column, is_pending};
+use crate::columns::{AmountColumns, ColumnIndexes, Value, Values};
+use crate::date::{date_text, read_date};
+use crate::error::ImportError;
+use crate::key::{KeyFormat, legacy};
+use crate::mapping::{AccountNaming, ImportedKind, Mapping};
+use crate::row::{ImportRow, KEY_SEPARATOR, Side};
+use crate::summary_rows::{SummaryKind, summary_kind};
+use fen_payments::values::lenient_iban;
+use fen_tabular::{
+    AmountFormat, HeaderRow, IntegerFormat, SeparatorDetector, Separators, Table, TableConfig, TableError,
+    TableRow, folded, is_scientific_notation, is_total_label, plain_number, strip_leading_zeros, tidy,
+};
+use fen_terms::Currency;
+use std::borrow::Cow;
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+use std::time::{SystemTime, UNIX_EPOCH};
+use uuid::Uuid;
+
+/// A row dated more than this many days in the future is assumed to have a mistyped year.
+const DAYS_AHEAD_MAX: u64 = 366;
+
+/// A row that cannot be parsed with the mapping.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct BadRow {
+    /// The one-based line on which the row starts in the file.
+    pub(crate) line: u64,
+    /// The column and the error in it.
+    pub(crate) message: String,
+    /// The row's text, if it may be a title, total or note, meaning that nothing in it indicates a dated
+    /// transaction.
+    pub(crate) non_transaction_text: Option<String>,
+}
+
+/// A successfully parsed row.
+pub(crate) struct ParsedRow {
+    pub(crate) entry: ImportRow,
+    /// The row's summary kind and full text, if it may be a summary line instead of a payment.
+    pub(crate) summary: Option<(SummaryKind, String)>,
+}
+
+/// A reader of one file's rows.
+pub(crate) struct Source<'m> {
+    table: Table<Box<dyn Read>>,
+    parser: RowParser<'m>,
+    rows: u64,
+    skipped: u64,
+    /// Descriptions of the first row in another currency, and of the first row that the bank has not booked
+    /// yet.
+    foreign_currency_row: Option<String>,
+    pending: Option<String>,
+}
+
+/// Parses cells into values.
+struct RowParser<'m> {
+    mapping: &'m Mapping,
+    form: AmountFormat,
+    key: KeyFormat,
+    namespace: Uuid,
+    column_indices: ColumnIndexes,
+    columns: Vec<String>,
+    credit: Values,
+    debit: Values,
+    ledgers: Vec<(Values, u32)>,
+    /// The latest date that a row may have.
+    last_day: u32,
+    /// The index of a currency column that the mapping does not use, and the currency that the mapping
+    /// specifies.
+    currency: Option<(usize, Currency)>,
+}
+
+impl<'m> Source<'m> {
+    /// Opens a file and locates the mapping's columns. `wrap_reader` observes the bytes as they are read, and
+    /// `rows` is the number of rows read from earlier files.
+    pub(crate) fn open(
+        path: &Path,
+        mapping: &'m Mapping,
+        signs: Option<Separators>,
+        rows: u64,
+        wrap_reader: impl FnOnce(File) -> Box<dyn Read>,
+    ) -> Result<Self, ImportError> {
+        let file = File::open(path).map_err(|error| {
+            ImportError::unreachable(format!("{}: cannot be opened: {error}", path.display()))
+                .help("check the path and the file's permissions")
+        })?;
+        let table = Table::open(wrap_reader(file), &table_form(mapping)).map_err(|error| {
+            ImportError::rejected(format!("{}: {}", path.display(), error_message(&error)))
+        })?;
+        if mapping.file.header && table.header().is_empty() {
+            return Err(ImportError::rejected(format!("{}: the file is empty", path.display()))
+                .help("save the file again, or download it from the bank again"));
+        }
+        let column_indices = ColumnIndexes::find(mapping, &table).map_err(|message| {
+            ImportError::usage(format!("{}: {message}", path.display()))
+                .help(format!("the file's columns are {}", table.header().join(", ")))
+        })?;
+        let none = Vec::new();
+        let sign = mapping.amount.as_ref().and_then(|amount| amount.sign.as_ref());
+        let ledgers = mapping.ledger.values.iter();
+        let specified = mapping.ledger.number.and_then(Currency::from_number);
+        let today = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() / 86_400);
+        let parser = RowParser {
+            mapping,
+            form: amount_form(mapping, signs),
+            key: key_form(mapping, signs, &column_indices),
+            namespace: mapping.namespace(),
+            column_indices,
+            columns: table.header().to_vec(),
+            credit: Values::new(sign.map_or(&none, |sign| &sign.credit)),
+            debit: Values::new(sign.map_or(&none, |sign| &sign.debit)),
+            ledgers: ledgers
+                .map(|(name, number)| (Values::new(std::slice::from_ref(name)), *number))
+                .collect(),
+            last_day: u32::try_from(today + DAYS_AHEAD_MAX).unwrap_or(u32::MAX),
+            currency: currency_column(table.header()).zip(specified),
+        };
+        Ok(Self { table, parser, rows, skipped: 0, foreign_currency_row: None, pending: None })
+    }
+
+    /// Returns the next row or its error, or `None` at the end of the file.
+    pub(crate) fn next(&mut self, accounts: &mut ImportedAccounts) -> Option<Result<ParsedRow, BadRow>> {
+        loop {
+            let row = match self.table.next_row() {
+                Ok(None) => return None,
+                Ok(Some(row)) => row,
+                Err(error) => {
+                    self.rows += 1;
+                    return Some(Err(BadRow {
+                        line: error.line(),
+                        message: error_message(&error),
+                        non_transaction_text: None,
+                    }));
+                }
+            };
+            if self.parser.column_indices.skip.first_match(row).is_some() {
+                self.skipped += 1;
+                continue;
+            }
+            self.rows += 1;
+            let parsed = self.parser.parse_row(row, self.rows, accounts);
+            let cells = || row.cells().filter(|cell| !cell.is_empty()).collect::<Vec<_>>().join(" ");
+            let kind = row.cells().find_map(summary_kind);
+            if parsed.is_ok() && kind.is_none() {
+                let describe = |cell: &str| format!("line {}: '{cell}'", row.line());
+                self.foreign_currency_row = self
+                    .foreign_currency_row
+                    .take()
+                    .or_else(|| self.parser.foreign_currency(row).map(describe));
+                self.pending =
+                    self.pending.take().or_else(|| row.cells().find(|cell| is_pending(cell)).map(describe));
+            }
+            return Some(match parsed {
+                Ok(entry) => Ok(ParsedRow { entry, summary: kind.map(|kind| (kind, cells())) }),
+                Err(message) => {
+                    let non_transaction_text =
+                        (kind.is_some() || self.parser.is_non_transaction(row)).then(cells);
+                    Err(BadRow { line: row.line(), message, non_transaction_text })
+                }
+            });
+        }
+    }
+
+    /// Returns the warnings that the user should review before the rows are posted.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        let specified = self.parser.currency.map_or("", |(_, currency)| currency.code());
+        let foreign_currency_row = self.foreign_currency_row.as_ref().map(|row| {
+            format!(
+                "{row} is not in {specified}, the currency that the mapping assumes for all amounts: set \
+                 ledger.column and .values, or exclude such rows with [[skip]]"
+            )
+        });
+        let pending = self.pending.as_ref().map(|row| {
+            format!(
+                "{row}: the bank has not booked this row yet, and may export it again with a different \
+                 date or text: exclude such rows with [[skip]]"
+            )
+        });
+        foreign_currency_row.into_iter().chain(pending)
+    }
+
+    /// Returns the number of rows that the mapping's `[[skip]]` rules excluded.
+    pub(crate) fn skipped(&self) -> u64 {
+        self.skipped
+    }
+
+    /// Passes every amount in the file to `seen`.
+    pub(crate) fn scan_separators(mut self, seen: &mut SeparatorDetector) {
+        let column_indices = &self.parser.column_indices;
+        let columns = column_indices.amount.iter().flat_map(AmountColumns::columns);
+        let columns: Vec<usize> = columns.chain(column_indices.balance).chain(column_indices.fee).collect();
+        loop {
+            match self.table.next_row() {
+                Ok(Some(row)) => {
+                    for column in &columns {
+                        seen.observe(row.cell(*column));
+                    }
+                }
+                // This error is reported in the main pass.
+                Err(TableError::Columns { .. }) => {}
+                Ok(None) | Err(_) => return,
+            }
+        }
+    }
+}
+
+impl RowParser<'_> {
+    fn parse_row(
+        &self,
+        row: TableRow<'_>,
+        number: u64,
+        accounts: &mut ImportedAccounts,
+    ) -> Result<ImportRow, String> {
+        let day = read_date(row.cell(self.column_indices.date), &self.mapping.date.format)
+            .map_err(|message| self.column_error(self.column_indices.date, &message))?;
+        if day > self.last_day {
+            let message = format!("{} is in the future: check the year", date_text(day));
+            return Err(self.column_error(self.column_indices.date, &message));
+        }
+        let ledger = self.ledger(row)?;
+        let name = self.account_name(row);
+        if name.is_empty() {
+            return Err(self.account_error("no account is specified"));
+        }
+        let contra = match self.mapping.records {
+            ImportedKind::Transfers => {
+                self.column_indices.contra.first_match(row).ok_or("no contra rule matches this row")?
+            }
+            ImportedKind::Accounts => 0,
+        };
+        let form = AmountFormat { currency: Currency::from_number(ledger).map(Currency::code), ..self.form };
+        let (amount, side) = self.amount(row, &form)?;
+        self.check_key(row)?;
+        let parse_row = ImportRow {
+            number,
+            line: row.line(),
+            section: row.section(),
+            day,
+            account: 0,
+            amount,
+            side,
+            fee: self.parse_optional_amount(row, self.column_indices.fee, &form)?.unwrap_or_default(),
+            balance: self.parse_optional_amount(row, self.column_indices.balance, &form)?,
+            contra: u32::try_from(contra).map_err(|_| "too many contra rules")?,
+            code: self.code(row)?,
+            user_data: (
+                self.parse_user_data(row, 0)?,
+                self.parse_user_data(row, 1)?,
+                self.parse_user_data(row, 2)?,
+            ),
+            key: self.key.key(row, day),
+        };
+        // Do this last, so that a title above the rows does not create an account.
+        let account = accounts.find_or_add(&tidy(name), ledger, || self.account_ids(name))?;
+        Ok(ImportRow { account, ..parse_row })
+    }
+
+    /// Rejects a row if a spreadsheet has truncated a value in one of its key columns.
+    fn check_key(&self, row: TableRow<'_>) -> Result<(), String> {
+        let is_text_column =
+            |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
+        match self
+            .key
+            .columns
+            .iter()
+            .filter(is_text_column)
+            .find(|column| is_scientific_notation(row.cell(**column)))
+        {
+            Some(column) => {
+                Err(self.column_error(*column, &format!("'{}' {TRUNCATED_MESSAGE}", row.cell(*column))))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns a row's currency if it differs from the mapping's single currency.
+    fn foreign_currency<'r>(&self, row: TableRow<'r>) -> Option<&'r str> {
+        let (column, specified) = self.currency?;
+        let cell = row.cell(column);
+        let is_other = cell != specified.code()
+            && Currency::from_code(&cell.to_uppercase()).is_some_and(|currency| currency != specified);
+        is_other.then_some(cell)
+    }
+
+    /// Prefixes a message with a column's name or number.
+    fn column_error(&self, index: usize, message: &str) -> String {
+        match self.columns.get(index) {
+            Some(name) => format!("column \"{name}\": {message}"),
+            None => format!("column {}: {message}", index + 1),
+        }
+    }
+
+    fn account_error(&self, message: &str) -> String {
+        self.column_indices
+            .account
+            .map_or_else(|| format!("account.name: {message}"), |index| self.column_error(index, message))
+    }
+
+    fn account_name<'r>(&'r self, row: TableRow<'r>) -> &'r str {
+        match self.column_indices.account {
+            Some(column) => row.cell(column),
+            None => self.mapping.account.name.as_deref().unwrap_or_default().trim(),
+        }
+    }
+
+    /// Returns whether the row may be a title, total or note. That is the case if its date cell contains no
+    /// digit and, when that cell is empty or a null marker, the account or amount is also missing or the row
+    /// is labelled as a total.
+    fn is_non_transaction(&self, row: TableRow<'_>) -> bool {
+        let date = row.cell(self.column_indices.date);
+        let has_amount = match &self.column_indices.amount {
+            Some(amount_columns) => {
+                amount_columns.columns().into_iter().any(|column| !row.cell(column).is_empty())
+            }
+            None => true,
+        };
+        let is_complete = has_amount && !self.account_name(row).is_empty();
+        let is_total = || row.cells().find(|cell| !cell.is_empty()).is_some_and(is_total_label);
+        !(date.chars().any(char::is_numeric) || is_null_marker(date) && is_complete && !is_total())
+    }
+
+    fn ledger(&self, row: TableRow<'_>) -> Result<u32, String> {
+        let Some(index) = self.column_indices.ledger else {
+            return Ok(self.mapping.ledger.number.unwrap_or_default());
+        };
+        let cell = row.cell(index);
+        let value = Value::of(cell, self.ledgers.iter().map(|(values, _)| values));
+        let found = self.ledgers.iter().find(|(values, _)| values.contains(&value));
+        found
+            .map(|(_, number)| *number)
+            .ok_or_else(|| self.column_error(index, &format!("'{cell}' is not among ledger.values")))
+    }
+
+    /// Returns an account's id, and the ids under which earlier releases may have opened it.
+    fn account_ids(&self, name: &str) -> Result<(u128, Vec<u128>), String> {
+        let invalid = |message: &str| Err(self.account_error(&format!("'{name}' {message}")));
+        if is_scientific_notation(name) {
+            return invalid(TRUNCATED_MESSAGE);
+        }
+        match (self.mapping.account.id, plain_number(name)) {
+            // In a numeric account, thousands separators and a zero after the decimal point are formatting
+            // artefacts.
+            (Some(AccountNaming::Number), numeric) => {
+                match numeric.map_or(Cow::Borrowed(name), |(digits, _)| digits).parse::<u64>() {
+                    Ok(number) if number > 0 => Ok((u128::from(number), Vec::new())),
+                    Ok(_) | Err(_) => invalid(
+                        "is not a number from 1 to 2^64 - 1; set account.id = \"derived\" for such names",
+                    ),
+                }
+            }
+            (None, Some((digits, IntegerFormat::WithDecimals | IntegerFormat::Grouped(',')))) => {
+                invalid(&format!(
+                    "is {digits} reformatted by a spreadsheet or another program; format the column as \
+                 text there, or set account.id = \"derived\" if this is the account's name"
+                ))
+            }
+            (None | Some(AccountNaming::Derived), _) => {
+                let derived = |name: &str| derived_account(self.namespace, name);
+                // An IBAN maps to the same account in payment files and everywhere else.
+                let iban = lenient_iban(name);
+                let current_id = iban.unwrap_or_else(|| derived(&tidy(name)));
+                let spellings = legacy(name).into_iter().chain([tidy(name).into_owned()]);
+                let spellings = spellings.chain(strip_leading_zeros(name).map(str::to_owned));
+                let spellings = spellings.chain(iban.into_iter().flat_map(|_| iban_spellings(name)));
+                let mut legacy_ids: Vec<u128> = spellings.map(|name| derived(&name)).collect();
+                legacy_ids.retain(|legacy_ids| *legacy_ids != current_id);
+                legacy_ids.dedup();
+                Ok((current_id, legacy_ids))
+            }
+        }
+    }
+
+    fn code(&self, row: TableRow<'_>) -> Result<u16, String> {
+        match (self.column_indices.code.first_match(row), self.mapping.records) {
+            (Some(rule), ImportedKind::Transfers | ImportedKind::Accounts) => {
+                Ok(self.mapping.code[rule].number)
+            }
+            (None, ImportedKind::Accounts) => Ok(self.mapping.account.code),
+            (None, ImportedKind::Transfers) => Err("no code rule matches this row".into()),
+        }
+    }
+
+    fn parse_amount(&self, row: TableRow<'_>, index: usize, form: &AmountFormat) -> Result<i128, String> {
+        let parsed = form.read(row.cell(index));
+        parsed.map_err(|error| self.column_error(index, &format!("{error}; {}", error.help())))
+    }
+
+    fn parse_optional_amount(
+        &self,
+        row: TableRow<'_>,
+        index: Option<usize>,
+        form: &AmountFormat,
+    ) -> Result<Option<i128>, String> {
+        let index = index.filter(|index| !row.cell(*index).is_empty());
+        index.map(|index| self.parse_amount(row, index, form)).transpose()
+    }
+
+    fn amount(&self, row: TableRow<'_>, form: &AmountFormat) -> Result<(i128, Side), String> {
+        match &self.column_indices.amount {
+            None => Ok((0, Side::Signed)),
+            Some(AmountColumns::Signed(column)) => Ok((self.parse_amount(row, *column, form)?, Side::Signed)),
+            Some(AmountColumns::BySign(column, sign)) => {
+                let amount = self.parse_amount(row, *column, form)?;
+                let cell = row.cell(*sign);
+                let value = Value::of(cell, [&self.credit, &self.debit].into_iter());
+                match (self.credit.contains(&value), self.debit.contains(&value)) {
+                    (true, _) => Ok((amount, Side::Credit)),
+                    (false, true) => Ok((amount, Side::Debit)),
+                    (false, false) => Err(self.column_error(
+                        *sign,
+                        &format!("'{cell}' is in neither amount.sign.credit nor amount.sign.debit"),
+                    )),
+                }
+            }
+            Some(AmountColumns::TwoColumns { credit, debit }) => {
+                let amounts = [
+                    self.parse_optional_amount(row, Some(*credit), form)?,
+                    self.parse_optional_amount(row, Some(*debit), form)?,
+                ];
+                // Many banks fill the unused column with zero.
+                match amounts {
+                    [Some(amount), None | Some(0)] => Ok((amount, Side::Credit)),
+                    [None | Some(0), Some(amount)] => Ok((amount, Side::Debit)),
+                    [Some(_), Some(_)] | [None, None] => Err(self.column_error(
+                        *credit,
+                        "exactly one of this column and the debit column must have an amount",
+                    )),
+                }
+            }
+        }
+    }
+
+    /// Parses the integer for one of the three user data fields. An empty cell is 0.
+    fn parse_user_data<T: std::str::FromStr + Default>(
+        &self,
+        row: TableRow<'_>,
+        field: usize,
+    ) -> Result<T, String> {
+        let Some(index) = self.column_indices.user_data[field] else { return Ok(T::default()) };
+        let text = row.cell(index);
+        if text.is_empty() {
+            return Ok(T::default());
+        }
+        text.parse().map_err(|_| {
+            self.column_error(index, &format!("'{text}' is not an integer within the field's range"))
+        })
+    }
+}
+
+/// Returns whether a cell is empty, or a marker that programs and spreadsheets use for a missing or
+/// undisplayable value.
+fn is_null_marker(cell: &str) -> bool {
+    cell.is_empty()
+        || cell.starts_with('#')
+        || ["-", "n/a", "na", "nan", "null", "none", "nil", "inf", "infinity"].contains(&&*folded(cell))
+}
+
+/// The error message for a number that a spreadsheet has truncated.
+const TRUNCATED_MESSAGE: &str = "was shortened by a spreadsheet; format the column as text there, and copy the numbers from the \
+     bank's file again";
+
+/// Returns an IBAN without spaces and in its printed groups of four. Earlier releases derived a different id
+/// from each.
+fn iban_spellings(name: &str) -> [String; 2] {
+    let characters: Vec<char> = name.chars().filter(char::is_ascii_alphanumeric).collect();
+    let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
+    [groups.concat(), groups.join(" ")]
+}
+
+/// Derives the id of an account that the mapping identifies by arbitrary text.
+pub(crate) fn derived_account(namespace: Uuid, name: &str) -> u128 {
+    Uuid::new_v5(&namespace, format!("account{KEY_SEPARATOR}{name}").as_bytes()).as_u128()
+}
+
+fn table_form(mapping: &Mapping) -> TableConfig {
+    let byte = |character: char| u8::try_from(character).ok();
+    TableConfig {
+        encoding: mapping.file.encoding(),
+        delimiter: mapping.file.delimiter.and_then(byte),
+        quote: byte(mapping.file.quote).unwrap_or(b'"'),
+        header: if mapping.file.header { HeaderRow::Named } else { HeaderRow::None },
+        columns: mapping.column_names(),
+        width: mapping.max_column_number(),
+        allow_short_rows: true,
+        ..TableConfig::default()
+    }
+}
+
+fn key_form(mapping: &Mapping, signs: Option<Separators>, column_indices: &ColumnIndexes) -> KeyFormat {
+    let amounts = column_indices.amount.iter().flat_map(AmountColumns::columns);
+    KeyFormat {
+        columns: column_indices.key.clone(),
+        date: (column_indices.date, mapping.date.format.clone()),
+        amounts: amounts.chain(column_indices.balance).chain(column_indices.fee).collect(),
+        input_format: amount_form(mapping, signs),
+        output_format: amount_form(mapping, None),
+    }
+}
+
+/// Returns the number format of the mapping's amounts. `signs` are the separators detected in the file.
+pub(crate) fn amount_form(mapping: &Mapping, signs: Option<Separators>) -> AmountFormat {
+    let Some(amount) = &mapping.amount else { return AmountFormat::of(0) };
+    let decimal = specified_decimal(mapping).or(signs.map(|signs| signs.decimal));
+    let detected = signs.map(|signs| signs.thousands).filter(|_| specified_decimal(mapping).is_none());
+    AmountFormat {
+        decimal,
+        thousands: amount.thousands.or(detected),
+        marks: amount.marks,
+        ..AmountFormat::of(amount.decimals)
+    }
+}
+
+/// Returns the decimal separator that the mapping specifies, or implies by specifying the other one for
+/// thousands.
+pub(crate) fn specified_decimal(mapping: &Mapping) -> Option<char> {
+    let amount = mapping.amount.as_ref()?;
+    amount.decimal.or(match amount.thousands {
+        Some('.') => Some(','),
+        Some(',') => Some('.'),
+        Some(_) | None => None,
+    })
+}
+
+fn error_message(error: &TableError) -> String {
+    match error {
+        TableError::Encoding(encoding) => {
+            format!(
+                "{}; if so, set file.encoding = \"{}\"",
+                error.message(),
+                encoding.likely.name().to_lowercase()
+            )
+        }
+        TableError::Columns { .. }
+        | TableError::Truncated { .. }
+        | TableError::TooLong { .. }
+        | TableError::Unreadable { .. } => error.message(),
+    }
+}

@@ -1,0 +1,301 @@
+//! An external sort that orders an import's rows by day in bounded memory, whatever the order of the files.
+//!
+//! Rows are collected into runs. Each run is sorted and, if there are several, written to a file next to the
+//! ledger; the runs are then merged. The rows can be iterated repeatedly and cannot change in between.
+//!
+//! **Limits.** Memory holds [`RUN_ROWS`] rows plus the rows of one day. A run file takes about 150 bytes per
+//! row.
+
+use crate::error::ImportError;
+use crate::key::Key;
+use crate::row::{ImportRow, Side};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::fs::File;
+use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::path::{Path, PathBuf};
+use tempfile::TempDir;
+
+/// The number of rows per run, about 40 MB.
+const RUN_ROWS: usize = 1 << 17;
+
+/// The size of an entry's fixed fields in a run file, before its key.
+const HEAD_BYTES: usize = 16 * 7 + 12;
+
+/// An external sorter of import rows. See the module documentation.
+pub(crate) struct Spool {
+    run: Vec<ImportRow>,
+    run_rows: usize,
+    parent_dir: PathBuf,
+    directory: Option<TempDir>,
+    files: Vec<PathBuf>,
+}
+
+impl Spool {
+    /// Creates an empty spool that writes any temporary files to the given directory.
+    pub(crate) fn new(parent_dir: Option<&Path>) -> Self {
+        let parent_dir = parent_dir.map_or_else(std::env::temp_dir, Path::to_path_buf);
+        Self { run: Vec::new(), run_rows: RUN_ROWS, parent_dir, directory: None, files: Vec::new() }
+    }
+
+    /// Adds a row.
+    pub(crate) fn push(&mut self, entry: ImportRow) -> Result<(), ImportError> {
+        self.run.push(entry);
+        if self.run.len() < self.run_rows {
+            return Ok(());
+        }
+        self.write_run().map_err(|error| self.failure(&error))
+    }
+
+    /// Finishes the input and sorts the last run.
+    pub(crate) fn finish(&mut self) -> Result<(), ImportError> {
+        self.run.sort_by_key(sort_key);
+        if self.files.is_empty() {
+            return Ok(());
+        }
+        self.write_run().map_err(|error| self.failure(&error))
+    }
+
+    fn failure(&self, error: &io::Error) -> ImportError {
+        ImportError::unreachable(format!(
+            "{}: cannot write temporary files to sort the rows: {error}",
+            self.parent_dir.display()
+        ))
+        .help("free disk space there; nothing was posted")
+    }
+
+    fn write_run(&mut self) -> io::Result<()> {
+        if self.directory.is_none() {
+            self.directory = Some(TempDir::with_prefix_in("sorting-", &self.parent_dir)?);
+        }
+        let Some(directory) = &self.directory else { return Ok(()) };
+        let path = directory.path().join(self.files.len().to_string());
+        let mut file = BufWriter::with_capacity(1 << 18, File::create(&path)?);
+        self.run.sort_by_key(sort_key);
+        for entry in self.run.drain(..) {
+            write(&mut file, &entry)?;
+        }
+        file.flush()?;
+        self.files.push(path);
+        Ok(())
+    }
+
+    /// Iterates over all rows, oldest day first and in file order within a day.
+    pub(crate) fn rows(&self) -> Result<SpooledRows<'_>, ImportError> {
+        let mut rows =
+            SpooledRows { memory: self.run.iter(), runs: Vec::new(), next: BinaryHeap::new(), spool: self };
+        for path in &self.files {
+            let file = File::open(path).map_err(|error| self.failure(&error))?;
+            rows.runs.push(BufReader::with_capacity(1 << 16, file));
+        }
+        for run in 0..rows.runs.len() {
+            rows.refill(run)?;
+        }
+        Ok(rows)
+    }
+}
+
+/// Returns the sort key of a row.
+fn sort_key(entry: &ImportRow) -> (u32, u64) {
+    (entry.day, entry.number)
+}
+
+/// A merging iterator over the rows of a [`Spool`].
+pub(crate) struct SpooledRows<'s> {
+    memory: std::slice::Iter<'s, ImportRow>,
+    runs: Vec<BufReader<File>>,
+    next: BinaryHeap<Reverse<RunHead>>,
+    spool: &'s Spool,
+}
+
+/// The first unconsumed row of a run.
+struct RunHead {
+    entry: ImportRow,
+    run: usize,
+}
+
+impl PartialEq for RunHead {
+    fn eq(&self, other: &Self) -> bool {
+        sort_key(&self.entry) == sort_key(&other.entry)
+    }
+}
+
+impl Eq for RunHead {}
+
+impl PartialOrd for RunHead {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for RunHead {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        sort_key(&self.entry).cmp(&sort_key(&other.entry))
+    }
+}
+
+impl SpooledRows<'_> {
+    /// Returns the next row.
+    pub(crate) fn next(&mut self) -> Result<Option<ImportRow>, ImportError> {
+        if self.runs.is_empty() {
+            return Ok(self.memory.next().cloned());
+        }
+        let Some(Reverse(next)) = self.next.pop() else { return Ok(None) };
+        self.refill(next.run)?;
+        Ok(Some(next.entry))
+    }
+
+    fn refill(&mut self, run: usize) -> Result<(), ImportError> {
+        let entry = read(&mut self.runs[run]).map_err(|error| self.spool.failure(&error))?;
+        self.next.extend(entry.map(|entry| Reverse(RunHead { entry, run })));
+        Ok(())
+    }
+}
+
+fn write(file: &mut impl Write, entry: &ImportRow) -> io::Result<()> {
+    let side = match entry.side {
+        Side::Signed => 0_u8,
+        Side::Credit => 1,
+        Side::Debit => 2,
+    };
+    let size = |text: &str| u32::try_from(text.len()).map_err(io::Error::other);
+    let Key { text, raw: written, alternatives: others } = &entry.key;
+    let written = written.as_deref().unwrap_or_default();
+    let mut head = Vec::with_capacity(HEAD_BYTES);
+    head.extend(entry.number.to_le_bytes());
+    head.extend(entry.line.to_le_bytes());
+    head.extend(entry.section.to_le_bytes());
+    head.extend(entry.day.to_le_bytes());
+    head.extend(entry.account.to_le_bytes());
+    head.extend(entry.contra.to_le_bytes());
+    head.extend(entry.code.to_le_bytes());
+    head.extend([side, u8::from(entry.balance.is_some())]);
+    head.extend(entry.amount.to_le_bytes());
+    head.extend(entry.fee.to_le_bytes());
+    head.extend(entry.balance.unwrap_or_default().to_le_bytes());
+    head.extend(entry.user_data.0.to_le_bytes());
+    head.extend(entry.user_data.1.to_le_bytes());
+    head.extend(entry.user_data.2.to_le_bytes());
+    head.extend(size(text)?.to_le_bytes());
+    head.extend(size(written)?.to_le_bytes());
+    head.extend(size(others)?.to_le_bytes());
+    debug_assert_eq!(head.len(), HEAD_BYTES);
+    file.write_all(&head)?;
+    file.write_all(text.as_bytes())?;
+    file.write_all(written.as_bytes())?;
+    file.write_all(others.as_bytes())
+}
+
+fn read(file: &mut impl Read) -> io::Result<Option<ImportRow>> {
+    let mut head = [0; HEAD_BYTES];
+    if file.read(&mut head[..1])? == 0 {
+        return Ok(None);
+    }
+    file.read_exact(&mut head[1..])?;
+    let mut rest = &head[..];
+    let entry = ImportRow {
+        number: u64::from_le_bytes(take(&mut rest)?),
+        line: u64::from_le_bytes(take(&mut rest)?),
+        section: u32::from_le_bytes(take(&mut rest)?),
+        day: u32::from_le_bytes(take(&mut rest)?),
+        account: u32::from_le_bytes(take(&mut rest)?),
+        contra: u32::from_le_bytes(take(&mut rest)?),
+        code: u16::from_le_bytes(take(&mut rest)?),
+        side: Side::Signed,
+        balance: None,
+        amount: 0,
+        fee: 0,
+        user_data: (0, 0, 0),
+        key: "".into(),
+    };
+    let [side, has_balance] = take(&mut rest)?;
+    let (amount, fee) = (i128::from_le_bytes(take(&mut rest)?), i128::from_le_bytes(take(&mut rest)?));
+    let balance = i128::from_le_bytes(take(&mut rest)?);
+    let user_data = (
+        u128::from_le_bytes(take(&mut rest)?),
+        u64::from_le_bytes(take(&mut rest)?),
+        u32::from_le_bytes(take(&mut rest)?),
+    );
+    let (text, written) = (u32::from_le_bytes(take(&mut rest)?), u32::from_le_bytes(take(&mut rest)?));
+    let others = u32::from_le_bytes(take(&mut rest)?);
+    let text = read_text(file, text)?;
+    let written = if written > 0 { Some(read_text(file, written)?) } else { None };
+    let others = read_text(file, others)?;
+    let side = match side {
+        1 => Side::Credit,
+        2 => Side::Debit,
+        _ => Side::Signed,
+    };
+    let balance = (has_balance == 1).then_some(balance);
+    Ok(Some(ImportRow {
+        side,
+        balance,
+        amount,
+        fee,
+        user_data,
+        key: Key { text, raw: written, alternatives: others },
+        ..entry
+    }))
+}
+
+fn read_text(file: &mut impl Read, length: u32) -> io::Result<Box<str>> {
+    let mut text = String::new();
+    file.take(u64::from(length)).read_to_string(&mut text)?;
+    Ok(text.into())
+}
+
+fn take<const N: usize>(bytes: &mut &[u8]) -> io::Result<[u8; N]> {
+    let (taken, rest) = bytes.split_first_chunk().ok_or(io::ErrorKind::UnexpectedEof)?;
+    *bytes = rest;
+    Ok(*taken)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(number: u64, day: u32) -> ImportRow {
+        ImportRow {
+            number,
+            line: number + 1,
+            section: 4,
+            day,
+            account: 7,
+            amount: -i128::from(number),
+            side: Side::Debit,
+            fee: 3,
+            balance: number.is_multiple_of(2).then_some(-5),
+            contra: 2,
+            code: 9,
+            user_data: (u128::MAX, 5, 6),
+            key: Key {
+                text: format!("Größe {number}").into(),
+                raw: number.is_multiple_of(3).then(|| format!("{number}").into()),
+                alternatives: "x".repeat(usize::try_from(number % 4).unwrap()).into(),
+            },
+        }
+    }
+
+    #[test]
+    fn rows_are_sorted_by_day_for_any_run_size() {
+        let directory = tempfile::tempdir().unwrap();
+        let days = [3, 1, 2, 1, 3, 2, 2, 1, 5, 4, 1];
+        let mut expected: Vec<ImportRow> =
+            days.into_iter().zip(1..).map(|(day, number)| entry(number, day)).collect();
+        for run_rows in [1, 2, 3, 100] {
+            let mut spool = Spool { run_rows, ..Spool::new(Some(directory.path())) };
+            expected.sort_by_key(|entry| entry.number);
+            for entry in &expected {
+                spool.push(entry.clone()).unwrap();
+            }
+            spool.finish().unwrap();
+            expected.sort_by_key(sort_key);
+            for _ in 0..2 {
+                let mut rows = spool.rows().unwrap();
+                let read: Vec<ImportRow> = std::iter::from_fn(|| rows.next().unwrap()).collect();
+                assert_eq!(read, expected);
+            }
+        }
+        assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "temporary files are removed");
+    }
+}

@@ -1,0 +1,57 @@
+//! Reads another bank's CSV statement through a mapping, and returns what an import would post as that bank's
+//! statement entries.
+
+use crate::balance_rule::BalanceRule;
+use crate::check::check;
+use crate::days::Days;
+use crate::error::ImportError;
+use crate::mapping::{Mapping, read_mapping};
+use crate::progress::ImportProgress;
+use crate::row::KEY_SEPARATOR;
+use fen_accounting::bank_statement::{BankEntry, BankStatement};
+use fen_terms::{Currency, Day};
+use std::path::Path;
+
+/// Returns the statements in a file, one for each account that it names.
+pub fn statements(
+    file: &Path,
+    map: &Path,
+    progress: &ImportProgress,
+) -> Result<Vec<BankStatement>, ImportError> {
+    let text = read_mapping(map)?;
+    let mapping = Mapping::read(map, &text)?;
+    let rule = BalanceRule::from_mapping(&mapping)?;
+    let checked = check(&[file.to_owned()], &mapping, &text, None, progress)?;
+    rule.check(&mapping, &checked)?;
+    let empty_statement = |account: &super::accounts::NamedAccount| BankStatement {
+        account: account.name.to_string(),
+        currency: Currency::from_number(account.ledger),
+        ..BankStatement::default()
+    };
+    let mut statements: Vec<BankStatement> = checked.accounts.iter().map(empty_statement).collect();
+    let (mut days, mut balance_checker) =
+        (Days::new(&checked.spool, checked.convention)?, rule.checker(&mapping));
+    loop {
+        let day = days.next_day()?;
+        if day.is_empty() {
+            break;
+        }
+        for checked_row in balance_checker.check_day(day) {
+            let row = &checked_row.row;
+            let Some(statement) = statements.get_mut(row.account as usize) else { continue };
+            let booked_on = i32::try_from(row.day).ok().and_then(Day::from_number).unwrap_or(Day::MAX);
+            statement.entries.push(BankEntry {
+                booked_on,
+                amount: row.amount,
+                references: row.key.raw_text().split(KEY_SEPARATOR).map(str::to_owned).collect(),
+                text: row.display_key().to_string(),
+                parts: Vec::new(),
+            });
+            if let Some(balance) = row.balance {
+                statement.opening.get_or_insert((booked_on, balance - row.amount));
+                statement.closing = Some((booked_on, balance));
+            }
+        }
+    }
+    Ok(statements)
+}

@@ -1,0 +1,93 @@
+//! The target ledger of an import, with the queries that only imports need.
+//!
+//! A local ledger and a cluster behave identically: an existing row returns `exists` with its stored
+//! timestamp.
+
+use crate::date::date_text;
+use crate::error::ImportError;
+use crate::timestamps::BookedUntil;
+use data_encoding::HEXLOWER;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::{LimitChange, Reply, Timestamp};
+use fen_ledger::{AccountSearch, Body, Direction, Period, TransferSearch};
+use serde_json::Value;
+use std::ops::Deref;
+use std::sync::Arc;
+
+/// The target ledger of an import: an embedded ledger or a cluster.
+pub struct ImportTarget(pub Arc<dyn fen_connection::Connection>);
+
+impl Deref for ImportTarget {
+    type Target = dyn fen_connection::Connection;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.0
+    }
+}
+
+impl ImportTarget {
+    /// Returns the ledger's latest timestamps, before which nothing can be booked.
+    pub(crate) fn booked_until(&self) -> Result<BookedUntil, ImportError> {
+        let direction = Direction::NewestFirst;
+        let accounts = AccountSearch { direction, limit: 1, ..AccountSearch::default() };
+        let transfers = TransferSearch { direction, limit: 1, ..TransferSearch::default() };
+        let (accounts, _) = self.find_accounts(accounts, Period::All, None)?;
+        let (found, _) = self.find_transfers(transfers, Period::All, None)?;
+        let date = self.day_end_status()?.business_date;
+        let day_start = date.map(|date| self.begin_of_day(date)).transpose()?;
+        let before = day_start
+            .flatten()
+            .map_or(Timestamp::ZERO, |day_start| Timestamp::new(day_start.get().saturating_sub(1)));
+        let last = found.transfers.first().map_or(Timestamp::ZERO, |transfer| transfer.timestamp);
+        Ok(BookedUntil {
+            accounts: accounts.first().map_or(Timestamp::ZERO, |account| account.timestamp),
+            transfers: last.max(before),
+            only_now: day_start == Some(None),
+        })
+    }
+
+    /// Returns the business date, such as `2026-03-02`, or `None` before the first loan event or day-end.
+    pub(crate) fn business_date(&self) -> Result<Option<String>, ImportError> {
+        let date = self.day_end_status()?.business_date;
+        Ok(date.and_then(|date| u32::try_from(date.get()).ok()).map(date_text))
+    }
+
+    /// Executes a `fen exec` command and returns the reply.
+    pub(crate) fn execute(&self, command: &Value) -> Result<Value, ImportError> {
+        let reply = self.execute_line(&command.to_string())?;
+        serde_json::from_str(&reply)
+            .map_err(|error| ImportError::unreachable(format!("cannot parse the response: {error}")))
+    }
+
+    /// Changes account limits and returns the statuses.
+    pub(crate) fn set_limits(&self, changes: &[LimitChange]) -> Result<Vec<String>, ImportError> {
+        if changes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let Reply::Limits(outcomes) = self.0.execute(Body::Limits(changes.to_vec()))? else {
+            return Err(ImportError::unreachable(
+                "the ledger returned an unexpected reply to a limits command",
+            ));
+        };
+        Ok(outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect())
+    }
+
+    /// Executes a deposit or account agreement command and returns the statuses.
+    pub(crate) fn execute_agreements(
+        &self,
+        command: &AgreementCommand,
+    ) -> Result<Vec<&'static str>, ImportError> {
+        let Reply::Agreements(outcomes) = self.0.execute(Body::Agreements(command.encode()))? else {
+            return Err(ImportError::unreachable(
+                "the ledger returned an unexpected reply to an agreements command",
+            ));
+        };
+        Ok(outcomes.iter().map(|outcome| outcome.status.name()).collect())
+    }
+
+    /// Returns the digest of the whole ledger. A cluster has none across shards; `fen verify --endpoint`
+    /// prints one per shard.
+    pub(crate) fn digest(&self) -> Result<Option<String>, ImportError> {
+        Ok(self.digest_of_all()?.map(|digest| HEXLOWER.encode(&digest)))
+    }
+}

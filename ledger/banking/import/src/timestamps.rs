@@ -1,0 +1,153 @@
+//! Assigns posting timestamps to rows: on the row's own day, or as soon after it as the ledger still allows.
+//!
+//! A ledger's timestamps only increase, and a closed business date cannot change. A row older than the
+//! ledger's last entry is therefore posted right after that entry, and its original day is stored in the user
+//! data field that the mapping leaves free.
+
+use crate::mapping::UserDataRule;
+use fen_book::{Timestamp, Transfer};
+
+const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
+const NANOSECONDS_PER_DAY: u64 = 86_400 * NANOSECONDS_PER_SECOND;
+
+/// The latest timestamps already in the ledger.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct BookedUntil {
+    /// The timestamp of the newest account.
+    pub(crate) accounts: Timestamp,
+    /// The timestamp of the newest transfer, or the last timestamp of the closed business dates.
+    pub(crate) transfers: Timestamp,
+    /// Whether rows can be posted only at the current time, because days are closed and the boundary is
+    /// unknown.
+    pub(crate) only_now: bool,
+}
+
+/// Generates timestamps. A day's accounts use the nanoseconds of its first second, and its rows use those
+/// after it.
+#[derive(Debug)]
+pub(crate) struct TimestampGenerator {
+    day: u32,
+    accounts: u64,
+    transfers: u64,
+    pub(crate) until: BookedUntil,
+}
+
+impl TimestampGenerator {
+    /// Creates a generator for a ledger with the given latest timestamps.
+    pub(crate) fn new(until: BookedUntil) -> Self {
+        Self { day: 0, accounts: 0, transfers: 0, until }
+    }
+
+    /// Sets the day of the following rows.
+    pub(crate) fn set_day(&mut self, day: u32) {
+        if self.day != day {
+            (self.day, self.accounts, self.transfers) = (day, 0, 0);
+        }
+    }
+
+    fn midnight(&self) -> u64 {
+        u64::from(self.day) * NANOSECONDS_PER_DAY
+    }
+
+    /// Returns the timestamp of the day's next account, based on the file alone.
+    pub(crate) fn next_account(&mut self) -> Timestamp {
+        self.accounts += 1;
+        Timestamp::new(self.midnight() + self.accounts - 1)
+    }
+
+    /// Returns the timestamp of the day's next row, based on the file alone.
+    pub(crate) fn next_transfer(&mut self) -> Timestamp {
+        self.transfers += 1;
+        Timestamp::new(self.midnight() + NANOSECONDS_PER_SECOND + self.transfers - 1)
+    }
+}
+
+/// Returns the timestamp immediately after `timestamp`.
+pub(crate) fn after(timestamp: Timestamp) -> Timestamp {
+    Timestamp::new(timestamp.get().saturating_add(1))
+}
+
+/// Returns the calendar day of a timestamp, in days since 1970-01-01.
+fn day_of(timestamp: Timestamp) -> u64 {
+    timestamp.get() / NANOSECONDS_PER_DAY
+}
+
+/// The user data field that stores a row's original day.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DayField {
+    /// `user_data_32`
+    Short,
+    /// `user_data_64`
+    Long,
+    /// `user_data_128`
+    Wide,
+    /// The mapping uses all three.
+    None,
+}
+
+impl DayField {
+    /// Returns the smallest field that a mapping leaves free.
+    pub(crate) fn free_in(rule: &UserDataRule) -> Self {
+        match (&rule.short, &rule.long, &rule.wide) {
+            (None, _, _) => Self::Short,
+            (Some(_), None, _) => Self::Long,
+            (Some(_), Some(_), None) => Self::Wide,
+            (Some(_), Some(_), Some(_)) => Self::None,
+        }
+    }
+
+    /// Returns the transfer with `day` stored in the field. Zero clears it.
+    pub(crate) fn with_day(self, transfer: Transfer, day: u32) -> Transfer {
+        match self {
+            Self::Short => Transfer { user_data_32: day, ..transfer },
+            Self::Long => Transfer { user_data_64: u64::from(day), ..transfer },
+            Self::Wide => Transfer { user_data_128: u128::from(day), ..transfer },
+            Self::None => transfer,
+        }
+    }
+
+    /// Returns whether a transfer in the ledger belongs to this day, by its stored day or else by its posting
+    /// date.
+    pub(crate) fn belongs_to_day(self, transfer: &Transfer, day: u32) -> bool {
+        let stored_day = match self {
+            Self::Short => u128::from(transfer.user_data_32),
+            Self::Long => u128::from(transfer.user_data_64),
+            Self::Wide => transfer.user_data_128,
+            Self::None => 0,
+        };
+        if stored_day == 0 {
+            day_of(transfer.timestamp) == u64::from(day)
+        } else {
+            stored_day == u128::from(day)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn original_day_is_preserved_when_posted_late() {
+        let booked =
+            Transfer { timestamp: Timestamp::new(20 * NANOSECONDS_PER_DAY + 5), ..Transfer::default() };
+        for field in [DayField::Short, DayField::Long, DayField::Wide] {
+            assert!(field.belongs_to_day(&booked, 20));
+            let late = field.with_day(booked, 7);
+            assert!(field.belongs_to_day(&late, 7) && !field.belongs_to_day(&late, 20));
+            assert_eq!(field.with_day(late, 0), booked);
+        }
+    }
+
+    #[test]
+    fn timestamps_derive_from_day_and_position() {
+        let mut timestamps = TimestampGenerator::new(BookedUntil::default());
+        timestamps.set_day(2);
+        assert_eq!(timestamps.next_account().get(), 2 * NANOSECONDS_PER_DAY);
+        assert_eq!(timestamps.next_transfer().get(), 2 * NANOSECONDS_PER_DAY + NANOSECONDS_PER_SECOND);
+        timestamps.set_day(2);
+        assert_eq!(timestamps.next_account().get(), 2 * NANOSECONDS_PER_DAY + 1);
+        timestamps.set_day(3);
+        assert_eq!(timestamps.next_account().get(), 3 * NANOSECONDS_PER_DAY);
+    }
+}
