@@ -37,7 +37,7 @@ const VAGUE: &[&str] = &[
 ];
 
 /// Directories that contain no production code.
-const EXCLUDED_DIRECTORIES: &[&str] = &["benches", "examples", "generate", "target", "testing", "tests"];
+const EXCLUDED_DIRECTORIES: &[&str] = &["benches", "examples", "generate", "target", "tests"];
 
 /// Collects all Rust files under a directory, each with the directory of its crate.
 fn sources(directory: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>) {
@@ -46,12 +46,14 @@ fn sources(directory: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>
         let path = entry.expect("the directory entry is readable").path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         if path.is_dir() {
-            if !name.starts_with('.') && !EXCLUDED_DIRECTORIES.contains(&name) {
+            // Under `src`, `testing` holds a crate's test helpers. Elsewhere it groups whole crates.
+            let is_test_helpers = name == "testing" && path.starts_with(package.join("src"));
+            if !name.starts_with('.') && !EXCLUDED_DIRECTORIES.contains(&name) && !is_test_helpers {
                 sources(&path, package, found);
             }
         } else if path.extension().is_some_and(|extension| extension == "rs")
             && !name.contains(".generated.")
-            && !["tests.rs", "released.rs"].contains(&name)
+            && !["tests.rs", "released.rs", "deprecated.rs"].contains(&name)
         {
             found.push((path, package.to_owned()));
         }

@@ -9,7 +9,7 @@
 //! the archive until `promotion.rs` allows the takeover. Then the shards accept writes, and last the directory records the takeover.
 
 use super::progress::{self, Progress};
-use super::promotion::{Decision, Evidence};
+use super::promotion::{Evidence, PromotionDecision};
 use super::source_log::SourceLog;
 use super::{SiteState, fence};
 use crate::directory::{Directory, DirectoryChange, FollowedEntry, IDLE, SiteChange, SiteFence, Standby};
@@ -189,12 +189,12 @@ impl Follower {
         self.promotion_blocked = None;
         match decision {
             // After new entries `standby` is out of date; the next round decides again.
-            Decision::TakeOver if !entered => {
+            PromotionDecision::TakeOver if !entered => {
                 self.fence_other_site(&self.source(standby)?.0, cluster, standby, term).await?;
                 return self.take_over(standby, directory, stopped_at).await;
             }
-            Decision::Blocked(reason) => self.promotion_blocked = Some(reason),
-            Decision::TakeOver | Decision::Wait => {}
+            PromotionDecision::Blocked(reason) => self.promotion_blocked = Some(reason),
+            PromotionDecision::TakeOver | PromotionDecision::Wait => {}
         }
         read_round.map(drop)
     }

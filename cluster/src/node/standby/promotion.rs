@@ -41,7 +41,7 @@ pub(super) struct Evidence<'a> {
 
 /// The next step of a promotion.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Decision {
+pub(super) enum PromotionDecision {
     TakeOver,
     Wait,
     /// Taking over would lose data, for this reason.
@@ -49,14 +49,16 @@ pub(super) enum Decision {
 }
 
 impl Evidence<'_> {
-    pub(super) fn decide(&self, accepts_data_loss: bool) -> Decision {
+    pub(super) fn decide(&self, accepts_data_loss: bool) -> PromotionDecision {
         match self.decide_without_loss() {
             // Files that are in transit get time to arrive, and the primary gets time to confirm.
-            Decision::Blocked(_) if accepts_data_loss && self.since_fence > self.silence() => {
-                Decision::TakeOver
+            PromotionDecision::Blocked(_) if accepts_data_loss && self.since_fence > self.silence() => {
+                PromotionDecision::TakeOver
             }
-            Decision::Blocked(_) if accepts_data_loss => Decision::Wait,
-            decision @ (Decision::TakeOver | Decision::Wait | Decision::Blocked(_)) => decision,
+            PromotionDecision::Blocked(_) if accepts_data_loss => PromotionDecision::Wait,
+            decision @ (PromotionDecision::TakeOver
+            | PromotionDecision::Wait
+            | PromotionDecision::Blocked(_)) => decision,
         }
     }
 
@@ -65,38 +67,40 @@ impl Evidence<'_> {
         self.archive_interval.unwrap_or(ARCHIVE_INTERVAL_DEFAULT).saturating_add(SILENCE_MARGIN)
     }
 
-    fn decide_without_loss(&self) -> Decision {
+    fn decide_without_loss(&self) -> PromotionDecision {
         if self.stopped_at.is_some_and(|stopped_at| self.reached >= stopped_at) {
-            return Decision::TakeOver;
+            return PromotionDecision::TakeOver;
         }
         if let Some(obstacle) = self.obstacle {
-            return Decision::Blocked(obstacle.to_owned());
+            return PromotionDecision::Blocked(obstacle.to_owned());
         }
         let (silence, timeout) = (self.silence(), self.silence().saturating_add(CONFIRMATION_TIMEOUT));
         let lag_behind = |time: u64| Duration::from_nanos(time.saturating_sub(self.reached));
         if let Some(stopped_at) = self.stopped_at {
             if self.since_fence.min(self.since_progress) <= timeout {
-                return Decision::Wait;
+                return PromotionDecision::Wait;
             }
             let seconds = lag_behind(stopped_at).as_secs() + 1;
-            return Decision::Blocked(format!(
+            return PromotionDecision::Blocked(format!(
                 "the last {seconds} s of the primary's log have not arrived in the archive"
             ));
         }
         // Later silence does not lift this: a failed link would otherwise complete the promotion while nobody is watching.
         if self.since_fence.saturating_sub(self.since_activity) > timeout {
             let reason = "the primary is still running and has not confirmed the fence, so both sites would accept payments";
-            return Decision::Blocked(reason.to_owned());
+            return PromotionDecision::Blocked(reason.to_owned());
         }
         if self.since_fence.min(self.since_activity).min(self.since_progress) <= silence {
-            return Decision::Wait;
+            return PromotionDecision::Wait;
         }
         let lag = lag_behind(self.newest);
         if lag > timeout {
             let seconds = lag.as_secs();
-            return Decision::Blocked(format!("one group's archived log ends {seconds} s before the others"));
+            return PromotionDecision::Blocked(format!(
+                "one group's archived log ends {seconds} s before the others"
+            ));
         }
-        Decision::TakeOver
+        PromotionDecision::TakeOver
     }
 }
 
@@ -124,15 +128,18 @@ mod tests {
     fn a_confirmed_and_applied_stop_needs_no_wait() {
         assert_eq!(
             Evidence { stopped_at: Some(100 * SECOND), ..silent_for(0) }.decide(false),
-            Decision::TakeOver
+            PromotionDecision::TakeOver
         );
     }
 
     #[test]
     fn silence_is_measured_in_the_primarys_archive_interval() {
-        assert_eq!(silent_for(5).decide(false), Decision::Wait);
-        assert_eq!(silent_for(7).decide(false), Decision::TakeOver);
-        assert_eq!(Evidence { archive_interval: None, ..silent_for(14) }.decide(false), Decision::Wait);
+        assert_eq!(silent_for(5).decide(false), PromotionDecision::Wait);
+        assert_eq!(silent_for(7).decide(false), PromotionDecision::TakeOver);
+        assert_eq!(
+            Evidence { archive_interval: None, ..silent_for(14) }.decide(false),
+            PromotionDecision::Wait
+        );
     }
 
     #[test]
@@ -145,8 +152,8 @@ mod tests {
             Evidence { since_activity: Duration::from_mins(10), ..long },
             Evidence { newest: 200 * SECOND, ..long },
         ] {
-            assert!(matches!(evidence.decide(false), Decision::Blocked(_)));
-            assert_eq!(evidence.decide(true), Decision::TakeOver);
+            assert!(matches!(evidence.decide(false), PromotionDecision::Blocked(_)));
+            assert_eq!(evidence.decide(true), PromotionDecision::TakeOver);
         }
     }
 }

@@ -19,7 +19,7 @@ const LEDGER_CODES: Range<u16> = 9_100..9_500;
 
 /// What a lost record is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Kind {
+enum LossKind {
     /// A transfer that posted at once.
     Payment,
     /// A pending transfer that is still open or was posted.
@@ -34,7 +34,7 @@ enum Kind {
     Incomplete,
 }
 
-impl Kind {
+impl LossKind {
     fn of(record: &Transfer) -> Self {
         if is_clearing(record.credit_account_id) {
             Self::Incomplete
@@ -67,7 +67,7 @@ impl Kind {
 #[derive(Default)]
 struct Lost {
     /// In the order of their timestamps.
-    transfers: Vec<(Kind, Transfer)>,
+    transfers: Vec<(LossKind, Transfer)>,
     /// Lost reservations that were also voided or expired, so that nothing is left of them.
     cancelled: Vec<TransferId>,
     accounts: Vec<AccountId>,
@@ -83,7 +83,7 @@ pub(super) async fn list(
 ) -> Result<Exit, Failure> {
     let lost = Lost::fetch(client, successor, feed).await?;
     print_stdout(&if json { format!("{}\n", lost.json()) } else { lost.text() })?;
-    let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != Kind::Incomplete)
+    let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != LossKind::Incomplete)
         || !lost.accounts.is_empty()
         || lost.other_commands > 0;
     Ok(if needs_action { Exit::Rejected } else { Exit::Done })
@@ -131,25 +131,25 @@ impl Lost {
         let remains =
             |record: &Transfer| !cancelled.contains(&record.id) && !cancelled.contains(&record.pending_id);
         self.transfers =
-            missing.into_values().filter(remains).map(|record| (Kind::of(&record), record)).collect();
+            missing.into_values().filter(remains).map(|record| (LossKind::of(&record), record)).collect();
         self.transfers.sort_by_key(|(_, record)| record.timestamp);
         self.cancelled = cancelled.into_iter().collect();
     }
 
-    fn of_kinds<'a>(&'a self, kinds: &'a [Kind]) -> impl Iterator<Item = &'a (Kind, Transfer)> {
+    fn of_kinds<'a>(&'a self, kinds: &'a [LossKind]) -> impl Iterator<Item = &'a (LossKind, Transfer)> {
         self.transfers.iter().filter(|(kind, _)| kinds.contains(kind))
     }
 
     fn json(&self) -> Value {
-        let list = |kinds: &[Kind]| {
+        let list = |kinds: &[LossKind]| {
             self.of_kinds(kinds).map(|(kind, record)| record_json(*kind, record)).collect::<Vec<_>>()
         };
         json!({
-            "payments": list(&[Kind::Payment, Kind::Post]),
-            "reservations": list(&[Kind::Reservation]),
-            "voids": list(&[Kind::Void]),
-            "ledger_postings": list(&[Kind::LedgerPosting]),
-            "incomplete": list(&[Kind::Incomplete]),
+            "payments": list(&[LossKind::Payment, LossKind::Post]),
+            "reservations": list(&[LossKind::Reservation]),
+            "voids": list(&[LossKind::Void]),
+            "ledger_postings": list(&[LossKind::LedgerPosting]),
+            "incomplete": list(&[LossKind::Incomplete]),
             "cancelled_reservations": self.cancelled.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
             "accounts": self.accounts.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
             "other_commands": self.other_commands,
@@ -160,8 +160,8 @@ impl Lost {
         let mut lines: Vec<String> =
             self.accounts.iter().map(|account| format!("account {account} was opened")).collect();
         lines.extend(self.transfers.iter().map(|(kind, record)| record_text(*kind, record)));
-        let total = |kinds: &[Kind]| self.of_kinds(kinds).count() as u64;
-        let payments = total(&[Kind::Payment, Kind::Post]);
+        let total = |kinds: &[LossKind]| self.of_kinds(kinds).count() as u64;
+        let payments = total(&[LossKind::Payment, LossKind::Post]);
         let advice = if payments > 0 { ": resubmit in this order, with the same ids and flags" } else { "" };
         lines.push(format!(
             "{} {} lost with this site{advice}",
@@ -170,15 +170,15 @@ impl Lost {
         ));
         let summaries = [
             (
-                total(&[Kind::Reservation, Kind::Void]),
+                total(&[LossKind::Reservation, LossKind::Void]),
                 "reservations and voids, to resubmit with their flags and never as payments",
             ),
             (
-                total(&[Kind::LedgerPosting]),
+                total(&[LossKind::LedgerPosting]),
                 "ledger postings, which return when you repeat their loan, deposit or day-end command",
             ),
             (
-                total(&[Kind::Incomplete]),
+                total(&[LossKind::Incomplete]),
                 "incomplete cross-shard transfers, which never succeeded and need no action",
             ),
             (self.cancelled.len() as u64, "reservations that were voided or expired, and need no action"),
@@ -219,7 +219,7 @@ fn flag_names(record: &Transfer) -> Vec<&'static str> {
         .collect()
 }
 
-fn record_json(kind: Kind, record: &Transfer) -> Value {
+fn record_json(kind: LossKind, record: &Transfer) -> Value {
     json!({
         "id": record.id.get().to_string(),
         "kind": kind.name(),
@@ -238,14 +238,14 @@ fn record_json(kind: Kind, record: &Transfer) -> Value {
     })
 }
 
-fn record_text(kind: Kind, record: &Transfer) -> String {
+fn record_text(kind: LossKind, record: &Transfer) -> String {
     let what = match kind {
-        Kind::Payment => "payment".to_owned(),
-        Kind::Reservation => "reservation".to_owned(),
-        Kind::Post => format!("post of reservation {}", record.pending_id),
-        Kind::Void => format!("void of reservation {}", record.pending_id),
-        Kind::LedgerPosting => format!("ledger posting with code {}, do not resubmit", record.code.get()),
-        Kind::Incomplete => "incomplete, do not resubmit".to_owned(),
+        LossKind::Payment => "payment".to_owned(),
+        LossKind::Reservation => "reservation".to_owned(),
+        LossKind::Post => format!("post of reservation {}", record.pending_id),
+        LossKind::Void => format!("void of reservation {}", record.pending_id),
+        LossKind::LedgerPosting => format!("ledger posting with code {}, do not resubmit", record.code.get()),
+        LossKind::Incomplete => "incomplete, do not resubmit".to_owned(),
     };
     let (ledger, flags) = (record.ledger.get(), flag_names(record));
     let flags = if flags.is_empty() { String::new() } else { format!("  [{}]", flags.join(", ")) };
@@ -280,7 +280,7 @@ mod tests {
     }
 
     /// Classifies records that were committed in this order.
-    fn classify(records: &[Transfer], expired: &[u128]) -> (Vec<(Kind, u128)>, Lost) {
+    fn classify(records: &[Transfer], expired: &[u128]) -> (Vec<(LossKind, u128)>, Lost) {
         let stamped = (1..)
             .zip(records)
             .map(|(time, record)| (record.id, Transfer { timestamp: Timestamp::new(time), ..*record }));
@@ -305,12 +305,12 @@ mod tests {
         ];
         let (kinds, lost) = classify(&records, &[3, 78]);
         let expected = [
-            (Kind::Reservation, 9),
-            (Kind::Post, 4),
-            (Kind::Void, 5),
-            (Kind::Payment, 6),
-            (Kind::LedgerPosting, 7),
-            (Kind::Incomplete, 8),
+            (LossKind::Reservation, 9),
+            (LossKind::Post, 4),
+            (LossKind::Void, 5),
+            (LossKind::Payment, 6),
+            (LossKind::LedgerPosting, 7),
+            (LossKind::Incomplete, 8),
         ];
         assert_eq!(kinds, expected);
         let json = lost.json();
@@ -330,7 +330,7 @@ mod tests {
             record(2, POST, step(Step::Hold)),
         ];
         let (kinds, lost) = classify(&records, &[]);
-        assert_eq!(kinds, [(Kind::Reservation, 1), (Kind::Post, 2)]);
+        assert_eq!(kinds, [(LossKind::Reservation, 1), (LossKind::Post, 2)]);
         assert_eq!(lost.transfers[1].1.pending_id, TransferId::new(1));
     }
 }
