@@ -38,6 +38,7 @@ pub(crate) mod leadership_transfer;
 pub(crate) mod log_archive;
 pub(crate) mod log_notices;
 mod member_check;
+mod memory;
 pub(crate) mod payer_texts;
 pub(crate) mod payment_latency;
 mod plan;

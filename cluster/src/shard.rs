@@ -18,6 +18,7 @@ pub mod cross_shard_transfer;
 pub mod kind;
 pub mod machine;
 pub(crate) mod membership;
+mod meta;
 pub(crate) mod new_ids;
 pub mod proposer;
 pub(crate) mod reads;
@@ -29,4 +30,5 @@ pub(crate) mod tally;
 
 pub use machine::ShardMachine;
 pub(crate) use machine::followed::set_followed;
-pub(crate) use machine::{TIME_PAGE, log_time_in, read_books, read_meta, set_meta, shard_dir};
+pub(crate) use machine::{TIME_PAGE, log_time_in, read_books, read_meta, shard_dir};
+pub(crate) use meta::set_meta;

@@ -44,7 +44,7 @@ pub fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn crate::ProgressWatch) 
         return saving::run(plan, host, progress);
     }
     if plan.scenario.has_loans() {
-        return lending::run(plan, host, progress);
+        return lending::runner::run(plan, host, progress);
     }
     if plan.scenario == Scenario::Restart && plan.replicas == 1 {
         return restart::run(plan, host.program, progress);

@@ -1,6 +1,7 @@
 //! Changes to the cluster directory and their validation rules. They apply identically on every node, and a
 //! rejection carries a reason.
 
+use super::DirectoryChange;
 use super::{
     DIRECTORY_VOTERS, Directory, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange, SlotRange,
     SplitOutcome, VERSION, is_default,
@@ -483,6 +484,46 @@ impl Directory {
 fn initial_nodes(nodes: &[u64], replicas: usize, shard: u32) -> Vec<u64> {
     let from = usize::try_from(shard).unwrap_or(0);
     (0..replicas.min(nodes.len())).map(|next| nodes[(from + next) % nodes.len()]).collect()
+}
+
+impl DirectoryChange {
+    /// Returns whether the change affects state that a standby replicates, as opposed to nodes and replicas.
+    pub(super) fn is_followed(&self) -> bool {
+        match self {
+            Self::PutProduct(_)
+            | Self::Shelved { .. }
+            | Self::Behave { .. }
+            | Self::Behaves { .. }
+            | Self::Granted { .. }
+            | Self::CloseDay { .. }
+            | Self::AddShard { .. }
+            | Self::Access(_) => true,
+            Self::Asked { change, .. } => change.is_followed(),
+            Self::Found { .. }
+            | Self::Join { .. }
+            | Self::Replace { .. }
+            | Self::Move { .. }
+            | Self::SplitReleased { .. }
+            | Self::Whole { .. }
+            | Self::Open { .. }
+            | Self::SplitDone { .. }
+            | Self::MembersLeft { .. }
+            | Self::Retire { .. }
+            | Self::Remove { .. }
+            | Self::Readdress { .. }
+            | Self::Identify { .. }
+            | Self::CommandFailed { .. }
+            | Self::Site(_) => false,
+        }
+    }
+
+    /// Returns whether the change adds a shard, which a standby cannot replicate.
+    pub(crate) fn adds_shard(&self) -> bool {
+        if let Self::Asked { change, .. } = self {
+            return change.adds_shard();
+        }
+        matches!(self, Self::AddShard { .. })
+    }
 }
 
 #[cfg(test)]

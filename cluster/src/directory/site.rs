@@ -9,7 +9,7 @@
 //! within [`PROMOTION_REQUEST_TTL_MS`]. This is separate from proposals, because proposals are part of the
 //! grants, which are replicated from the primary.
 
-use super::{Directory, DirectoryChange};
+use super::Directory;
 use fen_access::{Mode, Operation, Principal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -151,46 +151,6 @@ pub enum SiteChange {
     Fence(SiteFence),
 }
 
-impl DirectoryChange {
-    /// Returns whether the change affects state that a standby replicates, as opposed to nodes and replicas.
-    pub(super) fn is_followed(&self) -> bool {
-        match self {
-            Self::PutProduct(_)
-            | Self::Shelved { .. }
-            | Self::Behave { .. }
-            | Self::Behaves { .. }
-            | Self::Granted { .. }
-            | Self::CloseDay { .. }
-            | Self::AddShard { .. }
-            | Self::Access(_) => true,
-            Self::Asked { change, .. } => change.is_followed(),
-            Self::Found { .. }
-            | Self::Join { .. }
-            | Self::Replace { .. }
-            | Self::Move { .. }
-            | Self::SplitReleased { .. }
-            | Self::Whole { .. }
-            | Self::Open { .. }
-            | Self::SplitDone { .. }
-            | Self::MembersLeft { .. }
-            | Self::Retire { .. }
-            | Self::Remove { .. }
-            | Self::Readdress { .. }
-            | Self::Identify { .. }
-            | Self::CommandFailed { .. }
-            | Self::Site(_) => false,
-        }
-    }
-
-    /// Returns whether the change adds a shard, which a standby cannot replicate.
-    pub(crate) fn adds_shard(&self) -> bool {
-        if let Self::Asked { change, .. } = self {
-            return change.adds_shard();
-        }
-        matches!(self, Self::AddShard { .. })
-    }
-}
-
 impl Directory {
     /// Returns the reason why this site rejects changes to the ledger, or `None` if it accepts them.
     pub(crate) fn read_only_reason(&self) -> Option<String> {
@@ -288,6 +248,7 @@ impl SiteFence {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::directory::DirectoryChange;
     use crate::directory::NodeEntry;
     use fen_access::access::AccessCommand;
     use fen_access::{AccessChange, Role, Scope};

@@ -14,7 +14,7 @@
 
 use super::access::may_merge;
 use super::call_operations::{self, CallAccess};
-use super::listener::outcome;
+use super::outcome::outcome;
 use super::{Gateway, rest, sites};
 use crate::node::NodeContext;
 use crate::node::access::known_grants;

@@ -8,6 +8,7 @@ mod connections;
 mod cross_site;
 mod grpc_health;
 
+use super::outcome::{UNKNOWN, outcome};
 use crate::config::{ClientLimits, Config};
 use crate::error::NodeError;
 use crate::gateway::console::{ListenerKind, NodeHost};
@@ -204,22 +205,6 @@ async fn record_call_metrics(request: Request, next: Next) -> Response {
     traces::record_outcome(&span, outcome);
     metrics_page::count_call(if outcome == UNKNOWN { "other".to_owned() } else { call }, started, outcome);
     response
-}
-
-/// The outcome label for a call that does not exist.
-const UNKNOWN: &str = "unknown";
-
-/// Returns the outcome label of a call.
-pub(crate) fn outcome(response: &Response) -> &'static str {
-    let grpc = response.headers().get("grpc-status").and_then(|value| value.to_str().ok());
-    match (grpc, response.status().as_u16()) {
-        (Some("12"), _) | (None, 404 | 405) => UNKNOWN,
-        (Some("0"), _) | (None, 200..300) => "answered",
-        (Some("8"), _) | (None, 429) => "busy",
-        (None, 503) if response.extensions().get::<rest::Overloaded>().is_some() => "busy",
-        (Some("14"), _) | (None, 500..) => "unavailable",
-        _other => "refused",
-    }
 }
 
 /// Completes when the listener is closed. No value is ever sent on the channel.

@@ -440,7 +440,7 @@ mod tests {
 
     #[test]
     fn overload_rejections_are_counted_as_busy() {
-        let outcome = |error| crate::gateway::listener::outcome(&error_response(&ExecuteError::Serve(error)));
+        let outcome = |error| crate::gateway::outcome::outcome(&error_response(&ExecuteError::Serve(error)));
         assert_eq!(outcome(ServeError::Busy), "busy");
         assert_eq!(outcome(ServeError::Unavailable("nobody leads".to_owned())), "unavailable");
     }

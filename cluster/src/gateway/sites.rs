@@ -1,7 +1,7 @@
 //! Operator commands for a two-site deployment, and the calls that a fenced site still serves after a
 //! failover.
 
-use super::metrics_page::{Gauges, label, seconds};
+use super::gauges::{Gauges, label, seconds};
 use super::{Call, Gateway, cross_shard_transfers, status};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::error::ServeError;

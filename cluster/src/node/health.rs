@@ -5,6 +5,7 @@
 //! says little: a leader may have lost its majority a moment ago, or wait for room on a disk. So a shard commits an entry that only lets
 //! time pass, and the directory confirms its leader with a majority. Asked by many, it is done once a second.
 
+use super::memory::memory_bytes;
 use crate::certificates::write_private;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -27,8 +28,6 @@ use tokio::time::Instant;
 const CACHE_TTL: Duration = Duration::from_secs(1);
 /// A group that has not committed within this time is reported as unable to commit.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The page size, which is the unit of `/proc/self/statm`.
-const PAGE_BYTES: u64 = 4_096;
 
 /// The cached probe result, and the location of this node's data and certificate.
 #[derive(Default)]
@@ -232,11 +231,4 @@ fn health_of(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
         ) => error.to_string(),
     };
     wire::GroupHealth { group, fault: error, time_ahead_ms: 0 }
-}
-
-/// Returns the resident memory of the process, or zero if the system does not report it.
-pub(crate) fn memory_bytes() -> u64 {
-    let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages = text.split_whitespace().nth(1).and_then(|pages| pages.parse::<u64>().ok());
-    pages.unwrap_or(0).saturating_mul(PAGE_BYTES)
 }

@@ -167,7 +167,7 @@ fn sample_of(
         latency_p99_us: payment_latency::take_p99_us(),
         entries: current.entries.saturating_sub(before.entries),
         lag_entries: lags.map(|lag| lag.entries).max().unwrap_or(0),
-        memory_bytes: super::health::memory_bytes(),
+        memory_bytes: super::memory::memory_bytes(),
         disk_free_bytes: context.disk().map_or(0, |(free, _)| free),
         processor_ms: current.cpu_ms.saturating_sub(before.cpu_ms),
     }

@@ -11,16 +11,14 @@
 //! go to them until then. **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
 
 pub(crate) mod catch_up;
+mod routing;
 
 use crate::error::ServeError;
-use crate::node::router::Router;
-use crate::peer_request::{Digest, PeerRequest, TextsRequest};
+use crate::peer_request::{Digest, TextsRequest};
 use bytes::Bytes;
 use fen_api::{records, wire};
-use fen_net::NodeId;
 use fen_raft::Executor;
 use fen_store::disk::{Disk, File};
-use futures_util::future::join_all;
 use prost::Message;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
@@ -28,7 +26,6 @@ use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::time::Instant;
 
 /// The subdirectory of the node's data directory that holds the texts.
 const DIRECTORY: &str = "texts";
@@ -265,97 +262,6 @@ fn overwrite(file: &dyn File, offset: u64, length: u64) -> io::Result<()> {
 
 fn ids_message(keys: impl IntoIterator<Item = u128>) -> wire::Ids {
     wire::Ids { ids: keys.into_iter().map(|key| records::halves(key).unwrap_or_default()).collect() }
-}
-
-impl Router {
-    /// Handles a request on this node, whether or not it is the leader.
-    pub(crate) async fn serve_texts(&self, request: TextsRequest) -> Result<Bytes, ServeError> {
-        match self.texts.get() {
-            Some(store) => store.serve(request).await,
-            None => Err(ServeError::Unavailable("the node is still starting".to_owned())),
-        }
-    }
-
-    /// Sends a request to all nodes concurrently and returns each node's result.
-    async fn broadcast_texts(
-        &self,
-        request: &TextsRequest,
-        deadline: Instant,
-    ) -> Vec<(NodeId, Result<Bytes, ServeError>)> {
-        let directory = self.directory();
-        let requests = directory.nodes.iter().map(|(id, entry)| async move {
-            let node = NodeId(*id);
-            let response = self.request_texts(node, &entry.peer_address, request);
-            let timed_out = |_elapsed| Err(ServeError::Unavailable("request timed out".to_owned()));
-            (node, tokio::time::timeout_at(deadline, response).await.unwrap_or_else(timed_out))
-        });
-        join_all(requests).await
-    }
-
-    async fn request_texts(
-        &self,
-        node: NodeId,
-        address: &str,
-        request: &TextsRequest,
-    ) -> Result<Bytes, ServeError> {
-        if node == self.node() {
-            return self.serve_texts(request.clone()).await;
-        }
-        self.request_directory_node(node, address, self.encode_request(&PeerRequest::Texts(request.clone())))
-            .await
-    }
-
-    /// Runs a command on every node and reports the nodes on which it failed.
-    pub(crate) async fn apply_texts_on_all_nodes(
-        &self,
-        request: &TextsRequest,
-        deadline: Instant,
-    ) -> wire::TextsNodes {
-        let mut nodes = wire::TextsNodes::default();
-        for (node, response) in self.broadcast_texts(request, deadline).await {
-            match response {
-                Ok(_) => nodes.done += 1,
-                Err(error) => nodes.missing.push(format!("{node}: {error}")),
-            }
-        }
-        nodes
-    }
-
-    /// Reads a chunk from this node, or else from any other node that has it.
-    pub(crate) async fn read_texts_chunk(
-        &self,
-        query: wire::TextsQuery,
-        deadline: Instant,
-    ) -> Result<wire::TextsPiece, ServeError> {
-        let read = |response: Bytes| -> Result<wire::TextsPiece, ServeError> {
-            crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)
-        };
-        let local = read(self.serve_texts(TextsRequest::Read(query)).await?)?;
-        if local.size > 0 {
-            return Ok(local);
-        }
-        for (_node, response) in self.broadcast_texts(&TextsRequest::Read(query), deadline).await {
-            if let Ok(chunk) = response.and_then(read)
-                && chunk.size > 0
-            {
-                return Ok(chunk);
-            }
-        }
-        Ok(local)
-    }
-
-    /// Lists the files for which any node has texts. An unreachable node has none that the others lack,
-    /// unless they were down.
-    pub(crate) async fn texts_keys(&self, query: wire::TextsQuery, deadline: Instant) -> wire::Ids {
-        let mut keys = BTreeSet::new();
-        for (_node, response) in self.broadcast_texts(&TextsRequest::List(query), deadline).await {
-            let found = response
-                .ok()
-                .and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());
-            keys.extend(found.unwrap_or_default().ids.into_iter().map(|id| records::wide(Some(id))));
-        }
-        ids_message(keys.into_iter().take(KEYS_MAX))
-    }
 }
 
 #[cfg(test)]

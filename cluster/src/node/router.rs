@@ -12,7 +12,7 @@ use super::clocks::Clocks;
 use super::last_hour::RecentActivity;
 use super::payer_texts::TextStore;
 use super::plan::Plan;
-use super::standby::SiteState;
+use super::standby::state::SiteState;
 use crate::clock::ProposalClock;
 use crate::directory::{Directory, DirectoryChange, DirectoryMachine};
 use crate::error::ServeError;

@@ -16,6 +16,7 @@ mod sealer;
 #[cfg(test)]
 pub(crate) mod tests;
 
+use super::meta::write_meta;
 use crate::entry_batch::{self, PackedCommand};
 use crate::environment::ApplyObserver;
 use crate::log_time::LogTime;
@@ -411,32 +412,6 @@ pub(crate) fn read_books(
 /// Returns the latest log time in a checkpoint's [`TIME_PAGE`].
 pub(crate) fn log_time_in(page: &[u8]) -> u64 {
     page.get(8..).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
-}
-
-/// Writes the log position after the book's header in a checkpoint: a one-byte presence flag, the term, the
-/// index and the membership.
-fn write_meta(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
-    bytes.push(u8::from(meta.position.is_some()));
-    let position = meta.position.unwrap_or_default();
-    #[cfg(feature = "planted")]
-    let position = if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::AppliedTwice) {
-        LogPosition { index: position.index.saturating_sub(1), ..position }
-    } else {
-        position
-    };
-    bytes.extend_from_slice(&position.term.to_le_bytes());
-    bytes.extend_from_slice(&position.index.to_le_bytes());
-    bytes.extend_from_slice(&meta.membership);
-}
-
-/// Replaces the log position in a checkpoint header.
-pub(crate) fn set_meta(header: &mut Vec<u8>, meta: &SnapshotMark) -> io::Result<()> {
-    if header.len() < size_of::<CheckpointHeader>() {
-        return Err(io::Error::other("the checkpoint header is truncated"));
-    }
-    header.truncate(size_of::<CheckpointHeader>());
-    write_meta(header, meta);
-    Ok(())
 }
 
 /// Reads the log position from a checkpoint header.

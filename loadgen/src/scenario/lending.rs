@@ -5,9 +5,11 @@
 //! thirty due dates, has one borrower in a hundred spend the money, and closes half of April with background
 //! transfers running. `shenzhen` combines all of this into a full month ([`super::city`]).
 
-use super::{Plan, Scenario, city, events_max, finalize_report, measure_disk};
+pub(crate) mod runner;
+
+use super::{Plan, events_max};
 use crate::check;
-use crate::deployment::{Deployment, RunHost};
+use crate::deployment::Deployment;
 use crate::drive::{DriveResult, LoadConfig, drive, open_accounts, open_all};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, Borrowers, DUE_DAYS, Expected, day};
@@ -52,52 +54,6 @@ pub(super) struct LendingTally {
     customers: check::Expected,
     /// The number of the next background transfer.
     next: u64,
-}
-
-/// Runs a loan scenario from an empty ledger through to verification.
-///
-/// # Errors
-/// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
-/// the acknowledged results are listed in the report instead.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
-    plan.check()?;
-    if host.external.is_some() {
-        let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
-        return Err(LoadError::Parameter(message.to_owned()));
-    }
-    let site = Deployment::open(plan, host)?;
-    let mut report = site.report(plan)?;
-    report.rss_empty_bytes = site.usage().resident;
-    let auto_debit = matches!(plan.scenario, Scenario::DayEnd | Scenario::Shenzhen);
-    let borrowers = Borrowers { seed: plan.seed, base: plan.base(), count: plan.loans, auto_debit };
-    let lending = Lending { plan, site: &site, borrowers, progress };
-    let mut tally = LendingTally {
-        borrowers: Expected::new(borrowers),
-        customers: check::Expected::new(customers(plan)),
-        next: 0,
-    };
-    lending.open()?;
-    match plan.scenario {
-        Scenario::Disburse => lending.disburse_all(&mut tally, &mut report)?,
-        Scenario::Repay => lending.repay_all(&mut tally, &mut report)?,
-        Scenario::DayEnd => lending.close_days(&mut tally, &mut report)?,
-        Scenario::Shenzhen => city::run_month(&lending, &mut tally, &mut report)?,
-        Scenario::Transfers
-        | Scenario::Singles
-        | Scenario::Mixed
-        | Scenario::Restart
-        | Scenario::Batch
-        | Scenario::Receivables
-        | Scenario::Decisions
-        | Scenario::Interest
-        | Scenario::Failover => unreachable!("not a loan scenario"),
-    }
-    progress.step("check", 1);
-    report.faults = tally.customers.check_accounts(site.target())?;
-    report.faults.extend(tally.borrowers.compare(site.target())?);
-    finalize_report(&mut report);
-    measure_disk(&mut report, site, plan.loans);
-    Ok(report)
 }
 
 /// Returns the workload of background transfers.
@@ -425,6 +381,9 @@ pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[ClosedDay]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::deployment::RunHost;
+    use crate::scenario::Scenario;
+    use crate::scenario::lending::runner::run;
     use std::path::Path;
 
     #[test]

@@ -10,9 +10,12 @@
 mod caller;
 mod check;
 mod digest;
+mod errors;
+mod fields;
 mod key;
 mod make;
 mod shards;
+mod signing;
 mod stored;
 
 pub(crate) use shards::check_shard_digests;

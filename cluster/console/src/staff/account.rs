@@ -5,6 +5,8 @@ use super::cash;
 use super::deposit_products;
 use super::documents;
 use super::forms::{FieldKind, FormInput, PageResult};
+use super::payment_forms::{pay_form, reserve_form};
+use super::show::format_timestamp;
 use super::show::{self, PageQuery, path_id, query_param};
 use super::standing;
 use crate::charts::{self, Chart, Series};
@@ -311,38 +313,6 @@ fn pay_forms(session: &Session, position: &Position, cash: &[(String, String)]) 
     }
 }
 
-/// Renders the form for paying from an account.
-pub(super) fn pay_form(session: &Session, account: &str, ledger: u32, input: FormInput<'_>) -> Markup {
-    let strings = &session.messages().staff;
-    let fields = html! {
-        (payment_fields(session, ledger, input, session.customers.is_some()))
-        button { (strings.pay) }
-    };
-    layout::form(session, &format!("/console/accounts/{account}/pay"), &fields)
-}
-
-/// Renders the form for reserving funds on an account.
-pub(super) fn reserve_form(session: &Session, account: &str, ledger: u32, input: FormInput<'_>) -> Markup {
-    let strings = &session.messages().staff;
-    let fields = html! {
-        (payment_fields(session, ledger, input, false))
-        (input.optional(strings.hours, "hours", FieldKind::Count, ""))
-        button { (strings.reserve) }
-    };
-    layout::form(session, &format!("/console/accounts/{account}/reserve"), &fields)
-}
-
-fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purpose: bool) -> Markup {
-    let (strings, people) = (&session.messages().staff, &session.messages().people);
-    html! {
-        input type="hidden" name="ledger" value=(ledger);
-        (input.field(people.payee, "to", FieldKind::Text, ""))
-        (input.field(strings.amount, "amount", FieldKind::Amount(ledger), ""))
-        @if has_purpose { (input.optional(people.purpose, "purpose", FieldKind::Text, "")) }
-        (input.optional(strings.reference, "reference", FieldKind::Id, ""))
-    }
-}
-
 fn reservations(session: &Session, view: &AccountView) -> Markup {
     let strings = &session.messages().staff;
     let pendings = &view.position.pendings;
@@ -371,17 +341,10 @@ fn reservations(session: &Session, view: &AccountView) -> Markup {
             side(|transfer| transfer.credit_account_id).unwrap_or_default(),
             html! { (unsigned_money(view.position.account.ledger.get(), pending.amount.get())) },
             html! { (until) },
-            super::transfer::reservation_forms(session, &id(pending.id.get())),
+            super::payment_forms::reservation_forms(session, &id(pending.id.get())),
         ]
     });
     html! { h2 { (strings.reservations) } (list(&columns, &rows.collect::<Vec<_>>())) }
-}
-
-/// Formats nanoseconds since the Unix epoch as a date and time in UTC, to the minute.
-pub(super) fn format_timestamp(nanoseconds: u64) -> String {
-    let seconds = nanoseconds / 1_000_000_000;
-    let day = i32::try_from(seconds / 86_400).ok().and_then(Day::from_number).unwrap_or(Day::MAX);
-    format!("{day} {:02}:{:02} UTC", seconds / 3_600 % 24, seconds / 60 % 60)
 }
 
 fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {

@@ -1,9 +1,10 @@
 //! The customer page: accounts, loans, and forms to open an account and disburse a loan.
 
 use super::forms::{
-    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected, run_action,
+    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected,
+    run_action,
 };
+use super::opening_form::open_form;
 use super::show::{self, path_id};
 use super::{agreements, deposit_products, details, lending, products};
 use crate::error::Error;
@@ -16,7 +17,7 @@ use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{Account, AccountId};
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::{CustomerDetails, DetailField};
+use fen_customers::DetailField;
 use fen_terms::Currency;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
@@ -117,32 +118,6 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
         ]
     };
     list(&columns, &loans.iter().map(row).collect::<Vec<_>>())
-}
-
-/// Renders the form that opens an account for an existing or a new customer.
-pub(super) async fn open_form(session: &Session, customer: Option<u64>, input: FormInput<'_>) -> Markup {
-    let (strings, people) = (&session.messages().staff, &session.messages().people);
-    if !session.may(Permission::OpenAccounts) {
-        return html! {};
-    }
-    let products = deposit_products::cached(session).await;
-    let products = deposit_products::choices(&products, None, people.no_interest);
-    let customer = customer.map(|customer| customer.to_string());
-    let fields = html! {
-        @if customer.is_none() && session.customers.is_some() {
-            (details::fields(people, &CustomerDetails::default(), input))
-        }
-        input type="hidden" name="customer" value=(input.text("customer", customer.as_deref().unwrap_or_default()));
-        (input.field(strings.currency, "currency", FieldKind::Text, "CNY"))
-        @if !products.is_empty() { (input.choice(people.deposit_product, "product_id", &products, "")) }
-        // Only users who may set limits can grant an overdraft.
-        @if session.may(Permission::Lend) { (input.optional(strings.overdraft, "limit", FieldKind::Sum, "")) }
-        button { (strings.open_account) }
-    };
-    html! {
-        h2 { (if customer.is_some() { strings.open_account } else { strings.open_for_new }) }
-        (layout::form(session, "/console/accounts", &fields))
-    }
 }
 
 /// The submitted fields for opening an account.

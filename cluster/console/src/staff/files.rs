@@ -423,7 +423,7 @@ pub(super) async fn file_page(
             (file.format) ", " (strings.submitted_by) " " (name_or_none(strings, &file.submitted_by))
             @if !entry.released_by.is_empty() { ", " (strings.approved_by) " " (entry.released_by) }
             @if !entry.cancelled_by.is_empty() { ", " (strings.cancelled_by) " " (entry.cancelled_by) }
-            ", " (super::account::format_timestamp(entry.submitted_at.get()))
+            ", " (super::show::format_timestamp(entry.submitted_at.get()))
         }
         div #decisions data-live { (decisions(&session, &entry, &file_param, job_state.as_ref())) }
         @if session.may(Permission::ReadFiles) {

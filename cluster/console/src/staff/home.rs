@@ -2,7 +2,7 @@
 
 use super::forms::{FieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
-use super::{customer, files, period, portfolio};
+use super::{files, period, portfolio};
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::BankJob;
@@ -92,7 +92,7 @@ async fn teller(session: &Session) -> Result<Markup, Error> {
         if may_approve { session.query(|connection| connection.batches(None)).await? } else { Vec::new() };
     let files = files.iter().filter(|entry| awaits_approval(entry)).count();
     let recent_customers = session.recent_customers.for_user(&session.principal);
-    let open_account_form = customer::open_form(session, None, FormInput::default()).await;
+    let open_account_form = super::opening_form::open_form(session, None, FormInput::default()).await;
     Ok(html! {
         form.first role="search" method="get" action="/console/search" {
             (FormInput::default().field(labels.find_customer, "q", FieldKind::Text, ""))

@@ -3,6 +3,7 @@
 use super::documents;
 use super::forms::PageResult;
 use super::loan_actions;
+use super::loan_view::{LoanWithCurrency, load_loan};
 use super::show::{self, path_id};
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
@@ -14,7 +15,7 @@ use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::{AccountId, Transfer, TransferId};
-use fen_connection::{Connection, ConnectionError, LoanEventAmounts};
+use fen_connection::LoanEventAmounts;
 use fen_ledger::Direction;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{has_user_id, id, parse_id};
@@ -30,26 +31,9 @@ const POSTINGS_MAX: u32 = 2_000;
 /// The maximum number of days in the chart.
 const CHART_DAYS_MAX: usize = 60;
 
-/// A loan with its currency.
-pub(super) struct LoanWithCurrency {
-    pub(super) loan: LoanResponse,
-    pub(super) ledger: u32,
-}
-
 /// Returns the first instalment due today or later that has an outstanding amount.
 pub(super) fn next_due(loan: &LoanResponse) -> Option<&InstalmentView> {
     loan.instalments.iter().find(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0)
-}
-
-/// Fetches the current state of a loan.
-pub(super) fn load_loan(
-    connection: &dyn Connection,
-    number: u128,
-) -> Result<Option<LoanWithCurrency>, ConnectionError> {
-    let Some(loan) = connection.loan(number)? else { return Ok(None) };
-    let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
-    let ledger = connection.account(account)?.map_or(0, |account| account.ledger.get());
-    Ok(Some(LoanWithCurrency { loan, ledger }))
 }
 
 /// An event with its postings. The first posting has the event's id.

@@ -4,7 +4,7 @@ use super::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
     rejected, run_action,
 };
-use super::loan::{LoanWithCurrency, load_loan};
+use super::loan_view::{LoanWithCurrency, load_loan};
 use super::show::{self, path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};

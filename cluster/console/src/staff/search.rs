@@ -224,7 +224,7 @@ fn texts(session: &Session, payments: &[(Transfer, String)]) -> Markup {
 /// Renders the customers page before any search.
 pub(super) async fn start(session: &Session) -> Markup {
     let strings = &session.messages().staff;
-    let opening = super::customer::open_form(session, None, super::forms::FormInput::default()).await;
+    let opening = super::opening_form::open_form(session, None, super::forms::FormInput::default()).await;
     html! {
         p { (strings.search_help) }
         form method="get" action="/console/search" {

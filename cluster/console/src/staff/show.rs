@@ -1,6 +1,5 @@
 //! Renders accounts, transfers, loans and dates, with links to their pages.
 
-use super::account::format_timestamp;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, Severity};
@@ -250,6 +249,13 @@ pub(super) fn component(account: AccountId) -> Option<&'static str> {
         "recovery" => strings.recovery,
         _ => return None,
     })
+}
+
+/// Formats nanoseconds since the Unix epoch as a date and time in UTC, to the minute.
+pub(super) fn format_timestamp(nanoseconds: u64) -> String {
+    let seconds = nanoseconds / 1_000_000_000;
+    let day = i32::try_from(seconds / 86_400).ok().and_then(Day::from_number).unwrap_or(Day::MAX);
+    format!("{day} {:02}:{:02} UTC", seconds / 3_600 % 24, seconds / 60 % 60)
 }
 
 #[cfg(test)]

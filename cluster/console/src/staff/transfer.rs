@@ -1,13 +1,15 @@
 //! Payments between accounts, and reservations: create, post, release and reverse.
 
-use super::account::{format_timestamp, pay_form, reserve_form};
 use super::cash;
 use super::documents;
 use super::forms::{
-    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected, run_action,
+    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected,
+    run_action,
 };
 use super::payee;
+use super::payment_forms::reservation_forms;
+use super::payment_forms::{pay_form, reserve_form};
+use super::show::format_timestamp;
 use super::show::{self, path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
@@ -269,23 +271,6 @@ fn reverse_form(session: &Session, transfer: &Transfer) -> Markup {
     let action = format!("/console/transfers/{}/reverse", id(transfer.id.get()));
     let form = layout::form(session, &action, &html! { button.grave { (labels.reverse_confirm) } });
     layout::confirmation(labels.reverse, &form)
-}
-
-/// Renders the forms that post or release a reservation.
-pub(super) fn reservation_forms(session: &Session, reservation: &str) -> Markup {
-    let labels = &session.messages().staff;
-    if !session.may(Permission::Pay) {
-        return html! {};
-    }
-    let pay = html! {
-        (FormInput::default().optional(labels.amount_or_all, "amount", FieldKind::Sum, ""))
-        button { (labels.pay) }
-    };
-    html! {
-        (layout::form(session, &format!("/console/transfers/{reservation}/post"), &pay))
-        (layout::form(session, &format!("/console/transfers/{reservation}/release"),
-            &html! { button.plain { (labels.release) } }))
-    }
 }
 
 fn reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, ActionError> {

@@ -4,7 +4,7 @@ use super::Router;
 use crate::directory::SiteFence;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::node::standby::SiteState;
+use crate::node::standby::state::SiteState;
 use crate::peer_request::PeerRequest;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;

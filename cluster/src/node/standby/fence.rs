@@ -6,7 +6,7 @@
 //! leader writes it after it has verified that every shard rejects writes. It holds a log time later than every write, so a standby that has
 //! reached that time has lost nothing.
 
-use super::{SiteState, cluster_dir};
+use super::state::{SiteState, cluster_dir};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::node::log_archive;
 use crate::node::router::Router;

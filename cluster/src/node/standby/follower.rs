@@ -8,17 +8,19 @@
 //! **Taking over.** The standby writes a fence into the primary's archive, unless it already knows that data would be lost. It keeps applying
 //! the archive until `promotion.rs` allows the takeover. Then the shards accept writes, and last the directory records the takeover.
 
-use super::progress::{self, Progress};
+use super::fence;
+use super::position::Progress;
+use super::progress;
 use super::promotion::{Evidence, PromotionDecision};
 use super::source_log::SourceLog;
-use super::{SiteState, fence};
+use super::state::SiteState;
 use crate::directory::{Directory, DirectoryChange, FollowedEntry, IDLE, SiteChange, SiteFence, Standby};
 use crate::entry_batch::followed;
 use crate::error::ServeError;
 use crate::node::log_archive;
 use crate::node::router::Router;
 use crate::peer_request::PeerRequest;
-use crate::shard::machine::followed::FollowedEntries;
+use crate::shard::machine::followed::propose::FollowedEntries;
 use data_encoding::HEXLOWER;
 use fen_api::cluster_status::name;
 use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};

@@ -3,41 +3,21 @@
 //! The primary shows the reports in its status, and `fen cluster fence` waits for one before a planned switchover. They arrive only if
 //! both sites share the archive. A copy in one direction carries none.
 
-use super::{cluster_dir, fence};
+use super::fence;
+use super::position::Progress;
+use super::state::cluster_dir;
 use crate::node::log_archive;
 use crate::node::router::Router;
 use data_encoding::HEXLOWER;
 use fen_raft::Executor;
 use fen_store::disk::Disk;
 use fen_store::log_archive::ArchiveError;
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 
 const STANDBYS: &str = "standbys";
 const PROGRESS: &str = "progress";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// An older report is from a standby that is down or was decommissioned.
-const AGE_NS_MAX: u64 = 60_000_000_000;
-
-/// One standby's report. Times are in nanoseconds since 1970.
-#[derive(Clone, Serialize, Deserialize, Debug)]
-pub(super) struct Progress {
-    pub(super) site: String,
-    pub(super) written_at: u64,
-    /// The log time up to which the standby has applied everything.
-    pub(super) reached: u64,
-    /// Why its last round failed; empty if it succeeded.
-    pub(super) error: String,
-    /// Why it cannot apply the archive to its end; empty if it can.
-    pub(super) data_loss: String,
-}
-
-impl Progress {
-    pub(super) fn is_recent(&self, now: u64) -> bool {
-        now.saturating_sub(self.written_at) < AGE_NS_MAX
-    }
-}
 
 /// Writes a report, unless the archive has no folder for the cluster: then it is not mounted.
 pub(super) fn write(

@@ -1,6 +1,6 @@
 //! The two-site status that a node reports.
 
-use super::progress::Progress;
+use super::position::Progress;
 use crate::directory::{Directory, Takeover};
 use crate::node::NodeContext;
 use fen_api::wire;

@@ -5,25 +5,19 @@
 //! followed nothing else changes the ledger, and no followed entry is applied after the one that ends
 //! following. This state is part of the checkpoint, so it is the same on every replica.
 
+pub(crate) mod propose;
+
 use super::{ShardMachine, TIME_PAGE, log_time_in};
 use crate::entry_batch::{self, Origin};
-use crate::error::ServeError;
 use crate::shard::kind::PULSE;
-use crate::shard::proposer::Proposer;
-use bytes::{Buf, BufMut, Bytes, BytesMut};
-use fen_book::Timestamp;
-use fen_ledger::FeedPosition;
-use fen_raft::{EntryBatch, MachineResponse};
+use bytes::{Bytes, BytesMut};
+use fen_raft::MachineResponse;
 use fen_store::checkpoint::{Generation, PAGE_BYTES};
-use futures_util::{StreamExt as _, stream};
 use std::io;
 use std::ops::Range;
-use tokio::task::coop::unconstrained;
 
 /// The byte range in the [`TIME_PAGE`] that holds the index of the last followed entry, or 0 for none.
 const FOLLOWED_INDEX_RANGE: Range<usize> = 16..24;
-/// The maximum number of proposals in flight.
-const IN_FLIGHT_MAX: usize = 32;
 
 /// Reads a checkpoint's latest log time (0 if unknown) and its position in the followed log.
 pub(super) fn read_times(checkpoint: &Generation) -> io::Result<(u64, Option<u64>)> {
@@ -75,86 +69,11 @@ fn reject_commands(entry_batch: &Bytes) -> MachineResponse {
     MachineResponse(responses.freeze())
 }
 
-/// Entries of the followed log for a shard's leader to propose.
-#[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct FollowedEntries {
-    /// The entries, in the order of the followed log.
-    pub(crate) entries: Vec<EntryBatch>,
-    /// Whether the followed log ends after them.
-    pub(crate) is_end: bool,
-}
-
-impl FollowedEntries {
-    /// Encodes the entries for sending to the leader.
-    pub(crate) fn encode(&self) -> Bytes {
-        let mut bytes = BytesMut::new();
-        bytes.put_u8(u8::from(self.is_end));
-        for EntryBatch { timestamp, body } in &self.entries {
-            bytes.put_u64_le(*timestamp);
-            bytes.put_u32_le(u32::try_from(body.len()).expect("an entry is shorter than 4 GiB"));
-            bytes.put_slice(body);
-        }
-        bytes.freeze()
-    }
-
-    fn decode(mut bytes: Bytes) -> Option<Self> {
-        let is_end = !bytes.is_empty() && bytes.get_u8() == 1;
-        let mut entries = Vec::new();
-        while !bytes.is_empty() {
-            if bytes.len() < 12 {
-                return None;
-            }
-            let (timestamp, length) = (bytes.get_u64_le(), usize::try_from(bytes.get_u32_le()).ok()?);
-            if bytes.len() < length || entry_batch::origin(&bytes) == Origin::Own {
-                return None;
-            }
-            entries.push(EntryBatch { timestamp, body: bytes.split_to(length) });
-        }
-        Some(Self { entries, is_end })
-    }
-}
-
-/// Proposes entries in order, with pipelining. The state machine would skip an entry that overtook another,
-/// and all entries after it.
-async fn propose_in_order<T, E>(entries: Vec<EntryBatch>, propose: impl Fn(EntryBatch) -> T) -> Result<(), E>
-where
-    T: Future<Output = Result<MachineResponse, E>>,
-{
-    // Bypass tokio's cooperative scheduling: after it forces a busy task to yield, it wakes the waiting
-    // futures in reverse order.
-    let proposals = entries.into_iter().map(|entry| unconstrained(propose(entry)));
-    let mut results = stream::iter(proposals).buffered(IN_FLIGHT_MAX);
-    while let Some(result) = results.next().await {
-        result?;
-    }
-    Ok(())
-}
-
-impl Proposer {
-    /// Proposes followed entries. Returns the shard's last entry of the followed log (0 if it follows none)
-    /// and the end of its feed.
-    pub(crate) async fn follow(&self, request: Bytes) -> Result<Bytes, ServeError> {
-        let malformed = || ServeError::Rejected("malformed entries of the followed log".to_owned());
-        let FollowedEntries { mut entries, is_end } =
-            FollowedEntries::decode(request).ok_or_else(malformed)?;
-        if is_end {
-            entries.push(EntryBatch { timestamp: self.now(), body: entry_batch::followed_ends() });
-        }
-        let group = self.group();
-        propose_in_order(entries, |entry| group.propose(entry)).await?;
-        let position = group.read(|machine| {
-            let book = machine.shard().book();
-            let (records, accounts) = (book.tail().next_number().get(), book.accounts().len() as u64);
-            (machine.followed.unwrap_or(0), FeedPosition::behind(records, accounts, Timestamp::ZERO))
-        });
-        let (position, feed) = position.await?;
-        Ok(Bytes::from([&position.to_le_bytes()[..], feed.to_string().as_bytes()].concat()))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shard::machine::followed::propose::{FollowedEntries, propose_in_order};
+    use fen_raft::EntryBatch;
     use std::convert::Infallible;
     use tokio::sync::mpsc;
 

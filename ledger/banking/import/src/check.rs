@@ -3,10 +3,11 @@
 
 use crate::accounts::ImportedAccounts;
 use crate::error::ImportError;
+use crate::key::KEY_SEPARATOR;
 use crate::mapping::Mapping;
 use crate::progress::{ImportProgress, ProgressEvent, ProgressReader};
 use crate::report::SkippedLine;
-use crate::row::{Convention, ImportRow, KEY_SEPARATOR, MinusInference, Side};
+use crate::row::{Convention, ImportRow, MinusInference, Side};
 use crate::row_order::OrderDetector;
 use crate::source::{BadRow, ParsedRow, Source, specified_decimal};
 use crate::spool::Spool;

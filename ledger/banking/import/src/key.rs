@@ -13,7 +13,6 @@
 mod spelling;
 
 use crate::date::canonical_date;
-use crate::row::KEY_SEPARATOR;
 use fen_tabular::{AmountFormat, TableRow, padded, plain_number, strip_leading_zeros, tidy};
 use jiff::ToSpan as _;
 use jiff::civil::Date;
@@ -333,6 +332,10 @@ fn join_variant<'r>(
     let texts: Vec<&str> = cells.iter().map(|cell| form(cell).unwrap_or(&cell.normalized)).collect();
     Some(texts.join(&KEY_SEPARATOR.to_string()).into())
 }
+
+/// Separates the cells of a key, so that `1, 23` and `12, 3` are different keys. No bank prints this
+/// character.
+pub(crate) const KEY_SEPARATOR: char = '\u{1f}';
 
 #[cfg(test)]
 mod tests {

@@ -1,5 +1,6 @@
 //! Parsed import rows: as they appear in the file, and as they are posted to the ledger.
 
+use crate::key::KEY_SEPARATOR;
 use crate::key::Key;
 use crate::mapping::MinusMeaning;
 
@@ -44,10 +45,6 @@ pub(crate) struct ImportRow {
     /// The row's permanent key.
     pub(crate) key: Key,
 }
-
-/// Separates the cells of a key, so that `1, 23` and `12, 3` are different keys. No bank prints this
-/// character.
-pub(crate) const KEY_SEPARATOR: char = '\u{1f}';
 
 /// A row that is ready to be posted.
 #[derive(Clone, PartialEq, Eq, Debug)]

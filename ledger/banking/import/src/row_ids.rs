@@ -5,8 +5,8 @@
 //! unaffected.
 
 use crate::balance_check::CheckedRow;
+use crate::key::KEY_SEPARATOR;
 use crate::key::{Key, Padding};
-use crate::row::KEY_SEPARATOR;
 use std::collections::HashMap;
 use uuid::Uuid;
 

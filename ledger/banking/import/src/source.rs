@@ -8,9 +8,10 @@ use crate::column_names::{currency_column, is_pending};
 use crate::columns::{AmountColumns, ColumnIndexes, Value, Values};
 use crate::date::{date_text, read_date};
 use crate::error::ImportError;
+use crate::key::KEY_SEPARATOR;
 use crate::key::{KeyFormat, legacy};
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
-use crate::row::{ImportRow, KEY_SEPARATOR, Side};
+use crate::row::{ImportRow, Side};
 use crate::summary_rows::{SummaryKind, summary_kind};
 use fen_payments::values::lenient_iban;
 use fen_tabular::{

@@ -16,6 +16,7 @@
 
 mod instructions;
 mod lookup;
+mod node_part;
 mod nodes;
 mod search;
 mod store;

@@ -28,12 +28,14 @@ mod draft;
 mod error;
 mod generation;
 mod manifest;
+mod page_location;
 #[cfg(test)]
 mod tests;
 
 pub use draft::Draft;
 pub use error::CheckpointError;
-pub use generation::{Generation, PageLocation, PageVisitor};
+pub use generation::{Generation, PageVisitor};
+pub use page_location::PageLocation;
 
 use crate::disk::{BLOCK_BYTES, Disk, File};
 use manifest::{Manifest, name_of, number_of};

@@ -1,6 +1,6 @@
 //! Proofs of who requested an operation and who approved it. See `fen_proof::excerpt`.
 
-use super::check::{digest_json, transfer_of};
+use super::fields::{digest_json, transfer_of};
 use super::stored::StoredDigest;
 use crate::exit::Failure;
 use crate::print::{self, Column, table};

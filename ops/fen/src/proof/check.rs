@@ -1,17 +1,15 @@
 //! `fen proof check`: verifies a file using only a public key, and reports what it proves.
 
 use super::caller::ExcerptReport;
+use super::fields::{digest_json, transfer_of};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, count};
 use clap::Args;
-use data_encoding::HEXLOWER;
 use fen_json::reply::JsonResponse as _;
-use fen_ledger::Transfer;
-use fen_proof::{Checked, Digest, Excerpt, PublicKey, RECORD_BYTES, check};
+use fen_proof::{Checked, Digest, Excerpt, PublicKey, check};
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use zerocopy::FromBytes as _;
 
 /// Check a digest or a proof. Needs no ledger.
 #[derive(Args, Debug)]
@@ -83,26 +81,6 @@ fn public_key(text: &str) -> Result<PublicKey, Failure> {
     let path = Path::new(text);
     let encoded = if path.exists() || !text.contains('+') { super::read(path)? } else { text.to_owned() };
     PublicKey::parse(&encoded).map_err(|error| Failure::usage(format!("--key: {error}")))
-}
-
-pub(super) fn digest_json(digest: &Digest) -> Value {
-    let hex = digest.books.map(|books| HEXLOWER.encode(&books));
-    let totals = digest.totals.iter().map(|line| {
-        json!({
-            "ledger": line.ledger, "accounts": line.accounts,
-            "debits_posted": line.debits_posted.to_string(), "credits_posted": line.credits_posted.to_string(),
-            "debits_pending": line.debits_pending.to_string(), "credits_pending": line.credits_pending.to_string(),
-        })
-    });
-    json!({
-        "origin": digest.origin, "records": digest.head.size, "root": digest.head.root.to_string(),
-        "identity": format!("{:016x}", digest.identity), "date": digest.date, "clock": digest.clock,
-        "books": hex, "totals": totals.collect::<Vec<_>>(),
-    })
-}
-
-pub(super) fn transfer_of(record: &[u8; RECORD_BYTES]) -> Transfer {
-    Transfer::read_from_bytes(record).expect("a record has the size of a transfer")
 }
 
 fn checked_json(checked: &Checked) -> Value {

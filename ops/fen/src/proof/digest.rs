@@ -1,15 +1,15 @@
 //! `fen proof digest`: signs a digest of the current history.
 
 use super::shards::Shards;
+use super::signing::sign_head;
 use super::stored;
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::errors::{ledger_stopped, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
-use fen_ledger::proof::{Content, HistoryHead};
-use fen_ledger::{Ledger, LedgerTotals};
-use fen_proof::digest::origin;
-use fen_proof::{DecimalSum, Digest, SigningKey};
+use fen_ledger::Ledger;
+use fen_ledger::proof::Content;
+use fen_proof::{Digest, SigningKey};
 use std::path::{Path, PathBuf};
 
 /// Sign a digest of the history as of now. Do this daily, and give the digest to others.
@@ -50,7 +50,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let shards = Shards::new(&connection)?;
             let signed_digests = shards.sign(digests_dir, &key, arguments.shard, arguments.books)?;
             if json {
-                let digests = signed_digests.iter().map(|(_, digest)| super::check::digest_json(digest));
+                let digests = signed_digests.iter().map(|(_, digest)| super::fields::digest_json(digest));
                 super::print_json(&serde_json::json!({ "digests": digests.collect::<Vec<_>>() }))?;
             } else {
                 let line = |(path, digest): &(PathBuf, Digest)| {
@@ -71,7 +71,7 @@ fn sign_local(arguments: &Arguments, data: &Path, key: &SigningKey, json: bool) 
         if arguments.out.is_some() {
             super::write(arguments.out.as_ref(), &note)?;
         }
-        super::print_json(&super::check::digest_json(&digest))?;
+        super::print_json(&super::fields::digest_json(&digest))?;
     } else {
         super::write(arguments.out.as_ref(), &note)?;
     }
@@ -96,41 +96,4 @@ pub(super) fn sign_and_store(
     let (digest, note) = sign_head(&head, key, shard)?;
     stored::store(&stored::digest_dir(directory), &digest, &note)?;
     Ok((digest, note))
-}
-
-/// Signs a digest of the given history head.
-pub(super) fn sign_head(
-    head: &HistoryHead,
-    key: &SigningKey,
-    shard: u32,
-) -> Result<(Digest, String), Failure> {
-    let digest = digest_of(head, key.public().name(), shard);
-    let note = digest.sign(key);
-    // Never publish a digest that fails verification, for example because its totals do not balance.
-    Digest::open(&note, key.public()).map_err(|error| Failure::rejected(error.to_string()))?;
-    Ok((digest, note))
-}
-
-fn digest_of(head: &HistoryHead, name: &str, shard: u32) -> Digest {
-    let sum = |total: fen_ledger::Total| {
-        DecimalSum::parse(&total.to_string()).expect("a total is a decimal number")
-    };
-    let line = |(ledger, totals): (&u32, &LedgerTotals)| fen_proof::DigestTotals {
-        ledger: *ledger,
-        accounts: totals.accounts,
-        debits_posted: sum(totals.debits_posted),
-        credits_posted: sum(totals.credits_posted),
-        debits_pending: sum(totals.debits_pending),
-        credits_pending: sum(totals.credits_pending),
-    };
-    let day = |date: fen_ledger::BusinessDate| fen_terms::Day::from_number(date.get());
-    Digest {
-        origin: origin(name, shard),
-        head: head.head,
-        identity: head.identity,
-        date: head.business_date.and_then(day).map(|day| day.to_string()),
-        clock: head.clock.get(),
-        books: head.books,
-        totals: head.ledgers.iter().map(line).collect(),
-    }
 }

@@ -3,6 +3,7 @@
 
 use super::caller::{self, LoanEvent};
 use super::digest::{sign_and_store, signing_key};
+use super::errors::{history_mismatch, not_covered};
 use super::shards::{ProofRequest, Shards};
 use super::stored::{self, StoredDigest};
 use crate::books::{LedgerArguments, LedgerLocation};
@@ -180,30 +181,6 @@ fn check_root(tree: &mut RecordTree<'_>, digest: &Digest) -> Result<(), Failure>
     let size = digest.head.size;
     let root = tree.root(size).map_err(|error| ledger_stopped(&error))?;
     if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, tree.size())) }
-}
-
-/// Returns the error for a ledger that has a different root at the digest's size, or fewer records.
-pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records: u64) -> Failure {
-    let (size, origin) = (digest.head.size, &digest.origin);
-    let message = match root {
-        Some(_) => format!(
-            "the first {size} records of this ledger have a different root from the digest of \
-             {origin}: they are not the signed history"
-        ),
-        None => format!(
-            "the digest of {origin} covers {size} records, but this ledger has {records}: it is not \
-             the signed history, or part of it is lost"
-        ),
-    };
-    Failure::rejected(message).help("run `fen verify`, and keep the digest as evidence")
-}
-
-/// Returns the error for a record that is newer than the digest.
-pub(super) fn not_covered(name: &str, index: u64, size: u64) -> Failure {
-    Failure::rejected(format!(
-        "{name} is record {index}, but the digest covers only the first {size} records"
-    ))
-    .help("sign a newer digest with `fen proof digest`, or pass --key to sign one now")
 }
 
 /// Creates the proof for a non-monetary operation, with all of its records.

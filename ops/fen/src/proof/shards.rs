@@ -5,8 +5,8 @@
 //! ledger actually has.
 
 use super::caller;
-use super::digest::sign_head;
-use super::make::history_mismatch;
+use super::errors::history_mismatch;
+use super::signing::sign_head;
 use super::stored::{self, StoredDigest};
 use crate::connect::{self, ClusterArgs};
 use crate::exit::Failure;
@@ -222,7 +222,7 @@ fn build_proof(
 ) -> Result<String, Failure> {
     check_root(&stored.digest, &reply.root, reply.records)?;
     if !reply.is_covered {
-        return Err(super::make::not_covered(&request.name(), reply.index, stored.digest.head.size));
+        return Err(super::errors::not_covered(&request.name(), reply.index, stored.digest.head.size));
     }
     if request.with_caller || request.is_order {
         let excerpt = reply.excerpt.as_ref().ok_or_else(|| caller::no_caller_recorded(&request.name()))?;

@@ -3,6 +3,7 @@
 //! Nodes store opaque bytes under a file's key. The bytes are the two files of its store concatenated,
 //! followed by the length of the first. They are read in pages.
 
+use super::node_part::NodeTextPart;
 use super::store::{ByteSource, Store};
 use super::{FILE_NAMES, HAS_LOANS};
 use crate::encrypted;
@@ -10,7 +11,6 @@ use crate::ids::FileIds;
 use crate::ledger::LedgerError;
 use fen_connection::{TextNodes, TextsChunk};
 use std::cell::RefCell;
-use std::collections::HashMap;
 use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
@@ -18,10 +18,6 @@ use std::sync::Arc;
 
 /// The maximum size of an uploaded chunk.
 const CHUNK_BYTES: usize = 256 << 10;
-
-/// The size of one read. `PAGES_MAX` such pages are cached.
-const PAGE_BYTES: usize = 64 << 10;
-const PAGES_MAX: usize = 32;
 
 /// A marker file which records that all nodes have the texts of this directory.
 const REPLICATED_MARKER: &str = "texts.shared";
@@ -92,47 +88,4 @@ pub(super) fn open_on_nodes(nodes: &Arc<dyn TextNodes>, file_ids: FileIds) -> Op
     let part = |from, to| NodeTextPart { nodes: Arc::clone(nodes), key, from, to, pages: RefCell::default() };
     let parts = [part(0, length), part(length, size - 8)];
     if length > size - 8 { None } else { Store::new(parts.map(ByteSource::Nodes), file_ids).ok() }
-}
-
-/// A byte range of a file's data on the nodes.
-#[derive(Debug)]
-pub(super) struct NodeTextPart {
-    nodes: Arc<dyn TextNodes>,
-    key: u128,
-    from: u64,
-    to: u64,
-    pages: RefCell<HashMap<u64, Vec<u8>>>,
-}
-
-impl NodeTextPart {
-    pub(super) fn size(&self) -> u64 {
-        self.to - self.from
-    }
-
-    pub(super) fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
-        let (number, page_offset) = (offset / PAGE_BYTES as u64, offset % PAGE_BYTES as u64);
-        let cached = self.pages.borrow_mut().remove(&number);
-        let page = match cached {
-            Some(page) => page,
-            None => self.page(number)?,
-        };
-        let rest = page.get(usize::try_from(page_offset).unwrap_or(usize::MAX)..).unwrap_or_default();
-        let size = rest.len().min(buffer.len());
-        buffer[..size].copy_from_slice(&rest[..size]);
-        let mut pages = self.pages.borrow_mut();
-        if pages.len() >= PAGES_MAX {
-            pages.clear();
-        }
-        pages.insert(number, page);
-        Ok(size)
-    }
-
-    fn page(&self, number: u64) -> io::Result<Vec<u8>> {
-        let from = self.from + number * PAGE_BYTES as u64;
-        let length = self.to.saturating_sub(from).min(PAGE_BYTES as u64);
-        if length == 0 {
-            return Ok(Vec::new());
-        }
-        self.nodes.read(self.key, from, length).map(|(page, _)| page).map_err(io::Error::other)
-    }
 }

@@ -1,6 +1,6 @@
 //! Lookups in the texts of one payment file, stored locally or on cluster nodes.
 
-use super::nodes::NodeTextPart;
+use super::node_part::NodeTextPart;
 use super::{
     ENTRY_BYTES, FILE_NAMES, ItemRecord, RUN_ENTRIES, RemittanceInfo, TextRecord, decode_record,
     first_record_offset, length, loan_index_key, try_read_exact, upper_half,

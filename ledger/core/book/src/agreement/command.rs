@@ -12,7 +12,8 @@ use crate::customer::CustomerRecord;
 use crate::decision::CreditDecision;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweep;
-use crate::loan::command::TIMESTAMPS_PER_EVENT;
+use crate::loan::order::LoanAction;
+use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
 use crate::receivables::order::{ReceivableAction, ReceivableOrder};
@@ -331,3 +332,30 @@ impl AgreementCommand {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::AgreementAction as AgreementAct;
+
+impl DecidedLoan {
+    /// Returns the borrower's account.
+    pub fn account_id(&self) -> AccountId {
+        self.order.act.account().unwrap_or_default()
+    }
+
+    /// Returns the operation that records only the decision.
+    pub fn recorded(&self) -> AgreementOrder {
+        AgreementOrder {
+            account_id: self.account_id(),
+            effective_on: BusinessDate::default(),
+            act: AgreementAction::Decide(Box::new(self.decision.clone())),
+        }
+    }
+
+    /// Returns a rejection status if the loan does not match the approval.
+    pub(crate) fn check_matches_decision(&self) -> Option<AgreementStatus> {
+        let LoanAction::Disburse(opening) = &self.order.act else {
+            return Some(AgreementStatus::LoanIsNotAsDecided);
+        };
+        let matches_decision = self.decision.is_approval()
+            && opening.facts.decision == self.decision.id
+            && opening.amount == self.decision.amount;
+        (!matches_decision).then_some(AgreementStatus::LoanIsNotAsDecided)
+    }
+}

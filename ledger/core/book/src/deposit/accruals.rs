@@ -13,11 +13,10 @@
 //! **Invariants.** The totals are derived from the deposit records. A checkpoint holds only the posted
 //! amounts. A restored book adds all deposits to the totals at its next day-end, with the same result.
 
-use super::product::DepositProduct;
-use super::register::{Deposits, day};
-use fen_deposits::{Accrued, Accruing, DepositTerms, Shares};
+mod daily;
+
+use fen_deposits::{Accrued, Shares};
 use fen_terms::Day;
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// The group ([`Deposits::group_of`]) and the opening day of deposits still on introductory rates, or
@@ -97,120 +96,5 @@ impl Accruals {
             earned.add(&totals.earned, true);
         }
         earned
-    }
-}
-
-/// A single-entry cache of accrual terms. Terms with introductory rates are built per opening day, and
-/// deposits opened on the same day are usually processed consecutively.
-pub(crate) struct TermsCache<'a> {
-    deposits: &'a Deposits,
-    last: Option<(AccrualKey, Cow<'a, DepositTerms>)>,
-}
-
-impl TermsCache<'_> {
-    /// A cached [`Deposits::terms_for_key`]. For a group and an opening day, these are the terms of a single
-    /// deposit.
-    pub(crate) fn get(&mut self, key: AccrualKey) -> &DepositTerms {
-        let last = self.last.take().filter(|(cached_key, _)| *cached_key == key);
-        &self.last.insert(last.unwrap_or_else(|| (key, self.deposits.terms_for_key(key)))).1
-    }
-}
-
-impl Deposits {
-    /// Returns the deposit's aggregation group. Savings accounts follow their product, while certificates
-    /// keep their version.
-    pub(crate) fn group_of(&self, index: u32) -> u32 {
-        let version = self.record(index).version;
-        let product = self.version(version);
-        if product.terms.term.is_some() { version } else { self.savings_of(product.id) }
-    }
-
-    /// Returns the product version under which a group accrues.
-    pub(crate) fn accrual_product(&self, group: u32) -> &DepositProduct {
-        let product = self.version(group);
-        if product.terms.term.is_some() {
-            return product;
-        }
-        self.product(product.id).map_or(product, |(_, newest)| newest)
-    }
-
-    /// Returns the key of the totals that include a deposit at the end of a day.
-    pub(crate) fn accrual_key(&self, index: u32, today: Day) -> AccrualKey {
-        let (group, opened_on) = (self.group_of(index), self.record(index).opened_on);
-        let has_introductory_rates = self.accrual_product(group).terms.has_first_rates(day(opened_on), today);
-        (group, if has_introductory_rates { opened_on } else { STANDARD_RATES })
-    }
-
-    /// Returns the terms under which the deposits with this key accrue.
-    pub(crate) fn terms_for_key(&self, (group, opened_on): AccrualKey) -> Cow<'_, DepositTerms> {
-        let terms = &self.accrual_product(group).terms;
-        if opened_on == STANDARD_RATES { Cow::Borrowed(terms) } else { terms.since_opening(day(opened_on)) }
-    }
-
-    /// Returns a cache for looking up the terms of many deposits in sequence.
-    pub(crate) fn terms_cache(&self) -> TermsCache<'_> {
-        TermsCache { deposits: self, last: None }
-    }
-
-    /// Returns the terms under which one deposit has accrued since it was opened.
-    pub(crate) fn terms_since_opening(&self, index: u32) -> Cow<'_, DepositTerms> {
-        self.accrual_product(self.group_of(index)).terms.since_opening(day(self.record(index).opened_on))
-    }
-
-    /// Requeues the deposits whose introductory period has ended by `today`.
-    pub(crate) fn end_introductory_rates(&mut self, today: Day) {
-        let is_expired = |(group, opened_on): &AccrualKey| {
-            *opened_on != STANDARD_RATES
-                && !self.accrual_product(*group).terms.has_first_rates(day(*opened_on), today)
-        };
-        let expired: Vec<AccrualKey> =
-            self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
-        for key in expired {
-            for index in self.accruals.groups.remove(&key).map(|totals| totals.members).unwrap_or_default() {
-                let is_member = self.accruals.is_included(index) && self.record(index).opened_on == key.1;
-                if is_member && self.group_of(index) == key.0 {
-                    self.accruals.set_included(index, false);
-                    self.accruals.enqueue(index);
-                }
-            }
-        }
-    }
-
-    /// Returns the first day whose interest has not been posted yet.
-    pub(crate) fn accrues_from(&self, index: u32) -> Day {
-        let record = self.record(index);
-        let terms = &self.version(record.version).terms;
-        let from = day(record.from);
-        if terms.term.is_none() || record.from <= record.opened_on {
-            return from;
-        }
-        Accruing { terms }.goes_on_from(from.plus_days(-1).unwrap_or(from))
-    }
-
-    /// Returns whether a deposit earns interest on a day.
-    pub(crate) fn earns_on(&self, index: u32, today: Day) -> bool {
-        self.record(index).is_open() && self.matures_on(index).is_none_or(|matures_on| today < matures_on)
-    }
-
-    /// Requeues all deposits of a group.
-    pub(crate) fn requeue_group(&mut self, group: u32) {
-        let indices = (0..u32::try_from(self.records.len()).unwrap_or(u32::MAX))
-            .filter(|index| self.accruals.is_included(*index));
-        let indices: Vec<u32> = indices.filter(|index| self.group_of(*index) == group).collect();
-        for index in indices {
-            self.accruals.set_included(index, false);
-            self.accruals.enqueue(index);
-        }
-        self.accruals.groups.retain(|(other, _), _| *other != group);
-    }
-
-    /// Requeues a product's savings accounts if a new version requires it. Called before that version takes
-    /// effect.
-    pub(crate) fn prepare_product_change(&mut self, product: &DepositProduct, today: Day) {
-        let Some((_, current)) = self.product(product.id) else { return };
-        if !(Accruing { terms: &current.terms }).goes_on_as(&product.terms, today) {
-            let group = self.savings_of(product.id);
-            self.requeue_group(group);
-        }
     }
 }

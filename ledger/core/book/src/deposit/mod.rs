@@ -18,6 +18,7 @@
 mod accruals;
 mod details;
 mod dormant;
+mod index;
 pub(crate) mod paid_interest;
 mod payments;
 pub mod product;

@@ -14,7 +14,8 @@
 //!
 //! **Limits.** Days are retained as far as capacity allows ([`value_days`](super::value_days)).
 
-use super::register::Deposits;
+mod register;
+
 use crate::codec::Reader;
 use fen_deposits::{Movement, TakenBack};
 use fen_terms::Day;
@@ -279,71 +280,6 @@ impl PaidInterest {
             Some(ValueDay { on, net_movement, posted })
         })?;
         Some(Self { days, on, opening, idle, reversals: Vec::new() })
-    }
-}
-
-impl Deposits {
-    /// Returns whether non-earning interest is tracked for a deposit.
-    pub(crate) fn tracks_paid_interest(&self, index: u32) -> bool {
-        self.value_days.contains(index)
-    }
-
-    /// Returns a deposit's tracked state.
-    pub(crate) fn paid_interest(&self, index: u32) -> Option<PaidInterest> {
-        let reversals = self.details.reversals_of(index);
-        self.value_days.get(index).map(|paid| PaidInterest { reversals, ..paid })
-    }
-
-    /// Stores a deposit's tracked state.
-    pub(crate) fn store_paid_interest(&mut self, index: u32, paid: &PaidInterest) {
-        self.value_days.insert(index, paid);
-        let mut reversals = paid.reversals.clone();
-        if !reversals.is_empty() {
-            let first = self.value_days.first_day(index);
-            reversals.retain(|(_, reversal)| Some(reversal.since()) >= first);
-        }
-        self.details.set_reversals(index, &reversals);
-    }
-
-    /// Updates a deposit's state if it is tracked.
-    pub(crate) fn update_paid_interest(
-        &mut self,
-        index: u32,
-        change: impl FnOnce(&mut PaidInterest),
-    ) -> bool {
-        let Some(mut paid) = self.paid_interest(index) else { return false };
-        change(&mut paid);
-        self.store_paid_interest(index, &paid);
-        true
-    }
-
-    /// Stops tracking a deposit.
-    pub(crate) fn remove_paid_interest(&mut self, index: u32) {
-        self.value_days.remove(index);
-        self.details.set_reversals(index, &[]);
-    }
-
-    /// Returns the part of a balance that is non-earning interest.
-    pub(super) fn idle(&self, index: u32, balance: i128) -> i128 {
-        let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
-        self.value_days.idle(index, value_dated_balance).unwrap_or_else(|| self.record(index).idle)
-    }
-
-    /// Updates the non-earning interest in the deposit's record.
-    pub(crate) fn refresh_idle(&mut self, index: u32, balance: i128) {
-        let idle = self.idle(index, balance);
-        if idle != self.record(index).idle {
-            self.record_mut(index).idle = idle;
-        }
-    }
-
-    /// Updates the record before a balance change, and completes the previous day if it has ended.
-    pub(super) fn begin_value_day(&mut self, index: u32, balance: i128, today: Day) {
-        self.refresh_idle(index, balance);
-        if self.value_days.is_over(index, today) {
-            let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
-            self.update_paid_interest(index, |paid| paid.begin(today, value_dated_balance));
-        }
     }
 }
 

@@ -7,6 +7,7 @@
 
 use super::accruals::Accruals;
 use super::details::DepositDetails;
+use super::index::{to_u32, to_usize};
 use super::paid_interest::PaidInterest;
 use super::product::DepositProduct;
 use super::sweep::Sweeps;
@@ -124,14 +125,6 @@ pub struct Deposits {
     up_to_date: UpToDateCache,
     /// The explicitly specified value dates of deposit transfers.
     specified_value_date: BTreeMap<(u32, u128), i32>,
-}
-
-pub(super) fn to_usize(number: u32) -> usize {
-    usize::try_from(number).unwrap_or(usize::MAX)
-}
-
-pub(super) fn to_u32(position: usize) -> u32 {
-    u32::try_from(position).expect("a shard holds fewer than 2^32 deposits and closing balances")
 }
 
 /// Converts a day number stored in a record to a day.

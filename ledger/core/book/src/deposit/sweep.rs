@@ -9,9 +9,10 @@
 //! account is both the source of one sweep and the target of another, so there are no cycles. A sweep ends
 //! when its target account stops earning interest.
 
-use super::register::Deposits;
+mod register;
+
 use crate::codec::{Reader, Writer};
-use crate::quantity::{AccountId, AccountSlot, Amount};
+use crate::quantity::{AccountId, Amount};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,14 +149,5 @@ impl Sweeps {
     pub(crate) fn indexes_in_bounds(&self, deposits: usize) -> bool {
         let is_in_bounds = |index: u32| usize::try_from(index).is_ok_and(|index| index < deposits);
         self.by_deposit.iter().all(|(index, entry)| is_in_bounds(*index) && is_in_bounds(entry.to))
-    }
-}
-
-impl Deposits {
-    /// Returns the index of an account's deposit, if it is open and has no fixed term.
-    pub(crate) fn sweepable_deposit(&self, slot: AccountSlot) -> Option<u32> {
-        let index = self.of_account(slot)?;
-        let record = self.record(index);
-        (record.is_open() && self.version(record.version).terms.term.is_none()).then_some(index)
     }
 }

@@ -7,8 +7,8 @@
 //! **Invariant.** A free record is all zeros. The free list and the owner of each record are derived from the
 //! table.
 
+use super::index::{to_u32, to_usize};
 use super::paid_interest::{PaidInterest, ValueDay, interest_drawn, merge_oldest};
-use super::register::{to_u32, to_usize};
 use crate::pages::{PagedTable, per_page};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,8 +2,8 @@
 
 use super::contract::Contract;
 use super::money::Money;
+use super::rational::{exact, integer, ratio};
 use fen_terms::{Accruing, Day, DayCount, Factor, Percent, Rate, RateBasis, Span};
-use num_bigint::BigInt;
 use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
 
@@ -140,25 +140,6 @@ pub(crate) fn provision(principal: Money, rate: Percent) -> Money {
     }
     let share = exact(principal) * ratio(rate.numerator(), rate.denominator()) / integer(100);
     Money::new(share.ceil().to_integer().to_i128().expect("a share of an amount does not exceed the amount"))
-}
-
-/// Rounds an exact, non-negative share of an amount down to money.
-pub(crate) fn round_down(exact: &BigRational) -> Money {
-    Money::new(exact.floor().to_integer().to_i128().expect("a share of an amount does not exceed the amount"))
-}
-
-/// Converts money to an exact rational.
-pub(crate) fn exact(money: Money) -> BigRational {
-    BigRational::from_integer(BigInt::from(money.get()))
-}
-
-/// Returns `numerator / denominator` as an exact rational.
-pub(crate) fn ratio(numerator: u64, denominator: u64) -> BigRational {
-    BigRational::new(BigInt::from(numerator), BigInt::from(denominator))
-}
-
-fn integer(number: i32) -> BigRational {
-    BigRational::from_integer(BigInt::from(number))
 }
 
 fn year_fraction(day_count: DayCount, from: Day, to: Day) -> BigRational {

@@ -7,10 +7,11 @@
 //! **Limits.** Interest stays fixed for flat-rate loans, for bullet loans with initial interest-free periods,
 //! and for loans under earlier behaviour versions.
 
+mod lifecycle;
+
 use super::contract::{Contract, InterestOn};
-use super::lifecycle::LoanLifecycle;
 use crate::behaviour::Behaviour;
-use fen_terms::{Amortisation, Grace, InterestMethod, Period, Share, Span};
+use fen_terms::{Amortisation, InterestMethod, Period, Share, Span};
 
 /// How a bullet loan's interest is calculated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,36 +38,6 @@ fn supports_daily_accrual(contract: &Contract) -> bool {
     is_bullet_since_v5(contract)
         && contract.terms.interest == InterestMethod::Declining
         && contract.terms.grace.interest_free == 0
-}
-
-impl LoanLifecycle<'_> {
-    /// Returns whether an instalment's interest is fixed at the outset and accrues evenly.
-    pub(super) fn is_interest_fixed(&self) -> bool {
-        self.terms.interest == InterestMethod::Flat
-            || (self.terms.amortisation == Amortisation::Bullet && self.bullet == BulletInterest::Fixed)
-    }
-
-    /// Switches a bullet loan to daily accrual. Has no effect on other loans.
-    pub(super) fn switch_bullet_to_daily(&mut self) {
-        if supports_daily_accrual(self.contract) {
-            self.bullet = BulletInterest::Daily;
-        }
-    }
-
-    /// Returns the grace counted in instalments. A bullet loan's grace counts periods within its single
-    /// instalment and is already part of the plan.
-    pub(super) fn grace_of_instalments(&self) -> Grace {
-        if is_bullet_since_v5(self.contract) { Grace::default() } else { self.terms.grace }
-    }
-
-    /// Returns one span per instalment. A bullet loan's last span covers all remaining periods.
-    pub(super) fn spans_of_instalments(&self, mut spans: Vec<Span>, instalments: usize) -> Vec<Span> {
-        if supports_daily_accrual(self.contract) && instalments < spans.len() {
-            let merged = spans.drain(instalments.saturating_sub(1)..).reduce(merge_spans);
-            spans.extend(merged);
-        }
-        spans
-    }
 }
 
 /// Merges two consecutive periods into one that accrues the interest of both.

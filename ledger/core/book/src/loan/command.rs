@@ -8,6 +8,7 @@ use super::order::LoanOrder;
 use super::product::Product;
 use super::product_status::ProductStatus;
 use super::status::LoanStatus;
+pub use super::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::codec::{Reader, Writer};
 use crate::outcome::Outcome;
 use crate::quantity::{BusinessDate, TransferId};
@@ -24,9 +25,6 @@ const TIMESTAMPS_PER_PRODUCT: usize = 32;
 
 const _: () =
     assert!(super::control::ROLES <= TIMESTAMPS_PER_PRODUCT, "each control account has its own timestamp");
-
-/// Timestamps reserved for a loan event: one per transfer that it can produce.
-pub const TIMESTAMPS_PER_EVENT: u64 = 32;
 
 const _: () = assert!(super::control::ROLES < 32, "an event has fewer transfers than timestamps");
 

@@ -1,9 +1,9 @@
 //! The contract of one loan: the product's terms combined with the loan's own.
 
 use super::allocation::{Allocation, InAdvance};
+use super::conversion::{from_terms, to_terms};
 use super::fees::Fees;
 use super::holidays::Holidays;
-use super::lifecycle::{from_terms, to_terms};
 use super::money::{Money, Parts};
 use super::subsidy::Subsidy;
 use crate::behaviour::Behaviour;

@@ -5,10 +5,11 @@
 //! repayment are not contractual and are excluded. Schedule changes are included, as are fees that were
 //! charged and not waived.
 
+use super::conversion::from_terms;
 use super::event::{ChargeKind, Event, EventId, EventKind};
-use super::lifecycle::{LoanLifecycle, from_terms};
-use super::loans::Loan;
+use super::lifecycle::LoanLifecycle;
 use super::money::Money;
+use super::record::Loan;
 use super::row::Row;
 use fen_terms::Day;
 

@@ -1,9 +1,9 @@
 //! The size of one day-end step, and its reply.
 
-use super::command::TIMESTAMPS_PER_EVENT;
 use super::control::ROLES;
 use super::product::PRODUCTS_MAX;
 use super::status::LoanStatus;
+use super::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::Outcome;
 use crate::quantity::BusinessDate;
 

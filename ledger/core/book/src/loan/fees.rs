@@ -1,7 +1,6 @@
 //! Fees that a product charges automatically: at disbursement, with each instalment, and once per late
 //! instalment.
 
-use super::accrual;
 use super::money::Money;
 use fen_terms::{Percent, Rounding};
 
@@ -37,13 +36,13 @@ pub struct Fees {
 impl FeeRule {
     /// Returns the fee on a base amount. The percentage part is rounded once, by the product's rule.
     pub fn of(&self, base: Money, rounding: &Rounding) -> Money {
-        let percent = accrual::ratio(self.percent.numerator(), self.percent.denominator());
-        let share = accrual::exact(base.or_zero()) * percent / accrual::ratio(100, 1);
+        let percent = super::rational::ratio(self.percent.numerator(), self.percent.denominator());
+        let share = super::rational::exact(base.or_zero()) * percent / super::rational::ratio(100, 1);
         let rounded = rounding
             .mode
             .round(&share, rounding.to)
             .expect("a percentage of a bounded amount does not overflow");
-        self.amount + super::lifecycle::from_terms(rounded)
+        self.amount + super::conversion::from_terms(rounded)
     }
 }
 

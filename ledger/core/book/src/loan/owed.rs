@@ -6,7 +6,8 @@
 //! recalculate it for each row that it pays. With running sums, a query is only a binary search.
 
 use super::contract::InterestOn;
-use super::lifecycle::{LoanLifecycle, from_terms};
+use super::conversion::from_terms;
+use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::row::Row;
 use fen_terms::Day;

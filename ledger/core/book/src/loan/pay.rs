@@ -139,7 +139,7 @@ impl LoanLifecycle<'_> {
         let mode = self.contract.terms.rounding.mode;
         let unit = fen_terms::Money::new(1);
         let share = mode.divide(amount.to_amount().get(), count, unit).expect("money is bounded");
-        let share = super::lifecycle::from_terms(share);
+        let share = super::conversion::from_terms(share);
         let mut remaining = amount;
         let mut unshared = amount;
         for (row_index, key) in keys.iter().enumerate() {

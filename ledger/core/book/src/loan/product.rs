@@ -230,8 +230,8 @@ impl Product {
         let shares = self
             .funders
             .iter()
-            .map(|funder| super::accrual::ratio(funder.share.numerator(), funder.share.denominator()));
-        shares.sum::<num_rational::BigRational>() < super::accrual::ratio(100, 1)
+            .map(|funder| super::rational::ratio(funder.share.numerator(), funder.share.denominator()));
+        shares.sum::<num_rational::BigRational>() < super::rational::ratio(100, 1)
     }
 
     pub(super) fn has_duplicate_funder(&self) -> bool {

@@ -3,7 +3,8 @@
 
 use super::accrual::{self, Exact};
 use super::contract::InterestOn;
-use super::lifecycle::{LoanLifecycle, ScheduleStart, from_terms, to_terms};
+use super::conversion::{from_terms, to_terms};
+use super::lifecycle::{LoanLifecycle, ScheduleStart};
 use super::money::Money;
 use super::owed::{self, BalanceIndex};
 use super::row::{Level, Row, RowKind};
@@ -409,8 +410,8 @@ impl LoanLifecycle<'_> {
     /// principal already accrues ordinary interest, only the excess over the ordinary rate is charged.
     pub(super) fn accrue_penalty_interest(&mut self, to: Day) {
         let Some(multiple) = self.contract.penalty_multiple else { return };
-        let full_multiple = accrual::ratio(multiple.numerator(), multiple.denominator());
-        let excess_multiple = (&full_multiple - accrual::ratio(1, 1)).max(BigRational::zero());
+        let full_multiple = super::rational::ratio(multiple.numerator(), multiple.denominator());
+        let excess_multiple = (&full_multiple - super::rational::ratio(1, 1)).max(BigRational::zero());
         let (aged_to, rate) = (self.penalties_accrued_to, self.rate_on(to));
         let ordinary_until = self.overdue_accrues_until().min(to);
         for row in &mut self.rows {
@@ -423,7 +424,7 @@ impl LoanLifecycle<'_> {
                 ];
                 for (from, to, multiple) in intervals.into_iter().filter(|(from, to, _)| from < to) {
                     let factor = accrual::late_factor(self.contract, &rate, from, to);
-                    row.late_exact += accrual::exact(overdue) * factor * multiple;
+                    row.late_exact += super::rational::exact(overdue) * factor * multiple;
                 }
                 let late = accrual::round(self.contract, &row.late_exact);
                 row.due.penalties += late - row.late_interest;
@@ -458,7 +459,7 @@ impl LoanLifecycle<'_> {
 /// Prorates interest that was fixed at origination over the days that it covers.
 fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
     let part = row.from.days_until(until).max(0).unsigned_abs();
-    accrual::exact(row.interest_planned) * accrual::ratio(u64::from(part), row.planned_days())
+    super::rational::exact(row.interest_planned) * super::rational::ratio(u64::from(part), row.planned_days())
 }
 
 /// Sets a row's interest and its principal, capped at the loan's remaining principal, and returns the

@@ -6,7 +6,8 @@
 
 use super::accrual;
 use super::contract::Prepayment;
-use super::lifecycle::{LoanLifecycle, from_terms, to_terms};
+use super::conversion::{from_terms, to_terms};
+use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
 use super::reprice::level_of;
 use super::row::{Level, Row, RowKind};
@@ -114,7 +115,7 @@ impl LoanLifecycle<'_> {
             let exact: BigRational = intervals
                 .map(|(from, to)| {
                     let factor = accrual::factor(self.contract, self.terms.rate, span, from, to);
-                    accrual::exact(lent(self, from)) * factor
+                    super::rational::exact(lent(self, from)) * factor
                 })
                 .sum();
             let interest = accrual::round(self.contract, &exact);
@@ -329,10 +330,10 @@ impl LoanLifecycle<'_> {
         let unchanged_principal: Money =
             rows().filter(is_unchanged).map(|(_, row)| row.principal_scheduled()).sum();
         let carried = rows().next().map_or(Money::ZERO, |(_, row)| row.interest_carried);
-        let mut owed = accrual::exact(principal - unchanged_principal + carried);
+        let mut owed = super::rational::exact(principal - unchanged_principal + carried);
         for (index, row) in rows().take_while(is_unchanged) {
             owed += self.interest_exact(index, row.due_on, as_of).to_rational()
-                - accrual::exact(row.due.interest);
+                - super::rational::exact(row.due.interest);
         }
         let mut open = rows().filter(|row| !is_unchanged(row));
         let (index, first) = open.next()?;

@@ -9,7 +9,8 @@
 
 use super::accrual;
 use super::contract::SettlementDay;
-use super::lifecycle::{LoanLifecycle, from_terms};
+use super::conversion::from_terms;
+use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
@@ -195,7 +196,7 @@ impl LoanLifecycle<'_> {
         let overdue: Money =
             self.rows.iter().filter(|row| row.due_on <= on).map(|row| row.outstanding().principal).sum();
         let factor = accrual::late_factor(self.contract, &self.rate_on(on), on, tomorrow);
-        accrual::round(self.contract, &(accrual::exact(overdue.or_zero()) * factor))
+        accrual::round(self.contract, &(super::rational::exact(overdue.or_zero()) * factor))
     }
 
     /// Sets the first accrual day of the first new instalment to the event date.

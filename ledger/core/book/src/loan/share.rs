@@ -10,23 +10,18 @@
 //! the bank books only its own part: the funder's share is neither an asset nor income of the bank, and is a
 //! loss to neither party if it is never paid. Fees and penalties go to the bank, which services the loan.
 
-use super::accrual;
 use super::control::{Position, Role};
 use super::lifecycle::LoanLifecycle;
+use super::lifecycle::recognised;
+use super::lifecycle::subsidised;
 use super::money::Money;
-use super::position::{recognised, subsidised};
 use super::product::{Funder, Product};
-use fen_terms::{Day, Percent};
+pub use super::rational::share_of;
+use fen_terms::Day;
 
 /// Returns the funders' shares of a total, in list order. The remainder is the bank's.
 pub fn split(total: Money, funders: &[Funder]) -> Vec<Money> {
     funders.iter().map(|funder| share_of(total, funder.share)).collect()
-}
-
-/// Returns a share of a total, rounded down to the fen.
-pub fn share_of(total: Money, share: Percent) -> Money {
-    let fraction = accrual::ratio(share.numerator(), share.denominator()) / accrual::ratio(100, 1);
-    accrual::round_down(&(accrual::exact(total) * fraction))
 }
 
 /// Returns the funders' combined share of a total.
@@ -145,6 +140,7 @@ pub(super) fn share_with_funders(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_terms::Percent;
 
     #[test]
     fn bank_takes_the_rounding_remainder() {

@@ -21,7 +21,6 @@
 //! and are part of the positions. Tested in `tests/compact.rs` (compact states against the fold) and
 //! `tests/loan_model` (against a day-by-day model).
 
-use super::accrual;
 use super::contract::InterestOn;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
@@ -178,13 +177,13 @@ impl Accruals {
         let magnitude = if exact < BigRational::zero() { -&exact } else { exact.clone() };
         let rounded = RoundingMode::HalfEven.round(&magnitude, fen_terms::Money::new(1));
         let rounded =
-            super::lifecycle::from_terms(rounded.expect("interest on bounded principal is bounded"));
+            super::conversion::from_terms(rounded.expect("interest on bounded principal is bounded"));
         if exact < BigRational::zero() { -rounded } else { rounded }
     }
 
     /// Returns the same amount without rounding.
     pub(crate) fn exact_as_of(&self, day: Day) -> BigRational {
-        let mut exact = -accrual::exact(self.recognised_early);
+        let mut exact = -super::rational::exact(self.recognised_early);
         for (rate, line) in &self.lines {
             let per_tick = BigRational::new(BigInt::from(rate.numerator), BigInt::from(rate.denominator));
             exact += (to_rational(line.sum) * to_rational(rate.clock.at(day)) - to_rational(line.ticks))
@@ -209,7 +208,7 @@ impl LoanLifecycle<'_> {
         }
         let mut unbilled = self.gross_unbilled(as_of);
         if !product.funders.is_empty() && self.posting_behaviour >= Behaviour::FIFTH {
-            let recognised = super::position::earned(self, as_of).interest;
+            let recognised = super::lifecycle::earned(self, as_of).interest;
             unbilled.retain_bank_share(recognised, &product.funders);
         }
         unbilled

@@ -8,6 +8,7 @@ mod customer;
 mod exists;
 pub(crate) mod loan;
 mod purpose;
+mod request;
 mod resolution;
 mod spending;
 mod transfer;
@@ -23,8 +24,8 @@ use crate::transfer::{Transfer, TransferFlags};
 pub(crate) use account::{AccountRequest, can_have_limit};
 pub use exists::first_difference;
 pub(crate) use purpose::PaymentCheck;
+pub(crate) use request::TransferRequest;
 pub(crate) use spending::Spending;
-pub(crate) use transfer::TransferRequest;
 pub(crate) use view::{Overlay, PendingState, View};
 
 /// A rejection: the status code and the timestamp returned to the client.

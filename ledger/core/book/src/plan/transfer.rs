@@ -1,6 +1,7 @@
 //! Validation rules for posting or reserving a transfer, in the order in which they are checked.
 
-use super::{Effect, Spending, TransferPlan, TransferRejected, reject};
+use super::request::TransferRequest;
+use super::{Effect, Spending, TransferPlan, TransferRejected};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::behaviour::Behaviour;
@@ -13,25 +14,6 @@ use crate::reversal::takes_back;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_terms::Day;
-
-/// One event of `create_transfers`, with its own timestamp and that of its chain.
-#[derive(Clone, Copy)]
-pub(crate) struct TransferRequest<'a> {
-    pub(crate) transfer: &'a Transfer,
-    pub(crate) timestamp: Timestamp,
-    pub(crate) chain: Timestamp,
-    pub(crate) initiator: Originator,
-}
-
-impl TransferRequest<'_> {
-    pub(super) fn reject_with<T>(&self, status: Status) -> Result<T, TransferRejected> {
-        Err(reject(status, self.timestamp))
-    }
-
-    pub(super) fn has(&self, flags: TransferFlags) -> bool {
-        self.transfer.flags.contains(flags)
-    }
-}
 
 /// The two accounts of a transfer.
 #[derive(Clone, Copy)]

@@ -1,6 +1,7 @@
 //! Read access to one checkpoint.
 
 use super::manifest::Manifest;
+use super::page_location::PageLocation;
 use super::{CheckpointError, PAGE_BYTES, PAGES_NAME, PageId, SLOT_BYTES};
 use crate::disk::{Blocks, File};
 use crossbeam_channel::bounded;
@@ -21,48 +22,6 @@ type Run<'g> = Vec<(PageId, &'g PageLocation)>;
 
 /// A callback that receives each page. Returning an error stops the read.
 pub type PageVisitor<'v> = dyn FnMut(PageId, &[u8]) -> Result<(), String> + 'v;
-
-/// The location of a page and the data needed to verify it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct PageLocation {
-    /// The first of its contiguous slots of [`SLOT_BYTES`].
-    pub slot: u32,
-    /// The stored size in bytes. A size below [`PAGE_BYTES`] means an LZ4 block.
-    pub bytes: usize,
-    /// The CRC-32C of the stored bytes, verified on every read.
-    pub checksum: u32,
-    /// The first half of the page's SHA-256. Pages with the same hash are identical, on any node.
-    pub hash: [u8; 16],
-}
-
-impl PageLocation {
-    /// Returns the page's byte offset in the file.
-    pub fn offset(&self) -> u64 {
-        u64::from(self.slot) * SLOT_BYTES as u64
-    }
-
-    /// Returns the number of slots that the page occupies.
-    pub(super) fn slots(&self) -> usize {
-        self.bytes.div_ceil(SLOT_BYTES)
-    }
-
-    /// Returns the slot after the page's last one.
-    fn end(&self) -> Option<u32> {
-        self.slot.checked_add(u32::try_from(self.slots()).ok()?)
-    }
-
-    /// Verifies and decompresses a stored page. Returns false if it is corrupt.
-    fn unpack(&self, stored: &[u8], page: &mut [u8]) -> bool {
-        if crc32c::crc32c(stored) != self.checksum {
-            return false;
-        }
-        if stored.len() == PAGE_BYTES {
-            page.copy_from_slice(stored);
-            return true;
-        }
-        lz4_flex::block::decompress_into(stored, page).is_ok_and(|bytes| bytes == PAGE_BYTES)
-    }
-}
 
 /// A finished checkpoint. Its pages do not change as long as it is held.
 pub struct Generation {

@@ -14,8 +14,9 @@
 //! it posted.
 
 use super::bits::{SLACK, from_halves, high_half, low_half, wide};
-use super::column::{Column, GROUP_ROWS};
+use super::column::Column;
 use super::columns::{Columns, encode_compressible};
+use super::layout::GROUP_ROWS;
 use super::section::{CRC_BYTES, SectionFile, seal};
 use super::{BLOCK_RECORDS, Cursor, JournalError, Section, narrow};
 use fen_book::{

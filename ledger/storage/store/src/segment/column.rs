@@ -17,6 +17,7 @@ use super::bits::{
     Cursor, Malformed, bit_width, mask, narrow, pack, packed_bytes, put_varint, unpack, unzigzag, wide,
     zigzag,
 };
+use super::layout::GROUP_ROWS;
 use super::section::CRC_BYTES;
 
 /// Maximum number of values in a column.
@@ -55,9 +56,6 @@ pub(crate) struct OutOfLine {
     /// The stride between rows within a group.
     pub(crate) row_bytes: usize,
 }
-
-/// Number of rows in a group of out-of-line values.
-pub(crate) const GROUP_ROWS: usize = 32;
 
 impl OutOfLine {
     #[inline]

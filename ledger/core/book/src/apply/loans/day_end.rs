@@ -13,7 +13,6 @@ use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::day_end_item::DayEndItem;
 use crate::loan::codes::DAY_END_CODE;
-use crate::loan::command::TIMESTAMPS_PER_EVENT;
 use crate::loan::control::Position;
 use crate::loan::day_end::{
     CHUNK_LOANS, DAYS_AT_ONCE_MAX, DayEndReply, PRODUCTS_PER_UNIT, TIMESTAMPS_PER_CHUNK,
@@ -24,6 +23,7 @@ use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus;
+use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::Outcome;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};

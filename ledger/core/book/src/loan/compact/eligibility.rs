@@ -125,7 +125,7 @@ impl CompactTerms {
         }
         let mut rows = vec![Instalment::EMPTY; self.plain.row_count()];
         let written =
-            self.plain.rows(super::super::lifecycle::to_terms(principal), disbursed_on, &mut rows)?;
+            self.plain.rows(crate::loan::conversion::to_terms(principal), disbursed_on, &mut rows)?;
         (written == rows.len() && u16::try_from(written).is_ok()).then_some(rows)
     }
 
@@ -142,7 +142,7 @@ impl CompactTerms {
     /// Returns the rate per tick of an instalment and the amount on which its interest accrues.
     pub(super) fn accrual_basis(&self, row: &Instalment) -> (TickRate, Money) {
         let (rate, sum) = self.plain.running(row);
-        (rate, super::super::lifecycle::from_terms(sum))
+        (rate, crate::loan::conversion::from_terms(sum))
     }
 
     /// Returns the allocation order of the components for a row of the given age.

@@ -82,11 +82,11 @@ pub(crate) struct CompactLoan<'a> {
 }
 
 fn principal_of(row: &Instalment) -> Money {
-    super::lifecycle::from_terms(row.principal)
+    super::conversion::from_terms(row.principal)
 }
 
 fn interest_of(row: &Instalment) -> Money {
-    super::lifecycle::from_terms(row.interest)
+    super::conversion::from_terms(row.interest)
 }
 
 /// Returns the principal multiplied by the number of days from `from` to `to`.
@@ -139,7 +139,7 @@ impl<'a> CompactLoan<'a> {
         let exact = days.checked_mul(penalty_rate.numerator);
         let money =
             exact.and_then(|exact| rounding.mode.divide(exact, penalty_rate.denominator, rounding.to));
-        super::lifecycle::from_terms(
+        super::conversion::from_terms(
             money.expect("penalty interest on a bounded principal does not overflow"),
         )
     }

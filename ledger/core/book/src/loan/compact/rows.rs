@@ -3,9 +3,9 @@
 //! A loan in the third of twenty instalments needs only four of them. They are derived in sequence from the
 //! contract, the principal and the disbursement date, so the rest are never calculated.
 
-use super::super::lifecycle::{from_terms, to_terms};
 use super::super::money::Money;
 use super::eligibility::CompactTerms;
+use crate::loan::conversion::{from_terms, to_terms};
 use fen_terms::{Day, Instalment, plain::Walk};
 
 /// Number of rows stored inline. Longer loans spill the rest to the heap as they near their end.

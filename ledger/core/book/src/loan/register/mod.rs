@@ -28,9 +28,9 @@ pub(crate) use snapshot::{LoanCounts, LoanTables};
 
 use super::compact::{CompactLoan, CompactState, CompactSummary};
 use super::event::Event;
-use super::loans::{Loan, event_kind};
 use super::money::Money;
 use super::order::{LoanAction, LoanId, LoanOrder, Opening};
+use super::record::{Loan, event_kind};
 use crate::accounts::Accounts;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};

@@ -3,7 +3,7 @@
 
 use super::super::bank_days::BankDays;
 use super::super::control::{Position, Role};
-use super::super::loans::{Loan, Loans, ProductVersions};
+use super::super::loans::{Loans, ProductVersions};
 use super::super::money::Money;
 use super::super::product::Product;
 use super::super::unbilled::{AccrualLine, Accruals};
@@ -14,6 +14,7 @@ use super::{
 use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
 use crate::codec::{Reader, Writer};
+use crate::loan::record::Loan;
 use crate::pages::PageCopy;
 use crate::quantity::Timestamp;
 use crate::restored_index::RestoredIndex;

@@ -6,7 +6,7 @@
 
 use super::{LoanSlot, Register, customer, to_usize};
 use crate::loan::control::Role;
-use crate::loan::loans::Loan;
+use crate::loan::record::Loan;
 
 /// The balances other than principal that the bank and a borrower may owe each other.
 const NON_PRINCIPAL_ROLES: [Role; 4] =

@@ -10,9 +10,9 @@
 use super::{LoanPlan, Planner, RegisterUpdate, Status};
 use crate::behaviour::Behaviour;
 use crate::loan::event::{Event, EventKind};
-use crate::loan::loans::Loan;
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
+use crate::loan::record::Loan;
 
 impl LoanPlan {
     /// Returns whether the postings to the product's control accounts offset the external posting.

@@ -4,9 +4,9 @@ use super::{Planner, Status};
 use crate::behaviour::Behaviour;
 use crate::loan::event::Event;
 use crate::loan::lifecycle::LoanLifecycle;
-use crate::loan::loans::Loan;
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder, Reschedule};
+use crate::loan::record::Loan;
 use crate::loan::row::Row;
 use fen_terms::Day;
 

@@ -1,0 +1,74 @@
+//! A node's state as part of a primary or standby site.
+
+use super::position::Progress;
+use crate::directory::SiteFence;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+/// A node's two-site state that is not in the cluster directory.
+#[derive(Default)]
+pub(crate) struct SiteState {
+    /// The fence read from the archive. It takes effect before the cluster directory records it.
+    archive_fence: Mutex<Option<SiteFence>>,
+    /// The error that prevents replication from the other site, if this node is responsible for it.
+    pub(super) error: Mutex<String>,
+    /// The log time of this site's last change, once it is fenced.
+    pub(super) stopped_at: AtomicU64,
+    /// Whether this node has verified that every shard rejects writes.
+    pub(super) is_fence_confirmed: AtomicBool,
+    /// Why a promotion would have to accept data loss; empty if there is no known reason.
+    pub(super) data_loss: Mutex<String>,
+    /// The latest reports of this site's standbys.
+    standbys: Mutex<Vec<Progress>>,
+}
+
+impl SiteState {
+    /// Returns the fence found in the archive, if any.
+    pub(crate) fn fence(&self) -> Option<SiteFence> {
+        self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_fence(&self, fence: SiteFence) {
+        *self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
+    }
+
+    /// Returns the current replication error.
+    pub(crate) fn error(&self) -> String {
+        self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_error(&self, error: String) {
+        *self.error.lock().unwrap_or_else(PoisonError::into_inner) = error;
+    }
+
+    pub(super) fn data_loss(&self) -> String {
+        self.data_loss.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_data_loss(&self, reason: String) {
+        *self.data_loss.lock().unwrap_or_else(PoisonError::into_inner) = reason;
+    }
+
+    pub(super) fn standbys(&self) -> Vec<Progress> {
+        self.standbys.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_standbys(&self, standbys: Vec<Progress>) {
+        *self.standbys.lock().unwrap_or_else(PoisonError::into_inner) = standbys;
+    }
+
+    pub(super) fn is_fence_confirmed(&self) -> bool {
+        self.is_fence_confirmed.load(Ordering::Relaxed)
+    }
+
+    /// See [`fence`].
+    pub(crate) fn stopped_at(&self) -> u64 {
+        self.stopped_at.load(Ordering::Relaxed)
+    }
+}
+
+/// Returns a cluster's directory within an archive.
+pub(super) fn cluster_dir(cluster: u128) -> PathBuf {
+    PathBuf::from(format!("{cluster:032x}"))
+}

@@ -1,0 +1,95 @@
+//! Proposes the entries that a standby site receives from the primary.
+
+use crate::entry_batch::{self, Origin};
+use crate::error::ServeError;
+use crate::shard::proposer::Proposer;
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use fen_book::Timestamp;
+use fen_ledger::FeedPosition;
+use fen_raft::{EntryBatch, MachineResponse};
+use futures_util::StreamExt as _;
+use futures_util::stream;
+use tokio::task::coop::unconstrained;
+
+/// The maximum number of proposals in flight.
+const IN_FLIGHT_MAX: usize = 32;
+
+/// Entries of the followed log for a shard's leader to propose.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct FollowedEntries {
+    /// The entries, in the order of the followed log.
+    pub(crate) entries: Vec<EntryBatch>,
+    /// Whether the followed log ends after them.
+    pub(crate) is_end: bool,
+}
+
+impl FollowedEntries {
+    /// Encodes the entries for sending to the leader.
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut bytes = BytesMut::new();
+        bytes.put_u8(u8::from(self.is_end));
+        for EntryBatch { timestamp, body } in &self.entries {
+            bytes.put_u64_le(*timestamp);
+            bytes.put_u32_le(u32::try_from(body.len()).expect("an entry is shorter than 4 GiB"));
+            bytes.put_slice(body);
+        }
+        bytes.freeze()
+    }
+
+    pub(super) fn decode(mut bytes: Bytes) -> Option<Self> {
+        let is_end = !bytes.is_empty() && bytes.get_u8() == 1;
+        let mut entries = Vec::new();
+        while !bytes.is_empty() {
+            if bytes.len() < 12 {
+                return None;
+            }
+            let (timestamp, length) = (bytes.get_u64_le(), usize::try_from(bytes.get_u32_le()).ok()?);
+            if bytes.len() < length || entry_batch::origin(&bytes) == Origin::Own {
+                return None;
+            }
+            entries.push(EntryBatch { timestamp, body: bytes.split_to(length) });
+        }
+        Some(Self { entries, is_end })
+    }
+}
+
+/// Proposes entries in order, with pipelining. The state machine would skip an entry that overtook another,
+/// and all entries after it.
+pub(super) async fn propose_in_order<T, E>(
+    entries: Vec<EntryBatch>,
+    propose: impl Fn(EntryBatch) -> T,
+) -> Result<(), E>
+where
+    T: Future<Output = Result<MachineResponse, E>>,
+{
+    // Bypass tokio's cooperative scheduling: after it forces a busy task to yield, it wakes the waiting
+    // futures in reverse order.
+    let proposals = entries.into_iter().map(|entry| unconstrained(propose(entry)));
+    let mut results = stream::iter(proposals).buffered(IN_FLIGHT_MAX);
+    while let Some(result) = results.next().await {
+        result?;
+    }
+    Ok(())
+}
+
+impl Proposer {
+    /// Proposes followed entries. Returns the shard's last entry of the followed log (0 if it follows none)
+    /// and the end of its feed.
+    pub(crate) async fn follow(&self, request: Bytes) -> Result<Bytes, ServeError> {
+        let malformed = || ServeError::Rejected("malformed entries of the followed log".to_owned());
+        let FollowedEntries { mut entries, is_end } =
+            FollowedEntries::decode(request).ok_or_else(malformed)?;
+        if is_end {
+            entries.push(EntryBatch { timestamp: self.now(), body: entry_batch::followed_ends() });
+        }
+        let group = self.group();
+        propose_in_order(entries, |entry| group.propose(entry)).await?;
+        let position = group.read(|machine| {
+            let book = machine.shard().book();
+            let (records, accounts) = (book.tail().next_number().get(), book.accounts().len() as u64);
+            (machine.followed.unwrap_or(0), FeedPosition::behind(records, accounts, Timestamp::ZERO))
+        });
+        let (position, feed) = position.await?;
+        Ok(Bytes::from([&position.to_le_bytes()[..], feed.to_string().as_bytes()].concat()))
+    }
+}

@@ -1,0 +1,54 @@
+//! Reads a part of a file's texts from the nodes of a cluster.
+
+use fen_connection::TextNodes;
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::io;
+use std::sync::Arc;
+
+/// The size of one read. `PAGES_MAX` such pages are cached.
+const PAGE_BYTES: usize = 64 << 10;
+const PAGES_MAX: usize = 32;
+
+/// A byte range of a file's data on the nodes.
+#[derive(Debug)]
+pub(super) struct NodeTextPart {
+    pub(super) nodes: Arc<dyn TextNodes>,
+    pub(super) key: u128,
+    pub(super) from: u64,
+    pub(super) to: u64,
+    pub(super) pages: RefCell<HashMap<u64, Vec<u8>>>,
+}
+
+impl NodeTextPart {
+    pub(super) fn size(&self) -> u64 {
+        self.to - self.from
+    }
+
+    pub(super) fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        let (number, page_offset) = (offset / PAGE_BYTES as u64, offset % PAGE_BYTES as u64);
+        let cached = self.pages.borrow_mut().remove(&number);
+        let page = match cached {
+            Some(page) => page,
+            None => self.page(number)?,
+        };
+        let rest = page.get(usize::try_from(page_offset).unwrap_or(usize::MAX)..).unwrap_or_default();
+        let size = rest.len().min(buffer.len());
+        buffer[..size].copy_from_slice(&rest[..size]);
+        let mut pages = self.pages.borrow_mut();
+        if pages.len() >= PAGES_MAX {
+            pages.clear();
+        }
+        pages.insert(number, page);
+        Ok(size)
+    }
+
+    fn page(&self, number: u64) -> io::Result<Vec<u8>> {
+        let from = self.from + number * PAGE_BYTES as u64;
+        let length = self.to.saturating_sub(from).min(PAGE_BYTES as u64);
+        if length == 0 {
+            return Ok(Vec::new());
+        }
+        self.nodes.read(self.key, from, length).map(|(page, _)| page).map_err(io::Error::other)
+    }
+}

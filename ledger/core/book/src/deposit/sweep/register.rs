@@ -1,0 +1,13 @@
+//! The operations of the deposit register on sweeps.
+
+use crate::deposit::register::Deposits;
+use crate::quantity::AccountSlot;
+
+impl Deposits {
+    /// Returns the index of an account's deposit, if it is open and has no fixed term.
+    pub(crate) fn sweepable_deposit(&self, slot: AccountSlot) -> Option<u32> {
+        let index = self.of_account(slot)?;
+        let record = self.record(index);
+        (record.is_open() && self.version(record.version).terms.term.is_none()).then_some(index)
+    }
+}

@@ -1,0 +1,26 @@
+//! A transfer that is being planned.
+
+use super::{TransferRejected, reject};
+use crate::bank_ids::Originator;
+use crate::quantity::Timestamp;
+use crate::status::CreateTransferStatus as Status;
+use crate::transfer::{Transfer, TransferFlags};
+
+/// One event of `create_transfers`, with its own timestamp and that of its chain.
+#[derive(Clone, Copy)]
+pub(crate) struct TransferRequest<'a> {
+    pub(crate) transfer: &'a Transfer,
+    pub(crate) timestamp: Timestamp,
+    pub(crate) chain: Timestamp,
+    pub(crate) initiator: Originator,
+}
+
+impl TransferRequest<'_> {
+    pub(super) fn reject_with<T>(&self, status: Status) -> Result<T, TransferRejected> {
+        Err(reject(status, self.timestamp))
+    }
+
+    pub(super) fn has(&self, flags: TransferFlags) -> bool {
+        self.transfer.flags.contains(flags)
+    }
+}

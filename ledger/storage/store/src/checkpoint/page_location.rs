@@ -1,0 +1,45 @@
+//! The location of a page in the files of a checkpoint.
+
+use super::{PAGE_BYTES, SLOT_BYTES};
+
+/// The location of a page and the data needed to verify it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct PageLocation {
+    /// The first of its contiguous slots of [`SLOT_BYTES`].
+    pub slot: u32,
+    /// The stored size in bytes. A size below [`PAGE_BYTES`] means an LZ4 block.
+    pub bytes: usize,
+    /// The CRC-32C of the stored bytes, verified on every read.
+    pub checksum: u32,
+    /// The first half of the page's SHA-256. Pages with the same hash are identical, on any node.
+    pub hash: [u8; 16],
+}
+
+impl PageLocation {
+    /// Returns the page's byte offset in the file.
+    pub fn offset(&self) -> u64 {
+        u64::from(self.slot) * SLOT_BYTES as u64
+    }
+
+    /// Returns the number of slots that the page occupies.
+    pub(super) fn slots(&self) -> usize {
+        self.bytes.div_ceil(SLOT_BYTES)
+    }
+
+    /// Returns the slot after the page's last one.
+    pub(super) fn end(&self) -> Option<u32> {
+        self.slot.checked_add(u32::try_from(self.slots()).ok()?)
+    }
+
+    /// Verifies and decompresses a stored page. Returns false if it is corrupt.
+    pub(super) fn unpack(&self, stored: &[u8], page: &mut [u8]) -> bool {
+        if crc32c::crc32c(stored) != self.checksum {
+            return false;
+        }
+        if stored.len() == PAGE_BYTES {
+            page.copy_from_slice(stored);
+            return true;
+        }
+        lz4_flex::block::decompress_into(stored, page).is_ok_and(|bytes| bytes == PAGE_BYTES)
+    }
+}

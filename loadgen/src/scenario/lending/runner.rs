@@ -1,0 +1,59 @@
+//! Sets up a lending scenario and runs the one that the plan names.
+
+use super::{Lending, LendingTally, customers};
+use crate::deployment::{Deployment, RunHost};
+use crate::error::{LoadError, LoadResult};
+use crate::loans::{Borrowers, Expected};
+use crate::report::RunReport;
+use crate::scenario::{Plan, Scenario, city, finalize_report, measure_disk};
+use crate::{ProgressWatch, check};
+
+/// Runs a loan scenario from an empty ledger through to verification.
+///
+/// # Errors
+/// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
+/// the acknowledged results are listed in the report instead.
+pub(in crate::scenario) fn run(
+    plan: &Plan,
+    host: RunHost<'_>,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<RunReport> {
+    plan.check()?;
+    if host.external.is_some() {
+        let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
+        return Err(LoadError::Parameter(message.to_owned()));
+    }
+    let site = Deployment::open(plan, host)?;
+    let mut report = site.report(plan)?;
+    report.rss_empty_bytes = site.usage().resident;
+    let auto_debit = matches!(plan.scenario, Scenario::DayEnd | Scenario::Shenzhen);
+    let borrowers = Borrowers { seed: plan.seed, base: plan.base(), count: plan.loans, auto_debit };
+    let lending = Lending { plan, site: &site, borrowers, progress };
+    let mut tally = LendingTally {
+        borrowers: Expected::new(borrowers),
+        customers: check::Expected::new(customers(plan)),
+        next: 0,
+    };
+    lending.open()?;
+    match plan.scenario {
+        Scenario::Disburse => lending.disburse_all(&mut tally, &mut report)?,
+        Scenario::Repay => lending.repay_all(&mut tally, &mut report)?,
+        Scenario::DayEnd => lending.close_days(&mut tally, &mut report)?,
+        Scenario::Shenzhen => city::run_month(&lending, &mut tally, &mut report)?,
+        Scenario::Transfers
+        | Scenario::Singles
+        | Scenario::Mixed
+        | Scenario::Restart
+        | Scenario::Batch
+        | Scenario::Receivables
+        | Scenario::Decisions
+        | Scenario::Interest
+        | Scenario::Failover => unreachable!("not a loan scenario"),
+    }
+    progress.step("check", 1);
+    report.faults = tally.customers.check_accounts(site.target())?;
+    report.faults.extend(tally.borrowers.compare(site.target())?);
+    finalize_report(&mut report);
+    measure_disk(&mut report, site, plan.loans);
+    Ok(report)
+}
