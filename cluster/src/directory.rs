@@ -80,7 +80,7 @@ pub struct ShardEntry {
     #[serde(default)]
     pub is_copy: bool,
     /// The shard's behaviour version, as recorded in its log.
-    #[serde(default = "initial_behaviour")]
+    #[serde(default = "first_behaviour")]
     pub behaviour: u16,
     /// The number of grant changes in the shard's log.
     #[serde(default)]
@@ -195,7 +195,7 @@ pub struct Directory {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) term: u64,
     /// The cluster's behaviour version, which its shards follow. See [`fen_net::Release`].
-    #[serde(default = "initial_behaviour")]
+    #[serde(default = "first_behaviour")]
     pub behaviour: u16,
 }
 
@@ -203,7 +203,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-fn initial_behaviour() -> u16 {
+fn first_behaviour() -> u16 {
     INITIAL_BEHAVIOUR
 }
 
