@@ -128,8 +128,8 @@ fn imports(source: &Path) -> io::Result<Imports> {
         for name in imported_names(&strip_comments_and_tests(&fs::read_to_string(file)?)) {
             let name =
                 if modules.contains(name) { name } else { reexported.get(name).copied().unwrap_or(name) };
-            // `released` contains only deprecated aliases, which stay at their original paths.
-            if name != importer && name != "released" && modules.contains(name) {
+            // `released` and `deprecated` contain only aliases, which stay at their original paths.
+            if name != importer && !matches!(name, "released" | "deprecated") && modules.contains(name) {
                 imports
                     .entry(importer.clone())
                     .or_default()

@@ -252,7 +252,7 @@ mod tests {
             let copy = records(&image);
             assert_eq!(copy.start_count, start);
             assert!(
-                copy.missing_state(&seen(&second)).unwrap().contains("a later start of that node, number 2"),
+                copy.missing_state(&seen(&second)).unwrap().contains("a later start of it, number 2"),
                 "start {start}"
             );
             assert_eq!(

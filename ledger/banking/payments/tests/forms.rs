@@ -114,7 +114,8 @@ fn ambiguous_values_are_rejected_with_a_reason() {
     let day = CSV.replace("2026-12-21", "02/03/2026");
     let error = items(day.as_bytes(), "").unwrap_err();
     assert!(
-        error.message.contains("'02/03/2026' could be day first") && error.help.unwrap().contains("dates =")
+        error.message.contains("'02/03/2026' may begin with the day")
+            && error.help.unwrap().contains("dates =")
     );
     // A spreadsheet's total row also sums the account numbers.
     let total = format!("{CSV}Total,transfer,2,2003,3234.50,CNY,,\n");

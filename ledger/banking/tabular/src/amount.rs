@@ -149,7 +149,8 @@ pub enum AmountErrorKind {
     #[error("the {0} could be a thousands or a decimal separator")]
     Ambiguous(SeparatorName),
     /// The amount has non-zero digits beyond the currency's decimal places.
-    #[error("it has more decimal places than its currency, and amounts are never rounded")]
+    // This message and its help are stored in payment extracts, whose bytes `compat/formats.txt` pins.
+    #[error("it has more decimals than its currency, and nothing is rounded")]
     TooManyDecimals,
     /// The amount exceeds 10^27 minor units.
     #[error("it is too large")]
@@ -172,7 +173,7 @@ impl AmountErrorKind {
                 "specify both the decimal and thousands separators, or write the amount with as many \
                  decimal places as the currency has"
             }
-            Self::TooManyDecimals => "write the amount with as many decimal places as the currency has",
+            Self::TooManyDecimals => "write the amount with as many decimals as the currency has",
             Self::TooLarge => "check the column",
         }
     }

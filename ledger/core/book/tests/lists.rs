@@ -17,6 +17,6 @@ fn audit_detects_broken_borrower_list() {
     for (listed, is_split) in [(&[1][..], false), (&[0, 1], true), (&[], false)] {
         plant_lists(&mut fixture.book, listed, is_split);
         let errors = fixture.book.loans().audit_sums(fixture.book.accounts());
-        assert_eq!(errors, [format!("product {product}: the exposure is not that of its loans")]);
+        assert_eq!(errors, [format!("product {product}: exposure does not match its loans")]);
     }
 }
