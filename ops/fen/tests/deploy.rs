@@ -49,7 +49,7 @@ fn dashboards_and_alerts_only_query_exposed_metrics() {
     let exposed: BTreeSet<String> = [
         "src/gateway/metrics_page.rs",
         "src/gateway/sites.rs",
-        "raft/src/machine.rs",
+        "raft/src/state_machine.rs",
         "raft/src/log_writer.rs",
         "net/src/listener.rs",
         "../ops/relay/src/status.rs",

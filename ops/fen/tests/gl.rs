@@ -245,7 +245,7 @@ fn a_customer_exchanges_money_and_a_statement_is_reconciled() {
         output.contains("710.54 CNY of 1001 for 99.00 USD") && output.contains("margin 7.11 CNY"),
         "{output}"
     );
-    assert!(bank.gl(&exchange).contains("This was already processed"));
+    assert!(bank.gl(&exchange).contains("This was already done"));
     assert!(bank.gl(&["positions"]).contains("-99.00"));
     assert!(bank.gl(&["revalue", "--rates", text(&rates)]).contains("nothing was posted"));
 

@@ -240,7 +240,7 @@ fn invalid_proofs_report_the_cause() {
     bank.edit("7.proof", "c", |text| text.replace("total 156 2 210 210", "total 156 2 211 211"));
     check("@c", "was modified after signing");
     bank.edit("7.proof", "d", |text| text.replace("\n\n", "\n"));
-    check("@d", "a blank line, then a signed digest is expected");
+    check("@d", "expected a blank line, then a signed digest");
     check("@bank.key", "the first line is not recognised");
     let (exit, _, stderr) = bank.try_fen(&["check", "@one.digest", "--key", "@bank.key"]);
     assert!(exit == 2 && stderr.contains("it is a private key"), "{stderr}");

@@ -108,9 +108,9 @@ fn statement_shows_dates_balances_and_pages() {
     let (exit, _, output) = statement(directory.path(), &["1", "--after", "abc"]);
     assert!(exit == 2 && output.contains("--after"), "{exit} {output}");
     let (exit, _, output) = statement(directory.path(), &["99"]);
-    assert!(exit == 1 && output.contains("there is no account 99"), "{exit} {output}");
+    assert!(exit == 1 && output.contains("account 99 does not exist"), "{exit} {output}");
     let (exit, _, output) = statement(directory.path(), &["2", "--from", "2026-02-30"]);
     assert!(exit == 2 && output.contains("--from"), "{exit} {output}");
     let (exit, _, output) = statement(directory.path(), &["--loan", "5"]);
-    assert!(exit == 1 && output.contains("there is no loan 5"), "{exit} {output}");
+    assert!(exit == 1 && output.contains("loan 5 does not exist"), "{exit} {output}");
 }

@@ -111,7 +111,10 @@ fn reservation_is_partly_posted_or_released() {
     let fixture = Fixture::new();
     let printed = fixture.run_ok("reserve 1001 1002 400.00 --hours 48");
     let (exit, rejected) = fixture.try_run("pay 1001 1002 700.00");
-    assert!(exit == 1 && rejected.contains("exceeds credits") && rejected.contains("reserved"), "{rejected}");
+    assert!(
+        exit == 1 && rejected.contains("exceeds credits") && rejected.contains("reservations"),
+        "{rejected}"
+    );
     let reservation =
         printed.lines().find_map(|line| line.trim().strip_prefix("reservation ")).unwrap().to_owned();
     let posted = fixture.run_ok(&format!("post {reservation} 120.00"));
@@ -138,7 +141,7 @@ fn invalid_commands_are_rejected_without_posting() {
         ("pay 1001 1002 1000.01", 1, "exceeds credits"),
         ("post 5", 1, "there is no reservation 5"),
         ("reverse 5", 1, "there is no payment or loan event 5"),
-        ("loan repay 5 due", 1, "there is no loan 5"),
+        ("loan repay 5 due", 1, "loan 5 does not exist"),
         ("customer 5", 1, "customer 5 does not exist"),
         ("loan disburse 1001 1000.00 --product 102 --on 2026-09-01", 1, "state --periods"),
         ("product show 5", 1, "product 5 does not exist"),

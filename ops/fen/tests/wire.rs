@@ -191,8 +191,8 @@ fn assert_queries_match(nodes: &Nodes, data: &str, endpoints: &str, is_sharded: 
     check_exports_and_proofs(nodes, data, endpoints);
     for (query, expected) in [
         ("account 9", "account 9 does not exist"),
-        ("loan 52", "there is no loan 52"),
-        ("statement --loan 52", "there is no loan 52"),
+        ("loan 52", "loan 52 does not exist"),
+        ("statement --loan 52", "loan 52 does not exist"),
         ("statement 92233720368547758081 --after 00", "cursor"),
         ("search transfers --after 00", "cursor"),
     ] {
