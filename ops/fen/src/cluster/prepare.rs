@@ -93,12 +93,8 @@ fn render_config(cluster: &str, node: u64, host: &str) -> String {
         Ok(IpAddr::V4(address)) => text.replace(ADDRESS_PLACEHOLDER, &address.to_string()),
         Ok(IpAddr::V6(address)) => text.replace(ADDRESS_PLACEHOLDER, &format!("[{address}]")),
         Err(_) => {
-            let advertise = format!("[advertise]\npeer = \"{host}:7101\"\nclient = \"{host}:7001\"\n\n");
-            text.replace(ADDRESS_PLACEHOLDER, "0.0.0.0").replacen(
-                "# Certificates of one",
-                &(advertise + "# Certificates of one"),
-                1,
-            )
+            let text = text.replace(ADDRESS_PLACEHOLDER, "0.0.0.0");
+            format!("{text}\n[advertise]\npeer = \"{host}:7101\"\nclient = \"{host}:7001\"\n")
         }
     }
 }
