@@ -1,8 +1,18 @@
-//! Checks the layering of a node, and that no crate has an import cycle, direct or indirect, between its
-//! top-level modules.
+//! Checks the layering of a node, and that no crate has an import cycle, direct or indirect, between its files
+//! at any depth or between its top-level modules.
 //!
-//! Imports are found by a text search for `crate::` paths, including names that the crate root re-exports.
-//! Test code is exempt.
+//! An import is a path, in a `use` declaration or in code, that starts with `crate`, `super`, `self`, a child
+//! module or an imported name. It is followed through re-exports to the file that defines the item. A `pub use`
+//! of a name that the file does not otherwise mention is only a re-export.
+//!
+//! **Parents and children.** Rust code commonly spreads one type and its helpers over a module and its
+//! children, so a file's imports of items that an ancestor defines are not counted. Every other import counts,
+//! including those from a parent to a child and between two children. To break a cycle, move the shared item
+//! into a file of its own.
+//!
+//! **Limits.** The sources are read as tokens, so method calls and macro expansions are not seen, nor is a
+//! function named like a child module. Test code and the deprecated aliases in
+//! `released.rs` and `deprecated.rs` are not read.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
@@ -14,8 +24,14 @@ use std::{fs, io};
 /// are below all of them.
 const LAYERS: [&str; 5] = ["server", "gateway", "node", "directory", "shard"];
 
-/// For each top-level module of a crate, the modules that it imports and one file that contains each import.
-type Imports = BTreeMap<String, BTreeMap<String, PathBuf>>;
+/// The longest chain of re-exports that is followed.
+const REEXPORTS_MAX: usize = 8;
+
+/// For each module, the modules that it imports and the names that it takes from each.
+type Imports = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
+
+/// The files of a crate by module path, such as `crate::node::router`.
+type Modules<'a> = BTreeMap<&'a str, Module<'a>>;
 
 /// Collects all crates under a directory, as paths relative to the workspace.
 fn crates(workspace: &Path, directory: &Path, found: &mut Vec<String>) -> io::Result<()> {
@@ -32,11 +48,13 @@ fn crates(workspace: &Path, directory: &Path, found: &mut Vec<String>) -> io::Re
     Ok(())
 }
 
-/// Collects all Rust files under a directory, except test files.
+/// Collects all Rust files under a directory, except tests and deprecated aliases.
 fn files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
-        if path.file_stem().is_some_and(|name| name == "tests" || name == "testing") {
+        if path.file_stem().is_some_and(|name| {
+            ["tests", "testing", "released", "deprecated"].iter().any(|skipped| name == *skipped)
+        }) {
             continue;
         }
         if path.is_dir() {
@@ -48,97 +66,219 @@ fn files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns a file's source without comments and without its trailing test module.
-fn strip_comments_and_tests(text: &str) -> String {
-    let text = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    text.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
-}
-
-/// Returns the identifier at the start of the text.
-fn leading_identifier(text: &str) -> &str {
-    let end = text.find(|character: char| !character.is_alphanumeric() && character != '_');
-    &text[..end.unwrap_or(text.len())]
-}
-
-/// Splits a brace group into its comma-separated items. The text starts just after the opening brace.
-fn parts(text: &str) -> Vec<&str> {
-    let (mut depth, mut start, mut parts) = (0_u32, 0, Vec::new());
-    for (index, character) in text.char_indices() {
-        match character {
-            '{' => depth += 1,
-            '}' if depth == 0 => {
-                parts.push(text[start..index].trim());
-                return parts;
-            }
-            '}' => depth -= 1,
-            ',' if depth == 0 => {
-                parts.push(text[start..index].trim());
-                start = index + 1;
-            }
-            _ => {}
-        }
-    }
-    parts
-}
-
-/// Returns the first path segments that follow each `crate::`.
-fn imported_names(source: &str) -> Vec<&str> {
-    let suffixes = source.split("crate::").skip(1);
-    suffixes
-        .flat_map(|rest| match rest.strip_prefix('{') {
-            Some(group) => parts(group).into_iter().map(leading_identifier).collect(),
-            None => vec![leading_identifier(rest)],
-        })
-        .collect()
-}
-
-/// Maps each name that a crate root imports to the module that it comes from.
-fn reexported(root: &str) -> BTreeMap<&str, &str> {
-    let statements = root.split("use ").skip(1).filter_map(|rest| rest.split(';').next());
-    statements
-        .flat_map(|statement| {
-            let leaves = statement.split(['{', '}', ',']).map(str::trim);
-            let leaves =
-                leaves.filter_map(|leaf| leaf.rsplit([':', ' ']).next().filter(|leaf| !leaf.is_empty()));
-            leaves.map(move |leaf| (leaf, leading_identifier(statement)))
-        })
-        .collect()
-}
-
-/// Returns the imports between the top-level modules of a crate.
-fn imports(source: &Path) -> io::Result<Imports> {
-    let mut found = Vec::new();
-    files(source, &mut found)?;
-    let root = ["lib.rs", "main.rs"].map(|name| source.join(name)).into_iter().find(|root| root.is_file());
-    let root = root.map_or_else(|| Ok(String::new()), fs::read_to_string)?;
-    let root = strip_comments_and_tests(&root);
-    let reexported = reexported(&root);
-    let module = |file: &Path| {
-        let first = file.strip_prefix(source).ok()?.iter().next()?.to_str()?;
-        Some(first.strip_suffix(".rs").unwrap_or(first).to_owned())
-    };
-    let modules: BTreeSet<String> = found.iter().filter_map(|file| module(file)).collect();
-    let mut imports = Imports::new();
-    for file in &found {
-        let Some(importer) =
-            module(file).filter(|importer| importer != "lib" && importer != "main" && importer != "bin")
-        else {
-            continue;
+/// Reads the sources of a crate by module path. Binaries in `src/bin` are separate crates and are skipped.
+fn read_sources(directory: &Path) -> io::Result<Vec<(String, String)>> {
+    let (mut found, mut sources) = (Vec::new(), Vec::new());
+    files(directory, &mut found)?;
+    for file in found {
+        let relative = file.strip_prefix(directory).unwrap().with_extension("");
+        let segments: Vec<&str> = relative.iter().filter_map(|segment| segment.to_str()).collect();
+        let module = match segments[..] {
+            ["bin", ..] => continue,
+            ["main"] if directory.join("lib.rs").is_file() => continue,
+            ["lib" | "main"] => "crate".to_owned(),
+            _ => format!("crate::{}", segments.join("::").trim_end_matches("::mod")),
         };
-        for name in imported_names(&strip_comments_and_tests(&fs::read_to_string(file)?)) {
-            let name =
-                if modules.contains(name) { name } else { reexported.get(name).copied().unwrap_or(name) };
-            // `released` and `deprecated` contain only aliases, which stay at their original paths.
-            if name != importer && !matches!(name, "released" | "deprecated") && modules.contains(name) {
-                imports
-                    .entry(importer.clone())
-                    .or_default()
-                    .entry(name.to_owned())
-                    .or_insert_with(|| file.clone());
+        sources.push((module, fs::read_to_string(file)?));
+    }
+    Ok(sources)
+}
+
+fn is_identifier_character(character: char) -> bool {
+    character.is_alphanumeric() || character == '_'
+}
+
+/// Returns the length of the comment or literal at the start of the text, if there is one.
+fn comment_or_literal_length(text: &str) -> Option<usize> {
+    if text.starts_with("//") {
+        return Some(text.find('\n').unwrap_or(text.len()));
+    }
+    if let Some(raw) = text.strip_prefix('r').or_else(|| text.strip_prefix("br")) {
+        let body = raw.trim_start_matches('#');
+        let end = format!("\"{}", &raw[..raw.len() - body.len()]);
+        let body = body.strip_prefix('"')?;
+        return Some(text.len() - body.len() + body.find(&end)? + end.len());
+    }
+    let quote = text.chars().next().filter(|first| ['"', '\''].contains(first))?;
+    let is_lifetime = quote == '\'' && !text.starts_with("'\\") && text.chars().nth(2) != Some('\'');
+    if is_lifetime {
+        return None;
+    }
+    let mut characters = text.char_indices().skip(1);
+    while let Some((index, character)) = characters.next() {
+        if character == quote {
+            return Some(index + 1);
+        } else if character == '\\' {
+            characters.next();
+        }
+    }
+    None
+}
+
+/// Splits a source into identifiers and punctuation, without comments, literals and the trailing test module.
+fn tokens(source: &str) -> Vec<&str> {
+    let mut rest = source.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default().trim_start();
+    let mut tokens = Vec::new();
+    while let Some(first) = rest.chars().next() {
+        let length = comment_or_literal_length(rest).unwrap_or_else(|| {
+            let length = if is_identifier_character(first) {
+                rest.find(|character| !is_identifier_character(character)).unwrap_or(rest.len())
+            } else if rest.starts_with("::") {
+                2
+            } else {
+                first.len_utf8()
+            };
+            tokens.push(&rest[..length]);
+            length
+        });
+        rest = rest[length..].trim_start();
+    }
+    tokens
+}
+
+/// Expands the tree of a `use` declaration into paths, each with the name that it binds.
+fn expand_use<'a>(tree: &[&'a str]) -> Vec<(&'a str, Vec<&'a str>)> {
+    let (mut leaves, mut path, mut group_starts, mut name) = (Vec::new(), Vec::new(), Vec::new(), None);
+    let mut previous = "";
+    for &token in tree.iter().chain(&[","]) {
+        match token {
+            "::" | "as" => {}
+            "{" => {
+                group_starts.push(path.len());
+                name = None;
+            }
+            "," | "}" => {
+                leaves.extend(name.take().map(|name| (name, path.clone())));
+                path.truncate(group_starts.last().copied().unwrap_or_default());
+                if token == "}" {
+                    group_starts.pop();
+                }
+            }
+            "*" => name = Some(token),
+            _ if previous == "as" => name = Some(token),
+            "self" if !path.is_empty() => name = path.last().copied(),
+            _ => {
+                path.push(token);
+                name = Some(token);
+            }
+        }
+        previous = token;
+    }
+    leaves
+}
+
+/// The names that one file defines, imports and mentions.
+#[derive(Default)]
+struct Module<'a> {
+    /// The items defined at the top level.
+    items: BTreeSet<&'a str>,
+    /// The names bound by `use` declarations, with their paths. A glob binds `*`.
+    bindings: Vec<(&'a str, Vec<&'a str>)>,
+    /// The paths that the file depends on.
+    paths: BTreeSet<Vec<&'a str>>,
+}
+
+impl<'a> Module<'a> {
+    fn parse(source: &'a str) -> Self {
+        let (tokens, mut module) = (tokens(source), Self::default());
+        let (mut index, mut depth) = (0, 0_usize);
+        while let Some(&token) = tokens.get(index) {
+            let previous = index.checked_sub(1).map_or(";", |previous| tokens[previous]);
+            index += 1;
+            let rest = &tokens[index..];
+            match token {
+                "use" if rest.first() != Some(&"<") => {
+                    let length = rest.iter().take_while(|token| **token != ";").count();
+                    let leaves = expand_use(&rest[..length]);
+                    if !["pub", ")"].contains(&previous) {
+                        module.paths.extend(leaves.iter().map(|(_, path)| path.clone()));
+                    }
+                    module.bindings.extend(leaves);
+                    index += length;
+                }
+                "struct" | "enum" | "trait" | "type" | "fn" | "const" | "static" if depth == 0 => {
+                    module.items.extend(rest.first());
+                }
+                "{" => depth += 1,
+                "}" => depth -= 1,
+                _ if token.starts_with(is_identifier_character)
+                    && !["::", ".", "mod", "fn"].contains(&previous)
+                    && rest.first() != Some(&":") =>
+                {
+                    let pairs = rest.chunks_exact(2).take_while(|pair| pair[0] == "::");
+                    let path: Vec<&str> = [token].into_iter().chain(pairs.map(|pair| pair[1])).collect();
+                    // A lowercase name on its own is a variable, unless it is called.
+                    if path.len() > 1 || token.starts_with(char::is_uppercase) || rest.first() == Some(&"(") {
+                        module.paths.insert(path);
+                    }
+                }
+                _ => {}
+            }
+        }
+        module
+    }
+}
+
+/// Resolves a path in a module to the module that defines it and the item's name, which is `None` if the path
+/// names a module. Returns `None` for a path outside the crate.
+fn resolve<'a>(
+    modules: &Modules<'a>,
+    from: &'a str,
+    path: &[&'a str],
+    reexports_left: usize,
+) -> Option<(&'a str, Option<&'a str>)> {
+    let Some((&name, rest)) = path.split_first() else { return Some((from, None)) };
+    let module = modules.get(from)?;
+    let child = modules.get_key_value(format!("{from}::{name}").as_str());
+    let next = match (name, child) {
+        ("crate", _) => "crate",
+        ("self", _) => from,
+        ("super", _) => from.rsplit_once("::")?.0,
+        (_, Some((child, _))) if !rest.is_empty() => *child,
+        (_, None) if module.items.contains(name) => return Some((from, Some(name))),
+        _ => {
+            let reexports_left = reexports_left.checked_sub(1)?;
+            let named = module.bindings.iter().filter(|(bound, _)| *bound == name);
+            let globs = module.bindings.iter().filter(|(bound, target)| *bound == "*" && target[0] != name);
+            let named = named.map(|(_, target)| [&target[..], rest].concat());
+            let globs = globs.map(|(_, target)| [&target[..], path].concat());
+            let mut targets = named.chain(globs);
+            let found = targets.find_map(|target| resolve(modules, from, &target, reexports_left));
+            return found.or(child.map(|(child, _)| (*child, None)));
+        }
+    };
+    resolve(modules, next, rest, reexports_left)
+}
+
+/// Returns the imports between the files of a crate.
+fn file_imports(sources: &[(String, String)]) -> Imports {
+    let modules: Modules<'_> = sources.iter().map(|(name, text)| (&name[..], Module::parse(text))).collect();
+    let mut imports = Imports::new();
+    for (&importer, module) in &modules {
+        for path in &module.paths {
+            if let Some((owner, Some(name))) = resolve(&modules, importer, path, REEXPORTS_MAX)
+                && owner != importer
+                && !importer.starts_with(&format!("{owner}::"))
+            {
+                let imported = imports.entry(importer.to_owned()).or_default();
+                imported.entry(owner.to_owned()).or_default().insert(name.to_owned());
             }
         }
     }
-    Ok(imports)
+    imports
+}
+
+/// Reduces the imports between files to those between top-level modules, each with the importing files.
+fn top_level_imports(imports: &Imports) -> Imports {
+    let top_level = |module: &str| module.split("::").nth(1).map(str::to_owned);
+    let mut reduced = Imports::new();
+    for (file, imported) in imports {
+        let Some(importer) = top_level(file) else { continue };
+        for owner in imported.keys().filter_map(|owner| top_level(owner)).filter(|owner| *owner != importer) {
+            reduced.entry(importer.clone()).or_default().entry(owner).or_default().insert(file.clone());
+        }
+    }
+    reduced
 }
 
 /// Returns the shortest import path from one module to another, or back to itself.
@@ -159,22 +299,27 @@ fn path(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
     None
 }
 
-/// Describes an import cycle in a crate, if there is one.
-fn cycle(source: &str, imports: &Imports) -> Option<String> {
-    let cycle = imports.keys().find_map(|module| path(imports, module, module))?;
-    let files = cycle.windows(2).map(|pair| imports[&pair[0]][&pair[1]].display().to_string());
-    let files = files.collect::<Vec<_>>().join(", ");
-    Some(format!("{source}: import cycle {}: {files}", cycle.join(" -> ")))
+/// Describes the shortest cycle through each module that is part of one.
+fn cycles(imports: &Imports) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    let cycles = imports.keys().filter_map(|module| path(imports, module, module));
+    cycles
+        .filter(|cycle| seen.insert(cycle.iter().cloned().collect::<BTreeSet<_>>()))
+        .map(|cycle| {
+            let steps =
+                cycle.windows(2).map(|pair| format!(" -> {} {:?}", pair[1], imports[&pair[0]][&pair[1]]));
+            format!("import cycle {}{}", cycle[0], steps.collect::<String>())
+        })
+        .collect()
 }
 
 /// Describes every import of a higher layer by a lower one.
 fn layer_violations(imports: &Imports) -> Vec<String> {
     let mut violations = Vec::new();
     for (index, layer) in LAYERS.iter().enumerate() {
-        for (above, file) in imports.get(*layer).into_iter().flatten() {
+        for (above, files) in imports.get(*layer).into_iter().flatten() {
             if LAYERS[..index].contains(&above.as_str()) {
-                violations
-                    .push(format!("{}: {layer} lies below {above} and must not import it", file.display()));
+                violations.push(format!("{files:?}: {layer} lies below {above} and must not import it"));
             }
         }
     }
@@ -187,28 +332,75 @@ fn imports_are_acyclic_and_layered() {
     let (mut names, mut violations) = (Vec::new(), Vec::new());
     crates(workspace, workspace, &mut names).unwrap();
     for name in &names {
-        let imports = imports(&workspace.join(name).join("src")).unwrap();
-        violations.extend(cycle(name, &imports));
+        let imports = file_imports(&read_sources(&workspace.join(name).join("src")).unwrap());
+        let top_level = top_level_imports(&imports);
+        let found = cycles(&imports).into_iter().chain(cycles(&top_level));
+        violations.extend(found.map(|cycle| format!("{name}: {cycle}")));
         if name == "cluster" {
-            assert!(imports.contains_key("gateway"), "the layer modules were not found");
-            violations.extend(layer_violations(&imports));
+            assert!(top_level.contains_key("gateway"), "the layer modules were not found");
+            violations.extend(layer_violations(&top_level));
         }
     }
     assert!(names.len() > 30, "{names:?}");
     assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
+fn imports_of(sources: &[(&str, &str)]) -> Imports {
+    let sources = sources.iter().map(|(module, text)| ((*module).to_owned(), (*text).to_owned()));
+    file_imports(&sources.collect::<Vec<_>>())
+}
+
 #[test]
-fn all_import_syntaxes_are_detected() {
-    let text = "use crate::a::B;\nuse crate::{c::{D, e}, F};\n// crate::g\nfn h() { crate::i::j() }\n\n#[cfg(test)]\nmod tests {\n use crate::k; }";
-    assert_eq!(imported_names(&strip_comments_and_tests(text)), ["a", "c", "F", "i"]);
-    let root = "pub use a::{B, c::D as E};\nuse f::G;";
-    assert_eq!(reexported(root), [("B", "a"), ("E", "a"), ("G", "f")].into());
-    let file = PathBuf::from("a.rs");
-    let edge = |from: &str, to: &str| (from.to_owned(), BTreeMap::from([(to.to_owned(), file.clone())]));
-    let imports = Imports::from([edge("a", "b"), edge("b", "c"), edge("c", "b"), edge("gateway", "server")]);
-    assert_eq!(path(&imports, "a", "a"), None);
-    assert_eq!(path(&imports, "b", "b"), Some(vec!["b".to_owned(), "c".to_owned(), "b".to_owned()]));
-    assert!(cycle("x", &imports).unwrap().contains("b -> c -> b"));
-    assert_eq!(layer_violations(&imports), ["a.rs: gateway lies below server and must not import it"]);
+fn cycles_are_detected_through_every_path_syntax() {
+    let count = |text: &str| {
+        let sources = [
+            ("crate", "pub use a::b::B as Alias;"),
+            ("crate::a", "pub use b::*;"),
+            ("crate::a::b", "use super::c::C; pub struct B;"),
+            ("crate::a::c", &format!("pub struct C; {text}")),
+        ];
+        cycles(&imports_of(&sources)).len()
+    };
+    for text in [
+        "use crate::a::b::B;",
+        "use crate::{a::{b::{self}}}; fn f() { b::B::new() }",
+        "use super::b::B as _;",
+        "use super::*; fn f(b: B) {}",
+        "use crate::Alias;",
+        "fn f() { let quote = '\"'; super::super::a::B::new() }",
+    ] {
+        assert_eq!(count(text), 1, "{text}");
+    }
+    for text in [
+        "// crate::a::B",
+        "const TEXT: &str = \"crate::a::B\";",
+        "pub use super::b::B;",
+        "\n#[cfg(test)]\nmod tests {\n use crate::a::B; }",
+    ] {
+        assert_eq!(count(text), 0, "{text}");
+    }
+}
+
+#[test]
+fn a_child_may_import_its_parent_but_not_through_another_file() {
+    let count = |child: &str| {
+        let (parent, other) = ("pub struct A; fn f() { b::g() }", "use crate::a::A; pub struct C;");
+        cycles(&imports_of(&[
+            ("crate", ""),
+            ("crate::a", parent),
+            ("crate::a::b", child),
+            ("crate::c", other),
+        ]))
+        .len()
+    };
+    assert_eq!(count("use super::A; impl A {} fn g() {}"), 0);
+    assert_eq!(count("use crate::c::C; fn g() {}"), 1);
+}
+
+#[test]
+fn a_layer_must_not_import_a_higher_one() {
+    let sources =
+        [("crate", ""), ("crate::server", "struct S;"), ("crate::gateway::a", "use crate::server::S;")];
+    let violations = layer_violations(&top_level_imports(&imports_of(&sources)));
+    assert_eq!(violations, [r#"{"crate::gateway::a"}: gateway lies below server and must not import it"#]);
 }
