@@ -5,7 +5,7 @@
 //! will hold, is tracked separately, and the report shows both.
 
 use crate::mapping::{OpeningRule, RowOrder};
-use crate::row::Row;
+use crate::row::ResolvedRow;
 use crate::running_balance::{Agreement, PrintedRow, agreement, running_order};
 use std::collections::HashMap;
 
@@ -13,7 +13,7 @@ use std::collections::HashMap;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct CheckedRow {
     /// The row.
-    pub(crate) row: Row,
+    pub(crate) row: ResolvedRow,
     /// The previous printed balance plus the row's amount.
     pub(crate) expected: i128,
     /// How that compares with the row's printed balance, or `None` if it has none.
@@ -87,14 +87,14 @@ impl BalanceChecker {
     }
 
     /// Orders and checks the rows of one day, account by account.
-    pub(crate) fn check_day(&mut self, rows: Vec<Row>) -> Vec<CheckedRow> {
+    pub(crate) fn check_day(&mut self, rows: Vec<ResolvedRow>) -> Vec<CheckedRow> {
         match self.order {
             RowOrder::AsInTheFile => rows.into_iter().map(|row| self.check_row(row)).collect(),
             RowOrder::ByRunningBalance => {
                 let mut checked = Vec::with_capacity(rows.len());
                 for group in by_account(rows) {
                     let order = self.order_of(&group);
-                    let mut group: Vec<Option<Row>> = group.into_iter().map(Some).collect();
+                    let mut group: Vec<Option<ResolvedRow>> = group.into_iter().map(Some).collect();
                     checked.extend(
                         order.iter().filter_map(|index| group[*index].take()).map(|row| self.check_row(row)),
                     );
@@ -106,7 +106,7 @@ impl BalanceChecker {
 
     /// Returns the order of one account's rows for one day. The file order is used if any row has no printed
     /// balance.
-    fn order_of(&mut self, group: &[Row]) -> Vec<usize> {
+    fn order_of(&mut self, group: &[ResolvedRow]) -> Vec<usize> {
         let Some(first) = group.first() else { return Vec::new() };
         let printed: Vec<PrintedRow> = group
             .iter()
@@ -128,7 +128,7 @@ impl BalanceChecker {
     }
 
     /// Returns the printed balance before a row.
-    fn balance_before(&mut self, row: &Row) -> i128 {
+    fn balance_before(&mut self, row: &ResolvedRow) -> i128 {
         let opening = match (self.opening, row.balance) {
             (OpeningRule::FromTheFirstRow, Some(balance)) => balance - row.amount,
             (OpeningRule::FromTheFirstRow, None) | (OpeningRule::Zero, _) => 0,
@@ -136,7 +136,7 @@ impl BalanceChecker {
         self.running(row.account).printed.unwrap_or(opening)
     }
 
-    fn check_row(&mut self, row: Row) -> CheckedRow {
+    fn check_row(&mut self, row: ResolvedRow) -> CheckedRow {
         let expected = self.balance_before(&row) + row.amount;
         let comparison = row.balance.map(|balance| agreement(expected - balance, self.rounding));
         let running = self.running(row.account);
@@ -151,8 +151,8 @@ impl BalanceChecker {
 }
 
 /// Groups rows by account, in order of each account's first row.
-fn by_account(rows: Vec<Row>) -> Vec<Vec<Row>> {
-    let mut groups: Vec<Vec<Row>> = Vec::new();
+fn by_account(rows: Vec<ResolvedRow>) -> Vec<Vec<ResolvedRow>> {
+    let mut groups: Vec<Vec<ResolvedRow>> = Vec::new();
     let mut group_of: HashMap<u32, usize> = HashMap::new();
     for row in rows {
         let group = *group_of.entry(row.account).or_insert(groups.len());
@@ -168,8 +168,8 @@ fn by_account(rows: Vec<Row>) -> Vec<Vec<Row>> {
 mod tests {
     use super::*;
 
-    fn row(number: u64, account: u32, amount: i128, balance: Option<i128>) -> Row {
-        Row {
+    fn row(number: u64, account: u32, amount: i128, balance: Option<i128>) -> ResolvedRow {
+        ResolvedRow {
             number,
             line: number + 1,
             key: number.to_string().into(),

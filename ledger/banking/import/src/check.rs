@@ -9,7 +9,7 @@ use crate::progress::{ImportProgress, ProgressEvent, ProgressReader};
 use crate::report::SkippedLine;
 use crate::row::{Convention, ImportRow, MinusInference, Side};
 use crate::row_order::OrderDetector;
-use crate::source::{BadRow, ParsedRow, Source, specified_decimal};
+use crate::source::{BadRow, ParsedRow, SourceFile, specified_decimal};
 use crate::spool::Spool;
 use crate::summary_rows::SummaryDetector;
 use data_encoding::HEXLOWER;
@@ -125,7 +125,7 @@ pub(crate) fn check(
                 }))
             }
         };
-        pass.read_file(path, Source::open(path, mapping, signs, pass.rows, wrap_reader)?)?;
+        pass.read_file(path, SourceFile::open(path, mapping, signs, pass.rows, wrap_reader)?)?;
     }
     progress(ProgressEvent::Finished);
     let mut fingerprint = Sha256::new();
@@ -141,7 +141,7 @@ fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, Imp
     }
     let mut seen = SeparatorDetector::default();
     for path in files {
-        Source::open(path, mapping, None, 0, |file| Box::new(file))?.scan_separators(&mut seen);
+        SourceFile::open(path, mapping, None, 0, |file| Box::new(file))?.scan_separators(&mut seen);
     }
     seen.separators().map_err(|[point, comma]| {
         ImportError::rejected(format!(
@@ -188,7 +188,7 @@ impl FirstPass {
         }
     }
 
-    fn read_file(&mut self, path: &Path, mut source: Source<'_>) -> Result<(), ImportError> {
+    fn read_file(&mut self, path: &Path, mut source: SourceFile<'_>) -> Result<(), ImportError> {
         // Lines that may be titles, totals or notes. They are treated as such unless there are data rows both
         // above and below.
         let mut non_data_lines: Vec<BadRow> = Vec::new();

@@ -1,6 +1,6 @@
 //! Resolves a mapping's columns against a file's header, and evaluates the rules that depend on their values.
 
-use crate::mapping::{Column, Condition, Mapping};
+use crate::mapping::{ColumnRef, Condition, Mapping};
 use fen_tabular::{Table, TableRow, folded};
 use std::borrow::Cow;
 use std::io::Read;
@@ -114,17 +114,18 @@ impl<'r> Value<'r> {
 impl ColumnIndexes {
     /// Resolves all columns, or returns an error that names the mapping key whose column is missing.
     pub(super) fn find<R: Read>(mapping: &Mapping, table: &Table<R>) -> Result<Self, String> {
-        let resolve = |key: &str, column: &Column| {
+        let resolve = |key: &str, column: &ColumnRef| {
             column_index(table, column).map_err(|message| format!("{key}: {message}"))
         };
-        let resolve_optional = |key: &str, column: &Option<Column>| {
+        let resolve_optional = |key: &str, column: &Option<ColumnRef>| {
             column.as_ref().map(|column| resolve(key, column)).transpose()
         };
         let rules = |key: &str, rule_conditions: Vec<&Condition>| -> Result<Rules, String> {
             let mut found = Vec::new();
             for when in rule_conditions {
                 let columns = when.iter().map(|(name, values)| {
-                    let column = name.parse().map_or_else(|_| Column::Name(name.clone()), Column::Number);
+                    let column =
+                        name.parse().map_or_else(|_| ColumnRef::Name(name.clone()), ColumnRef::Number);
                     resolve(key, &column).map(|index| (index, Values::new(values)))
                 });
                 found.push(columns.collect::<Result<Vec<_>, String>>()?);
@@ -171,14 +172,14 @@ impl ColumnIndexes {
 }
 
 /// Returns the index of a column.
-fn column_index<R: Read>(table: &Table<R>, column: &Column) -> Result<usize, String> {
+fn column_index<R: Read>(table: &Table<R>, column: &ColumnRef) -> Result<usize, String> {
     let width = table.header().len();
     match column {
-        Column::Number(0) => Err("column numbers start at 1".into()),
-        Column::Number(number) if width == 0 || *number <= width => Ok(number - 1),
-        Column::Number(number) => Err(format!("there is no column {number}")),
-        Column::Name(_) if width == 0 => Err(format!("{column} is a name, but the file has no header")),
-        Column::Name(name) => match table.column(name) {
+        ColumnRef::Number(0) => Err("column numbers start at 1".into()),
+        ColumnRef::Number(number) if width == 0 || *number <= width => Ok(number - 1),
+        ColumnRef::Number(number) => Err(format!("there is no column {number}")),
+        ColumnRef::Name(_) if width == 0 => Err(format!("{column} is a name, but the file has no header")),
+        ColumnRef::Name(name) => match table.column(name) {
             Ok(Some(index)) => Ok(index),
             Ok(None) => Err(format!("there is no column {column}")),
             Err(error) => Err(error.to_string()),

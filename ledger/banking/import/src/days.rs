@@ -1,7 +1,7 @@
 //! Groups the rows of an import by day, oldest first, in posting order.
 
 use crate::error::ImportError;
-use crate::row::{Convention, ImportRow, Row};
+use crate::row::{Convention, ImportRow, ResolvedRow};
 use crate::spool::{Spool, SpooledRows};
 use std::collections::{HashMap, HashSet};
 
@@ -22,7 +22,7 @@ impl<'s> Days<'s> {
     }
 
     /// Returns the rows of the next non-empty day in the bank's posting order, or an empty list at the end.
-    pub(crate) fn next_day(&mut self) -> Result<Vec<Row>, ImportError> {
+    pub(crate) fn next_day(&mut self) -> Result<Vec<ResolvedRow>, ImportError> {
         let mut day: Vec<ImportRow> = Vec::new();
         while let Some(entry) =
             self.next.take_if(|entry| day.first().is_none_or(|first| first.day == entry.day))

@@ -20,7 +20,7 @@ pub(crate) struct Mapping {
     /// A UUID, or any text chosen by the bank. Transfer ids are derived from it and the row's key.
     pub(crate) namespace: String,
     /// The columns that together identify a row permanently.
-    pub(crate) key: Vec<Column>,
+    pub(crate) key: Vec<ColumnRef>,
     /// The order of one account's rows within a day.
     #[serde(default)]
     pub(crate) order: RowOrder,
@@ -61,7 +61,7 @@ pub(crate) struct Mapping {
 #[serde(deny_unknown_fields)]
 pub(crate) struct FeeRule {
     /// The fee's column. An empty cell or 0 means no fee.
-    pub(crate) column: Column,
+    pub(crate) column: ColumnRef,
     /// The name of the `[[contra]]` rule that receives the fee. Defaults to the row's own.
     pub(crate) contra: Option<String>,
     /// The fee's code. Defaults to the row's own.
@@ -112,14 +112,14 @@ pub enum ImportedKind {
 /// A column, identified by its header name or its 1-based number.
 #[derive(Deserialize, Clone, PartialEq, Eq, Debug)]
 #[serde(untagged)]
-pub(crate) enum Column {
+pub(crate) enum ColumnRef {
     /// The 1-based column number.
     Number(usize),
     /// The name in the header.
     Name(String),
 }
 
-impl std::fmt::Display for Column {
+impl std::fmt::Display for ColumnRef {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Number(number) => write!(f, "{number}"),
@@ -174,7 +174,7 @@ pub(crate) struct LedgerRule {
     /// The ISO 4217 number of the file's only currency.
     pub(crate) number: Option<u32>,
     /// The column that contains the row's currency.
-    pub(crate) column: Option<Column>,
+    pub(crate) column: Option<ColumnRef>,
     /// The ISO 4217 number for each value of that column.
     #[serde(default)]
     pub(crate) values: BTreeMap<String, u32>,
@@ -185,7 +185,7 @@ pub(crate) struct LedgerRule {
 #[serde(deny_unknown_fields)]
 pub(crate) struct DateRule {
     /// The date column.
-    pub(crate) column: Column,
+    pub(crate) column: ColumnRef,
     /// The format, as in `strftime`: `%Y-%m-%d`, `%d.%m.%Y`, `%y%m%d` (69-99 are in the last century).
     pub(crate) format: String,
 }
@@ -195,11 +195,11 @@ pub(crate) struct DateRule {
 #[serde(deny_unknown_fields)]
 pub(crate) struct AmountRule {
     /// The amount column.
-    pub(crate) column: Option<Column>,
+    pub(crate) column: Option<ColumnRef>,
     /// Instead of `column`: the column of amounts that credit the account.
-    pub(crate) credit_column: Option<Column>,
+    pub(crate) credit_column: Option<ColumnRef>,
     /// Instead of `column`: the column of amounts that debit the account.
-    pub(crate) debit_column: Option<Column>,
+    pub(crate) debit_column: Option<ColumnRef>,
     /// The number of decimal places of the minor unit.
     pub(crate) decimals: u8,
     /// The decimal separator, `.` or `,`. Detected from the file if not specified.
@@ -221,7 +221,7 @@ pub(crate) struct AmountRule {
 #[serde(deny_unknown_fields)]
 pub(crate) struct SignRule {
     /// The column that gives the direction.
-    pub(crate) column: Column,
+    pub(crate) column: ColumnRef,
     /// Values that credit the account.
     pub(crate) credit: Vec<String>,
     /// Values that debit the account.
@@ -233,7 +233,7 @@ pub(crate) struct SignRule {
 #[serde(deny_unknown_fields)]
 pub(crate) struct AccountRule {
     /// The column that contains the account's name.
-    pub(crate) column: Option<Column>,
+    pub(crate) column: Option<ColumnRef>,
     /// The account's name, if all rows belong to one account and no column identifies it.
     pub(crate) name: Option<String>,
     /// How the name is converted to an id. Defaults to a derived id, unless the name looks like a reformatted
@@ -291,13 +291,13 @@ pub(crate) type Condition = BTreeMap<String, Vec<String>>;
 pub(crate) struct UserDataRule {
     /// A column of integers, stored in `user_data_128`.
     #[serde(rename = "number_128")]
-    pub(crate) wide: Option<Column>,
+    pub(crate) wide: Option<ColumnRef>,
     /// A column of integers, stored in `user_data_64`.
     #[serde(rename = "number_64")]
-    pub(crate) long: Option<Column>,
+    pub(crate) long: Option<ColumnRef>,
     /// A column of integers, stored in `user_data_32`.
     #[serde(rename = "number_32")]
-    pub(crate) short: Option<Column>,
+    pub(crate) short: Option<ColumnRef>,
 }
 
 /// The running balance that the source printed after the row.
@@ -305,7 +305,7 @@ pub(crate) struct UserDataRule {
 #[serde(deny_unknown_fields)]
 pub(crate) struct BalanceRule {
     /// The balance column. Empty cells are not checked.
-    pub(crate) column: Column,
+    pub(crate) column: ColumnRef,
     /// The source's rounding tolerance, as an amount. Differences up to it are counted separately.
     pub(crate) rounding: Option<String>,
     /// An account's balance before its first row.
@@ -452,8 +452,8 @@ impl Mapping {
     }
 
     /// Returns the columns referenced by all mapping keys except the rule conditions.
-    fn columns(&self) -> Vec<&Column> {
-        let mut columns: Vec<&Column> = self.key.iter().collect();
+    fn columns(&self) -> Vec<&ColumnRef> {
+        let mut columns: Vec<&ColumnRef> = self.key.iter().collect();
         columns.push(&self.date.column);
         columns.extend(self.account.column.as_ref());
         columns.extend(self.ledger.column.as_ref());
@@ -480,8 +480,8 @@ impl Mapping {
     /// Returns the highest column that is referenced by number, or 0 if there is none.
     pub(crate) fn max_column_number(&self) -> usize {
         let numbers = self.columns().into_iter().map(|column| match column {
-            Column::Number(number) => *number,
-            Column::Name(_) => 0,
+            ColumnRef::Number(number) => *number,
+            ColumnRef::Name(_) => 0,
         });
         numbers.chain(self.condition_columns().filter_map(|name| name.parse().ok())).max().unwrap_or(0)
     }
@@ -489,8 +489,8 @@ impl Mapping {
     /// Returns all columns that are referenced by name. They are used to find the header.
     pub(crate) fn column_names(&self) -> Vec<String> {
         let named = self.columns().into_iter().filter_map(|column| match column {
-            Column::Name(name) => Some(name.clone()),
-            Column::Number(_) => None,
+            ColumnRef::Name(name) => Some(name.clone()),
+            ColumnRef::Number(_) => None,
         });
         let condition_columns =
             self.condition_columns().filter(|name| name.parse::<usize>().is_err()).cloned();

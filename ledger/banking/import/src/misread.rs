@@ -87,12 +87,12 @@ mod tests {
     use super::*;
     use crate::balance_check::BalanceChecker;
     use crate::mapping::{OpeningRule, RowOrder};
-    use crate::row::Row;
+    use crate::row::ResolvedRow;
 
     fn objection(rows: &[(i128, i128)]) -> Option<String> {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::Zero);
         let mut evidence = Evidence::default();
-        let rows = rows.iter().copied().zip(1..).map(|((amount, balance), number)| Row {
+        let rows = rows.iter().copied().zip(1..).map(|((amount, balance), number)| ResolvedRow {
             number,
             line: number,
             key: "".into(),

@@ -16,7 +16,7 @@ use crate::accounts::ImportedAccounts;
 use crate::error::ImportError;
 use crate::key::Padding;
 use crate::mapping::{ImportedKind, Mapping};
-use crate::row::Row;
+use crate::row::ResolvedRow;
 use crate::row_ids::{AlternativeIds, RowId};
 use crate::target::ImportTarget;
 use crate::timestamps::{DayField, TimestampGenerator, after};
@@ -152,7 +152,7 @@ impl<'a> BatchPoster<'a> {
     /// Adds the next row. Returns `true` if that completed a batch and the batch has been posted.
     pub(crate) fn push(
         &mut self,
-        row: &Row,
+        row: &ResolvedRow,
         id: RowId,
         accounts: &ImportedAccounts,
     ) -> Result<bool, ImportError> {
@@ -173,7 +173,7 @@ impl<'a> BatchPoster<'a> {
 
     /// Adds an account row. The bank's own accounts of its ledger are opened first, so that they are the
     /// oldest.
-    fn push_account(&mut self, row: &Row, accounts: &ImportedAccounts) -> Result<(), ImportError> {
+    fn push_account(&mut self, row: &ResolvedRow, accounts: &ImportedAccounts) -> Result<(), ImportError> {
         let imported = accounts.get(row.account);
         let mapping = self.mapping;
         for rule in &mapping.contra {
@@ -202,7 +202,7 @@ impl<'a> BatchPoster<'a> {
         Ok(())
     }
 
-    fn push_transfer(&mut self, row: &Row, row_id: RowId, accounts: &ImportedAccounts) {
+    fn push_transfer(&mut self, row: &ResolvedRow, row_id: RowId, accounts: &ImportedAccounts) {
         let imported = accounts.get(row.account);
         let rule = &self.mapping.contra[row.contra as usize];
         let contra = contra_id(imported.ledger, rule.number);
@@ -503,7 +503,7 @@ impl<'a> BatchPoster<'a> {
 }
 
 impl PendingRow {
-    fn of(row: &Row) -> Self {
+    fn of(row: &ResolvedRow) -> Self {
         Self {
             row: row.number,
             line: row.line,

@@ -48,7 +48,7 @@ pub(crate) struct ImportRow {
 
 /// A row that is ready to be posted.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Row {
+pub(crate) struct ResolvedRow {
     /// The one-based row number, excluding the header.
     pub(crate) number: u64,
     /// The one-based line on which the row starts in the file.
@@ -73,7 +73,7 @@ pub(crate) struct Row {
     pub(crate) user_data: (u128, u64, u32),
 }
 
-impl Row {
+impl ResolvedRow {
     /// Returns the key in human-readable form.
     pub(crate) fn display_key(&self) -> Box<str> {
         let key = self.key.raw_text().replace(KEY_SEPARATOR, " ");
@@ -155,10 +155,10 @@ impl ImportRow {
 
     /// Expands the row into its entries: the row itself and its fee, which the printed balance already
     /// includes.
-    pub(crate) fn rows(self, convention: &Convention) -> impl Iterator<Item = Row> {
+    pub(crate) fn rows(self, convention: &Convention) -> impl Iterator<Item = ResolvedRow> {
         let amount = self.signed_amount(convention.minus);
         let fee_amount = debit_effect(self.fee, convention.fee_minus);
-        let row = Row {
+        let row = ResolvedRow {
             number: self.number,
             line: self.line,
             key: self.key,
@@ -171,7 +171,7 @@ impl ImportRow {
             code: self.code,
             user_data: self.user_data,
         };
-        let fee = (fee_amount != 0).then(|| Row {
+        let fee = (fee_amount != 0).then(|| ResolvedRow {
             is_fee: true,
             amount: fee_amount,
             balance: self.balance,
@@ -243,7 +243,7 @@ mod tests {
             fee_code: Some(9),
             is_newest_first: false,
         };
-        let rows: Vec<Row> = entry.rows(&convention).collect();
+        let rows: Vec<ResolvedRow> = entry.rows(&convention).collect();
         assert_eq!((rows[0].amount, rows[0].balance, rows[0].contra), (-1_000, Some(1_000), 0));
         assert_eq!((rows[1].amount, rows[1].balance), (-50, Some(950)));
         assert_eq!((rows[1].contra, rows[1].code, &*rows[1].display_key()), (3, 9, "k (fee)"));

@@ -49,7 +49,7 @@ pub(crate) struct ParsedRow {
 }
 
 /// A reader of one file's rows.
-pub(crate) struct Source<'m> {
+pub(crate) struct SourceFile<'m> {
     table: Table<Box<dyn Read>>,
     parser: RowParser<'m>,
     rows: u64,
@@ -78,7 +78,7 @@ struct RowParser<'m> {
     currency: Option<(usize, Currency)>,
 }
 
-impl<'m> Source<'m> {
+impl<'m> SourceFile<'m> {
     /// Opens a file and locates the mapping's columns. `wrap_reader` observes the bytes as they are read, and
     /// `rows` is the number of rows read from earlier files.
     pub(crate) fn open(

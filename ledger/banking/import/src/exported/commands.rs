@@ -26,7 +26,7 @@ pub(super) struct LoanFileReader {
 }
 
 /// A command to replay.
-pub(super) struct Command {
+pub(super) struct ExportedCommand {
     pub(super) line: u64,
     pub(super) applied: Applied,
     /// Everything booked before this timestamp must be replayed first.
@@ -37,7 +37,7 @@ pub(super) struct Command {
 
 /// A line of the file.
 pub(super) enum CommandLine {
-    Command(Command),
+    Command(ExportedCommand),
     /// The exported state of a loan.
     Loan(u64, Value),
 }
@@ -122,7 +122,7 @@ impl LoanFileReader {
             | Applied::Caller(_)
             | Applied::Grants(_) => (timestamp, timestamp),
         };
-        Ok(Some(CommandLine::Command(Command { line: self.line, applied, after, now })))
+        Ok(Some(CommandLine::Command(ExportedCommand { line: self.line, applied, after, now })))
     }
 }
 
@@ -150,7 +150,7 @@ impl ControlAccounts {
         let mut products = HashSet::new();
         let mut lines = LoanFileReader::open(path)?;
         while let Some(line) = lines.next()? {
-            let CommandLine::Command(Command { applied, .. }) = line else { continue };
+            let CommandLine::Command(ExportedCommand { applied, .. }) = line else { continue };
             let product = if let Applied::Loans(LoanCommand::PutProduct(product)) = &applied {
                 product.id
             } else if let Applied::Agreements(AgreementCommand::PutProduct(product)) = &applied {

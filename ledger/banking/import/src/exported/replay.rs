@@ -7,7 +7,7 @@
 //!
 //! **Invariants.** The original order is preserved. Any difference in the final state is reported.
 
-use super::commands::{Command, CommandLine, ControlAccounts, EXTRA_TIMESTAMPS, LoanFileReader};
+use super::commands::{CommandLine, ControlAccounts, EXTRA_TIMESTAMPS, ExportedCommand, LoanFileReader};
 use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, with_timeout};
 use super::{ExportKind, ImportSummary, ReplayClock};
 use crate::error::ImportError;
@@ -310,8 +310,8 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    fn execute(&mut self, command: Command) -> Result<(), ImportError> {
-        let Command { line, applied, now, .. } = command;
+    fn execute(&mut self, command: ExportedCommand) -> Result<(), ImportError> {
+        let ExportedCommand { line, applied, now, .. } = command;
         self.set_clock(now);
         match applied {
             Applied::Limit(change) => self.set_limits(&[(line, change)]),
@@ -463,7 +463,7 @@ fn difference(exported: &Value, actual: &Value) -> Option<String> {
     })
 }
 
-fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<Command>, ImportError> {
+fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<ExportedCommand>, ImportError> {
     let Some(lines) = lines else { return Ok(None) };
     loop {
         match lines.next()? {
