@@ -1,7 +1,6 @@
 //! Changes to the cluster directory and their validation rules. They apply identically on every node, and a
 //! rejection carries a reason.
 
-use super::DirectoryChange;
 use super::{
     DIRECTORY_VOTERS, Directory, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange, SlotRange,
     SplitOutcome, VERSION, is_default,
