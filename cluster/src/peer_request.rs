@@ -57,7 +57,7 @@ pub enum PeerRequest {
     HostsShard,
     /// A membership request, for the group's leader.
     Membership(MembershipRequest),
-    /// Submits a batch that contains cross-shard transfers; see [`crate::shard::crossing::orders`]. The
+    /// Submits a batch that contains cross-shard transfers; see `crate::shard::cross_shard_transfer::steps`. The
     /// response is sent once all of them are decided.
     CrossShard(Bytes),
     /// One step of a snapshot of all shards; see `shard/snapshot.rs`. The response is empty, except that the

@@ -10,7 +10,7 @@
 //! | `new_ids` | ids of loans, receivables and decisions that the leader is about to accept |
 //! | `reads` | serves queries on the leader or on any replica |
 //! | `slot_ownership` | which customers the shard serves after a split |
-//! | `snapshot`, [`shard_folder`] | ledger copies for backups and new replicas; the ledger's on-disk location |
+//! | `snapshot`, [`shard_dir`] | ledger copies for backups and new replicas; the ledger's on-disk location |
 
 pub mod books;
 pub(crate) mod caller;

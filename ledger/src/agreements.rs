@@ -58,7 +58,7 @@ impl Ledger {
     /// interest.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn lookup_deposits(&self, accounts: &[AccountId]) -> LedgerResult<Vec<Option<DepositView>>> {
         let accounts = accounts.to_vec();
         self.look(move |book| accounts.iter().map(|account| book.deposit(*account)).collect())
@@ -67,7 +67,7 @@ impl Ledger {
     /// Returns each account's spending rule, holds and customer record, or `None` if it has none of these.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn lookup_rules(&self, accounts: &[AccountId]) -> LedgerResult<Vec<Option<AccountRules>>> {
         let accounts = accounts.to_vec();
         self.look(move |book| {
@@ -81,7 +81,7 @@ impl Ledger {
     /// Returns receivables by id, with their parts and holders, or `None` for an unknown id.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn lookup_receivables(&self, ids: &[u128]) -> LedgerResult<Vec<Option<ReceivableView>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.receivable(*id)).collect())
@@ -91,7 +91,7 @@ impl Ledger {
     /// confirmation.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn receivables_of(&self, account: AccountId) -> LedgerResult<Vec<ReceivableView>> {
         self.look(move |book| book.receivables_of(account))
     }

@@ -68,7 +68,7 @@ pub fn control_role(id: AccountId) -> Option<&'static str> {
 /// belong to any single loan.
 ///
 /// # Errors
-/// Returns [`Fault::Stopped`](crate::Fault::Stopped) or [`Fault::Damaged`](crate::Fault::Damaged).
+/// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) or [`LedgerError::Damaged`](crate::LedgerError::Damaged).
 pub fn loan_postings(
     past: &impl Past,
     loan: LoanId,

@@ -306,7 +306,7 @@ impl Iterator for SealedTransfers<'_> {
 /// Returns all accounts of a customer, in the order they were opened.
 ///
 /// # Errors
-/// Returns [`Fault::Stopped`] if the ledger has stopped.
+/// Returns [`LedgerError::Stopped`] if the ledger has stopped.
 pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>> {
     let mut positions: Vec<u64> = Vec::new();
     let mut covered = 0;

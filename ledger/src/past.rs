@@ -19,7 +19,7 @@ pub trait Past {
     /// Runs a closure on the book between two commands.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped), or any error that prevents the implementation from
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped), or any error that prevents the implementation from
     /// reading its book.
     fn look<T: Send + 'static>(&self, reader: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T>;
 

@@ -106,7 +106,7 @@ impl BookSummary {
 /// Returns the tree over all current records, for building digests and proofs.
 ///
 /// # Errors
-/// Returns [`Fault::Stopped`] if the ledger has stopped.
+/// Returns [`LedgerError::Stopped`] if the ledger has stopped.
 pub fn record_tree<P: Past>(past: &P) -> LedgerResult<RecordTree<'_>> {
     let tail = past.look(TailRecords::of)?;
     Ok(RecordTree::new(past.journal(), tail))
@@ -116,7 +116,7 @@ pub fn record_tree<P: Past>(past: &P) -> LedgerResult<RecordTree<'_>> {
 /// [`Content::TotalsAndBooks`], the head includes the digest of the entire ledger state.
 ///
 /// # Errors
-/// Returns [`Fault::Stopped`] if the ledger has stopped, or [`Fault::Damaged`] if a segment cannot be read.
+/// Returns [`LedgerError::Stopped`] if the ledger has stopped, or [`LedgerError::Damaged`] if a segment cannot be read.
 pub fn history_head(past: &impl Past, identity: u64, content: Content) -> LedgerResult<HistoryHead> {
     loop {
         let sealed_chunks = past.journal().map_or(0, Journal::chunks);
@@ -251,7 +251,7 @@ impl<'a> RecordTree<'a> {
     /// Returns the root of the first `size` records, or `None` if there are fewer.
     ///
     /// # Errors
-    /// Returns [`Fault::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
     pub fn root(&mut self, size: u64) -> LedgerResult<Option<TreeHash>> {
         if size > self.size() {
             return Ok(None);
@@ -264,7 +264,7 @@ impl<'a> RecordTree<'a> {
     /// Returns the transfer with this id and its record number. A burned id is not a transfer.
     ///
     /// # Errors
-    /// Returns [`Fault::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
     pub fn find(&self, id: TransferId) -> LedgerResult<Option<(RecordNumber, Transfer)>> {
         let found = match (self.tail.find(id), self.journal) {
             (Some(tail), _) => Some(tail),
@@ -280,7 +280,7 @@ impl<'a> RecordTree<'a> {
     /// [id](fen_book::agreement::command::AgreementCommand::order_id). Scans all of history, newest first.
     ///
     /// # Errors
-    /// Returns [`Fault::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
     pub fn find_order(&self, id: u128) -> LedgerResult<Option<Range<u64>>> {
         // In a backward scan, a record's continuation parts come before its head.
         let mut parts: Vec<Transfer> = Vec::new();
@@ -307,7 +307,7 @@ impl<'a> RecordTree<'a> {
     /// not among them.
     ///
     /// # Errors
-    /// Returns [`Fault::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
     pub fn inclusion(&mut self, number: RecordNumber, size: u64) -> LedgerResult<Option<Vec<TreeHash>>> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
@@ -321,7 +321,7 @@ impl<'a> RecordTree<'a> {
     /// first `size` records. Returns `None` if the record is not among them or has no recorded caller.
     ///
     /// # Errors
-    /// Returns [`Fault::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
     pub fn excerpt(&mut self, number: RecordNumber, size: u64) -> LedgerResult<Option<Excerpt>> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
@@ -337,7 +337,7 @@ impl<'a> RecordTree<'a> {
     /// all among them.
     ///
     /// # Errors
-    /// Returns [`Fault::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
     pub fn excerpt_of(&mut self, numbers: Range<u64>, size: u64) -> LedgerResult<Option<Excerpt>> {
         if numbers.is_empty() || numbers.end > size || size > self.size() {
             return Ok(None);
@@ -379,7 +379,7 @@ impl<'a> RecordTree<'a> {
     /// `None` if there are too few records.
     ///
     /// # Errors
-    /// Returns [`Fault::Damaged`] if a segment cannot be read.
+    /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
     pub fn consistency(&mut self, older: u64, newer: u64) -> LedgerResult<Option<Vec<TreeHash>>> {
         if older > newer || newer > self.size() {
             return Ok(None);

@@ -70,7 +70,7 @@ impl Ledger {
     /// Returns the trial balance, by ledger and code.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn trial_balance(&self) -> LedgerResult<Vec<TrialBalanceLine>> {
         self.look(|book| accounts(book).collect::<TrialBalance>().into_lines())
     }
@@ -78,8 +78,8 @@ impl Ledger {
     /// Returns the trial balance at the end of a business date; see the `as_of` module.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped, or
-    /// [`Fault::Damaged`](crate::Fault::Damaged) if a segment written since that date cannot be read.
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped, or
+    /// [`LedgerError::Damaged`](crate::LedgerError::Damaged) if a segment written since that date cannot be read.
     pub fn trial_balance_as_of(&self, date: BusinessDate) -> LedgerResult<Vec<TrialBalanceLine>> {
         trial_balance_as_of(self, date)
     }
@@ -87,7 +87,7 @@ impl Ledger {
     /// Returns the current loan portfolio.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn portfolio(&self) -> LedgerResult<Portfolio> {
         self.look(Book::portfolio)
     }
@@ -95,7 +95,7 @@ impl Ledger {
     /// Returns the business date and the last closed day.
     ///
     /// # Errors
-    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
     pub fn day_end_status(&self) -> LedgerResult<DayEndStatus> {
         self.look(day_end_status)
     }

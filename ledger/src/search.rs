@@ -327,7 +327,7 @@ fn scan_tail(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
 /// as booking dates.
 ///
 /// # Errors
-/// Returns [`crate::Fault::Stopped`] if the ledger has stopped.
+/// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
 pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Timestamp>> {
     let period = match period {
         Period::All => return Ok(Bounds::default()),
@@ -341,7 +341,7 @@ pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Tim
 /// Returns the accounts that match a search, in the order they were opened.
 ///
 /// # Errors
-/// Returns [`crate::Fault::Stopped`] if the ledger has stopped.
+/// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
 pub fn accounts(history: &impl Past, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
     if let Some(customer) = search.customer {
         let mut found = accounts_of(history, customer)?;
@@ -368,7 +368,7 @@ pub struct FoundTransfers {
 /// Returns the transfers that match a search, in booking order.
 ///
 /// # Errors
-/// Returns [`crate::Fault::Stopped`] if the ledger has stopped.
+/// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
 pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
     if search.is_empty() {
         return Ok(FoundTransfers::default());

@@ -205,7 +205,7 @@ impl StatementQuery {
 /// Reads the in-memory part of a statement. Returns `None` for an unknown account.
 ///
 /// # Errors
-/// Returns [`crate::Fault::Cursor`] if the cursor does not belong to this statement.
+/// Returns [`crate::LedgerError::Cursor`] if the cursor does not belong to this statement.
 fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailStatement>> {
     let Some(slot) = book.accounts().slot_of(request.account_id) else { return Ok(None) };
     let Some(account) = book.account(request.account_id) else { return Ok(None) };
@@ -254,7 +254,7 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailS
 /// Returns a page of an account's statement, or `None` for an unknown account.
 ///
 /// # Errors
-/// Returns [`crate::Fault::Stopped`] if the ledger has stopped, or [`crate::Fault::Cursor`] if the cursor
+/// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped, or [`crate::LedgerError::Cursor`] if the cursor
 /// does not belong to this statement.
 pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
     if let Period::Valued { first, last } = request.period {
@@ -269,7 +269,7 @@ pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<
 /// journal.
 ///
 /// # Errors
-/// Returns [`crate::Fault::Cursor`] if the cursor does not belong to this statement.
+/// Returns [`crate::LedgerError::Cursor`] if the cursor does not belong to this statement.
 fn finish(
     journal: Option<&Journal>,
     tail_part: TailStatement,

@@ -181,7 +181,7 @@ impl Tally {
 /// Returns the amounts posted and reserved, by ledger and code.
 ///
 /// # Errors
-/// Returns [`crate::Fault::Stopped`] if the ledger has stopped.
+/// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
 pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turnovers> {
     if let Some(account) = query.account_id {
         return account_turnover(history, account, query);

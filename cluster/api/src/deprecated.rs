@@ -7,7 +7,7 @@ use crate::{BATCHING_DELAY_TIMEOUT, BatchingDelay, cluster_status, problems, rep
 use std::time::Duration;
 
 /// The name of [`BATCHING_DELAY_TIMEOUT`] in release 0.1.0.
-#[deprecated(note = "renamed to `BATCHING_DELAY_PATIENCE`")]
+#[deprecated(note = "renamed to `BATCHING_DELAY_TIMEOUT`")]
 pub const COMPANY_PATIENCE: Duration = BATCHING_DELAY_TIMEOUT;
 
 /// The name of [`BatchingDelay`] in release 0.1.0.
@@ -18,14 +18,14 @@ pub type Company = BatchingDelay;
 #[deprecated(note = "renamed to `ClientFuture`")]
 pub type Asked<'a, T> = ClientFuture<'a, T>;
 
-/// The name of [`NodeStatusResponse`](standing::StatusAnswer) in release 0.2.0.
-#[deprecated(note = "renamed to `StatusAnswer`")]
+/// The name of [`NodeStatusResponse`](cluster_status::NodeStatusResponse) in release 0.2.0.
+#[deprecated(note = "renamed to `NodeStatusResponse`")]
 pub type Answer = cluster_status::NodeStatusResponse;
 
 /// The name of [`ClusterReport`](report::ClusterReport) in release 0.2.0.
 #[deprecated(note = "renamed to `ClusterReport`")]
 pub type Told = report::ClusterReport;
 
-/// The name of [`Problem`](troubles::Problem) in release 0.2.0.
+/// The name of [`Problem`](problems::Problem) in release 0.2.0.
 #[deprecated(note = "renamed to `Problem`")]
 pub type Trouble = problems::Problem;

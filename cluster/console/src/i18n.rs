@@ -1,7 +1,7 @@
 //! All user-facing text of the console in one table. Each language is another such table, for example
 //! `chinese.rs`.
 //!
-//! A request uses the language that the browser prefers or that the user selected: [`with_language`] sets it
+//! A request uses the language that the browser prefers or that the user selected: `with_language` sets it
 //! and [`MessageCatalog::current`] returns it. Each part of the console has its own section of the table in a
 //! separate file. `{}` in a message is a placeholder for [`fill`].
 

@@ -150,7 +150,7 @@ pub enum DirectoryChange {
         version: u32,
     },
     /// Records that a command failed on one replica of a shard. Available from
-    /// [`PASSED_OVER_SINCE`](super::PASSED_OVER_SINCE).
+    /// `skipped::SINCE`.
     CommandFailed {
         /// The shard.
         group: u32,
@@ -169,7 +169,7 @@ pub enum DirectoryChange {
     /// A change to the relationship between this site and another.
     Site(Box<SiteChange>),
     /// Another change together with its caller. Available from
-    /// [`grants::SINCE`](crate::shard::books::grants::SINCE).
+    /// `grants::AUTHORIZATION_SINCE`.
     Asked {
         /// The caller as recorded in history, including the approver.
         by: String,

@@ -125,7 +125,7 @@ queries! {
     /// The loans and credit lines of the given accounts. Returns [`wire::Ids`].
     Long LoansOf(ids: wire::Ids);
     /// This shard's decisions on the legs of the given transfers. Returns
-    /// [`crate::shard::crossing::orders::LegDecision`]s.
+    /// `crate::shard::cross_shard_transfer::steps::LegDecision`s.
     Quick Verdicts(ids: wire::Ids) = 76;
     /// Returns [`wire::MovedReply`].
     Quick Moved(query: wire::MovedQuery) = 96;

@@ -249,7 +249,7 @@ pub(crate) fn money(ledger: u32, minor: u128) -> String {
     format!("{} {}", print::unsigned_money(ledger, minor), print::currency(ledger))
 }
 
-/// Generates an unused [short id](number_of) for an account or a loan.
+/// Generates an unused short id for an account or a loan.
 pub(crate) fn new_number(mut is_taken: impl FnMut(u128) -> Result<bool, Failure>) -> Result<u128, Failure> {
     loop {
         let number = short_number(new_id());

@@ -1,5 +1,5 @@
 //! Coverage marks: rare events that a large number of seeds should reach. The simulated cluster records those
-//! that it can observe ([`crate::story`]). Events known only to a node are captured here from its log.
+//! that it can observe (`crate::trace`). Events known only to a node are captured here from its log.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -1,7 +1,7 @@
 //! Responses as plain structs. They are output by `fen exec`, REST and `--json`, sent between nodes, and read
 //! by tools.
 //!
-//! Each response is declared once with [`responses!`](crate::responses::responses), which lists its fields in
+//! Each response is declared once with `responses!`, which lists its fields in
 //! order and the book type it is built from. The macro derives JSON serialization and deserialization, the
 //! REST API schema, and the conversion from that type.
 

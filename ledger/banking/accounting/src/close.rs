@@ -3,7 +3,7 @@
 //! Each income and expense account is reset to its balance at the start of the year by one ordinary transfer
 //! with code [`internal::CLOSING`]. The transfer id is derived from the year and the account, so an
 //! interrupted close resumes and a completed close is not repeated. Entries backdated into a closed year
-//! ([`late`](crate::late)) are picked up by closing the year again, which posts a separate transfer. Only the
+//! ([`late`]) are picked up by closing the year again, which posts a separate transfer. Only the
 //! book itself may post to loan and deposit control accounts, so each gets a contra account that maps to the
 //! same chart account and takes the offsetting entry.
 //!

@@ -2,7 +2,7 @@
 //!
 //! Processing steps: [`open`] detects the format. [`check`] reads the whole file and decides whether to
 //! accept it. The file is then recorded in the ledger's registry, and [`run`] sends its items to the ledger
-//! in full batches and stores their outcomes in a [`spool`]. [`report`] builds the bank's response files from
+//! in full batches and stores their outcomes in [`item_outcomes`]. [`report`] builds the bank's response files from
 //! the file and the spool.
 //!
 //! **Invariants.** An item's id is derived from the file's initiator and message id and the item's own id, so

@@ -9,7 +9,7 @@
 //!
 //! A payment without a date is dated on the day its file is received.
 //!
-//! Earlier files in the same directory are compared using their index ([`crate::payment_index`]) and the
+//! Earlier files in the same directory are compared using their index (`crate::payment_index`) and the
 //! outcome of each payment. For a remote file (one not stored in this directory), the ledger is queried for
 //! the ids that the items would have under that file's message id.
 //!

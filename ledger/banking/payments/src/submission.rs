@@ -15,7 +15,7 @@ pub struct Submission<'a> {
     pub today: Day,
     /// The calendar date and the minute of the day, in the bank's time zone.
     pub now: (Day, u16),
-    /// The maximum number of transfers in one atomic linked chain. See [`crate::books::BatchLimits`].
+    /// The maximum number of transfers in one atomic linked chain. See [`crate::ledger::BatchLimits`].
     pub chain_max: usize,
     /// Whether to make only the payments that no earlier file has made.
     pub only_new: bool,

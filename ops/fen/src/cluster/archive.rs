@@ -21,7 +21,7 @@ pub(super) struct Archive {
     /// The folder with the backups.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
-    /// The folder with the log archive: `directory` under [archive] in the nodes' configuration.
+    /// The folder with the log archive: `directory` under `[archive]` in the nodes' configuration.
     #[arg(long = "archive", value_name = "DIR")]
     logs: PathBuf,
     /// Delete archived logs that are older than every backup.

@@ -3,7 +3,7 @@
 //! Input must be UTF-8. The caller transcodes the document from its declared encoding.
 //!
 //! **Rejected input.** Document type declarations, and therefore custom entities; processing instructions;
-//! elements nested deeper than [`DEPTH_MAX`]; tags, text and comments longer than [`TOKEN_BYTES_MAX`];
+//! elements nested deeper than `DEPTH_MAX`; tags, text and comments longer than `TOKEN_BYTES_MAX`;
 //! malformed XML. Memory use does not depend on the file's content.
 
 use crate::parser_bounds::{TokenBytes, TokenLimiter};
