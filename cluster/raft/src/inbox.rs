@@ -136,9 +136,7 @@ impl Inbox {
         parts: Vec<SnapshotPart>,
         local: Option<Arc<dyn StateSnapshotContent>>,
     ) -> io::Result<IncomingSnapshot> {
-        if parts.iter().try_fold(0_u64, |sum, part| sum.checked_add(part.bytes))
-            > Some(STATE_SNAPSHOT_BYTES_MAX)
-        {
+        if is_too_large(&parts) {
             return Err(malformed("snapshot exceeds the maximum size"));
         }
         let store = self.store.clone();
@@ -363,5 +361,23 @@ impl StateSnapshotContent for AssembledSnapshot {
             buffer = tail;
         }
         Ok(())
+    }
+}
+
+/// Returns whether the sizes that a peer announced add up to more than the limit.
+fn is_too_large(parts: &[SnapshotPart]) -> bool {
+    parts.iter().fold(0_u64, |sum, part| sum.saturating_add(part.bytes)) > STATE_SNAPSHOT_BYTES_MAX
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_that_overflow_are_too_large() {
+        let parts = |sizes: [u64; 2]| sizes.map(|bytes| SnapshotPart { hash: [0; 16], bytes });
+        assert!(!is_too_large(&parts([STATE_SNAPSHOT_BYTES_MAX - 1, 1])));
+        assert!(is_too_large(&parts([STATE_SNAPSHOT_BYTES_MAX, 1])));
+        assert!(is_too_large(&parts([u64::MAX, 2])));
     }
 }
