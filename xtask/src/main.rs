@@ -14,55 +14,54 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 
 const USAGE: &str = "\
-usage: cargo xtask test      all tests, as CI runs them
+usage: cargo xtask test      runs all tests
        cargo xtask test --changed [BASE]
-                             tests of what differs from BASE (where this branch left origin/main), and of what is built from it
-       cargo xtask lint      formatting, clippy and the API docs of every package, as CI runs them
-       cargo xtask check     lint, then test (all of CI: .ci/run)
-       cargo xtask fix       formats, and applies the lints' own suggestions
-       cargo xtask bless     writes the golden scripts' answers anew, then checks that every form of the ledger
-                             gives them; review the difference like code
-       cargo xtask proto     makes the Rust of the client protocol anew, after a change of fen.proto
+                             tests the packages that differ from BASE (default: the merge base with origin/main), and their dependents
+       cargo xtask lint      checks formatting, runs clippy and builds the API docs of every package, as CI does
+       cargo xtask check     runs lint, then test (all of CI: .ci/run)
+       cargo xtask fix       formats the code and applies clippy's suggestions
+       cargo xtask bless     regenerates the expected output of the golden scripts, then runs them on every form of the
+                             ledger; review the diff like code
+       cargo xtask proto     regenerates the Rust code of the client protocol from fen.proto
        cargo xtask dist [--program FILE] [--try]
-                             a tarball, a .deb and a container image in target/packages; --try installs each and lets it work
+                             builds a tarball, a .deb and a container image in target/packages; --try installs and tests each
        cargo xtask keep VERSION
-                             begins compat/VERSION: names, books and answers of this release, which later ones must keep
+                             records the interfaces, data and responses of this release in compat/VERSION
        cargo xtask mutants [--seed N] [--all] [CRATE]
-                             small changes to the code, one at a time, of which some test must take notice: a hundredth of
-                             all, by seed, or all of them (cargo install cargo-mutants)
+                             runs mutation tests: a 1 % sample chosen by the seed, or all (cargo install cargo-mutants)
        cargo xtask planted [--seconds N] [--first] [NAME ...]
-                             ten faults in the money code, one at a time, of which a judge must take notice: the second accountant,
-                             the golden scripts, the tables of the tests
-       cargo xtask sim SEED  a whole cluster from one seed, with its story
+                             applies ten mutations to the money code, one at a time; the independent model, the golden
+                             scripts or the table tests must detect each
+       cargo xtask sim SEED  simulates a cluster from one seed and prints its trace
        cargo xtask sim --seeds N | --minutes N [--from S]
-                             so many seeds (drawn anew without S), after those that failed once, and a summary
+                             runs the regression seeds, then seeds from S (default: random), and prints a summary
        cargo xtask sim --sites SEED | --sites --seeds N
-                             two sites, of which the first one is lost
+                             simulates two sites and the loss of the primary
        cargo xtask sim --scripts [SEED]
-                             the golden scripts on three nodes whose leaders are killed between lines
+                             runs the golden scripts on three nodes, killing leaders between lines
        cargo xtask sim --planted
-                             plants each known bug and says after how many seeds it was found
+                             injects each known bug and reports how many seeds it took to detect it
        cargo xtask chaos [--minutes N] [--rounds N] [--seed S] [--shards N]
-                             real processes of a cluster, killed, stopped and replaced under load, for an hour where
-                             nothing is said; after each round everything is added up again
+                             kills, pauses and replaces real node processes under load (default: one hour), and verifies
+                             all balances after each round
        cargo xtask fuzz [--seconds N] [--seed S] [DECODER ...]
-                             hands changed inputs to everything that reads bytes from outside; with --coverage the search
-                             is led by the code reached (cargo install cargo-fuzz; needs a C++ compiler)
-       cargo xtask exports   DuckDB and pandas (installed into target/python from PyPI) read what fen and fen-parquet
-                             export, and add it up to the trial balance
-       cargo xtask messages  the libraries of others (installed into target/python from PyPI) make payment files, and
-                             judge and read all answers by the published schemas of ISO 20022
+                             feeds mutated input to every decoder of external bytes; --coverage guides the search by
+                             code coverage (cargo install cargo-fuzz; needs a C++ compiler)
+       cargo xtask exports   checks that DuckDB and pandas read the exports of fen and fen-parquet, and that the totals
+                             match the trial balance (installs them from PyPI into target/python)
+       cargo xtask messages  creates payment files with third-party libraries, and validates and parses Fen's responses
+                             against the ISO 20022 schemas (installs them from PyPI into target/python)
        cargo xtask clients [--program FILE] [--seed N]
                              lints the client libraries, runs their tests and README examples, and runs the conformance
                              suite on all five clients
        cargo xtask relay [--program FILE] [--events N] [--kills N] [--seed N]
-                             `fen relay` delivers to an endpoint and to Kafka while all of them are killed by turns; --program
-                             is a fen with fen-relay beside it
+                             checks that `fen relay` delivers to a webhook and to Kafka while each process is killed in
+                             turn; fen-relay must be in the same directory as --program
        cargo xtask browser [--short] [--program FILE] [--install] [--pictures] [--docs]
-                             a real Chromium (Debian's package, which --install installs where it lacks) goes through a
-                             clerk's and an operator's day in the console, then through a branch's by what its pages say, in
-                             each language; --short leaves out the pages that they don't need;
-                             --pictures keeps one of every page in target/screenshots, --docs makes those of docs/console.md";
+                             drives Chromium through a teller's, an operator's and a branch's day in the console, in each
+                             language; --install installs Debian's Chromium if it is missing, --short skips the pages
+                             that these days do not need, --pictures saves a screenshot of every page in
+                             target/screenshots, and --docs updates the screenshots of docs/console.md";
 
 /// One cargo invocation.
 struct CargoStep {
@@ -109,11 +108,11 @@ const FIX: &[CargoStep] = &[
 
 const BLESS: &[CargoStep] = &[
     CargoStep {
-        arguments: &["test", "--package", "fen-script", "--test", "scripts", "the_model"],
+        arguments: &["test", "--package", "fen-script", "--test", "scripts", "model_matches_golden_output"],
         variable: Some(("FEN_BLESS", "1")),
     },
     CargoStep {
-        arguments: &["test", "--package", "fen-script", "--test", "scripts", "the_book_tells_loans"],
+        arguments: &["test", "--package", "fen-script", "--test", "scripts", "golden_output_for_loans"],
         variable: Some(("FEN_BLESS", "1")),
     },
     step(&["test", "--package", "fen-script"]),
