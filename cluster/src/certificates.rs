@@ -107,8 +107,8 @@ impl CaDirectory {
         write_private(key, &key_pem).map_err(file_error(key))?;
         write_private(certificate, &certificate_pem).map_err(file_error(certificate))?;
         self.write_trust_anchor(authority)?;
-        if let Some(read_crl) = &security.revoked {
-            write_private(read_crl, &self.read_crl()?).map_err(file_error(read_crl))?;
+        if let Some(revoked) = &security.revoked {
+            write_private(revoked, &self.read_crl()?).map_err(file_error(revoked))?;
         }
         Ok(())
     }

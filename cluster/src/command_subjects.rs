@@ -426,7 +426,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     fn check_openings(&self, bytes: &[u8]) -> Result<(), Rejection> {
-        let check_openings = || records::<AccountOpening>(bytes);
+        let openings = || records::<AccountOpening>(bytes);
         let touched_by = |opening: &AccountOpening, amount: u128| EventAttributes {
             ledger: opening.account.ledger.get(),
             amount,
@@ -471,19 +471,19 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may submit all these loan events.
-    pub(crate) fn check_loan_events(&self, check_loan_events: &[LoanOrder]) -> Result<(), Rejection> {
+    pub(crate) fn check_loan_events(&self, events: &[LoanOrder]) -> Result<(), Rejection> {
         if !self.uses_current_rules() {
-            return self.check_loan_events_legacy(check_loan_events);
+            return self.check_loan_events_legacy(events);
         }
         let (mut paid, mut lent) = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
-        combine_results(check_loan_events.iter().map(|order| {
+        combine_results(events.iter().map(|order| {
             let (operation, product_id, _) = classify_loan_event(&order.act);
             let sums = if SumKind::of(operation) == SumKind::Lent { &mut lent } else { &mut paid };
             // Evaluated lazily, only if there is a scope to check.
             let touched = std::iter::once_with(|| {
-                let (ledger, check_product) = self.facts.loan_ledger_and_product(order, product_id);
+                let (ledger, product) = self.facts.loan_ledger_and_product(order, product_id);
                 EventAttributes {
-                    product: check_product,
+                    product,
                     ..sums.add(ledger, amount_of_order(order, self.facts).get(), false)
                 }
             });
@@ -492,8 +492,8 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Applies the original rules, in which repayments and reversals count as zero.
-    fn check_loan_events_legacy(&self, check_loan_events: &[LoanOrder]) -> Result<(), Rejection> {
-        combine_results(check_loan_events.iter().map(|order| {
+    fn check_loan_events_legacy(&self, events: &[LoanOrder]) -> Result<(), Rejection> {
+        combine_results(events.iter().map(|order| {
             let (operation, product_id, amount) = classify_loan_event(&order.act);
             let counts = !matches!(
                 operation,
@@ -502,7 +502,7 @@ impl<'a> CommandAuthoriser<'a> {
             let amount = if counts { amount.get() } else { 0 };
             let touched = std::iter::once_with(|| self.facts.loan_ledger_and_product(order, product_id))
                 .flat_map(|ledger_and_product| {
-                    let (ledger, check_product) = ledger_and_product;
+                    let (ledger, product) = ledger_and_product;
                     let by_name = if product_id == 0 { 0 } else { ledger };
                     let by_name = EventAttributes {
                         ledger: by_name,
@@ -510,19 +510,16 @@ impl<'a> CommandAuthoriser<'a> {
                         amount,
                         ..EventAttributes::default()
                     };
-                    [
-                        by_name,
-                        EventAttributes { ledger, product: check_product, ..EventAttributes::default() },
-                    ]
+                    [by_name, EventAttributes { ledger, product, ..EventAttributes::default() }]
                 });
             self.admit(operation, touched)
         }))
     }
 
     /// Checks that the principal may submit all these account agreements.
-    pub(crate) fn check_agreements(&self, check_loan_events: &[AgreementOrder]) -> Result<(), Rejection> {
+    pub(crate) fn check_agreements(&self, events: &[AgreementOrder]) -> Result<(), Rejection> {
         let mut sums = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
-        combine_results(check_loan_events.iter().map(|order| {
+        combine_results(events.iter().map(|order| {
             let mut operation = agreement_operation(&order.act);
             if !self.uses_current_rules() {
                 let amount = receivable_amount(&order.act).map(Amount::get);
@@ -564,10 +561,10 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may activate a product version.
-    pub(crate) fn check_product(&self, check_product: &Product) -> Result<(), Rejection> {
+    pub(crate) fn check_product(&self, product: &Product) -> Result<(), Rejection> {
         let touched = EventAttributes {
-            ledger: check_product.ledger.get(),
-            product: check_product.id,
+            ledger: product.ledger.get(),
+            product: product.id,
             ..EventAttributes::default()
         };
         self.admit(Operation::PutProduct, std::iter::once(touched))

@@ -151,8 +151,8 @@ impl Recount {
             let openings = journal.segment(chunk_of(number));
             let loaded = openings
                 .and_then(|segment| segment.openings(&mut |slot, opening| self.resume_from(slot, opening)));
-            if let Err(record_error) = loaded {
-                self.record_error(record_error.to_string());
+            if let Err(error) = loaded {
+                self.record_error(error.to_string());
             }
         }
     }

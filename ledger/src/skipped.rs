@@ -85,8 +85,8 @@ impl SkippedCommand {
         format!("entry {entry} of {op}, {scope}, {}: {reason}", HEXLOWER.encode(digest))
     }
 
-    fn from_line(to_line: &str) -> Option<Self> {
-        let (head, reason) = to_line.split_once(": ")?;
+    fn from_line(line: &str) -> Option<Self> {
+        let (head, reason) = line.split_once(": ")?;
         let mut parts = head.split(", ");
         let (entry, op) = parts.next()?.strip_prefix("entry ")?.split_once(" of ")?;
         let quarantined = match parts.next()? {

@@ -64,21 +64,21 @@ enum ClientMessage {
 }
 
 impl ClientReport {
-    fn of(into_load_result: &DriveResult) -> Self {
+    fn of(driven: &DriveResult) -> Self {
         Self {
-            sent: into_load_result.sent.clone(),
-            created: into_load_result.created,
-            taken: into_load_result.elapsed,
+            sent: driven.sent.clone(),
+            created: driven.created,
+            taken: driven.elapsed,
             client_cpu: crate::measure::process_cpu(),
-            refused: into_load_result
+            refused: driven
                 .outcomes
                 .all()
                 .map(|(batch, rejected)| {
                     (batch, rejected.iter().map(|(index, status)| (*index, (*status).to_owned())).collect())
                 })
                 .collect(),
-            timing: into_load_result.timing.snapshot(),
-            reads: into_load_result.reads.snapshot(),
+            timing: driven.timing.snapshot(),
+            reads: driven.reads.snapshot(),
         }
     }
 

@@ -194,11 +194,11 @@ impl DirectoryChange {
 impl Directory {
     /// Applies a change, or returns the reason for rejecting it. After a rejection, this directory value must
     /// be discarded.
-    pub(super) fn apply_change(&mut self, apply_change: DirectoryChange) -> Result<(), String> {
-        if !matches!(apply_change, DirectoryChange::Found { .. }) && !self.is_initialised() {
+    pub(super) fn apply_change(&mut self, change: DirectoryChange) -> Result<(), String> {
+        if !matches!(change, DirectoryChange::Found { .. }) && !self.is_initialised() {
             return Err("the cluster has not been initialised yet: run fen cluster init".to_owned());
         }
-        match apply_change {
+        match change {
             DirectoryChange::Found { nodes, shards, replicas } => self.initialise(nodes, shards, replicas),
             DirectoryChange::Join { node, entry } => self.join(node, entry),
             DirectoryChange::Replace { lost, node, entry } => self.replace(lost, node, entry),
@@ -265,11 +265,11 @@ impl Directory {
                 self.closed_through = self.closed_through.max(Some(through));
                 Ok(())
             }
-            DirectoryChange::Access(apply_change) => self.access.change(*apply_change),
-            DirectoryChange::Site(apply_change) => self.change_site(*apply_change),
-            DirectoryChange::Asked { by, change: apply_change } => {
-                self.authorise(&by, &apply_change)?;
-                self.apply_change(*apply_change)
+            DirectoryChange::Access(change) => self.access.change(*change),
+            DirectoryChange::Site(change) => self.change_site(*change),
+            DirectoryChange::Asked { by, change } => {
+                self.authorise(&by, &change)?;
+                self.apply_change(*change)
             }
         }
     }

@@ -234,48 +234,40 @@ impl DirectoryMachine {
 
     /// Executes the entry batch if it is a registry command.
     fn apply_if_registry_command(&mut self, entry_batch: &EntryBatch) -> Option<io::Result<MachineResponse>> {
-        let (first, apply_if_registry_command) = entry_batch.body.split_first()?;
-        let after_log_time = apply_if_registry_command.get(size_of::<u64>()..).unwrap_or_default();
+        let (first, command) = entry_batch.body.split_first()?;
+        let after_log_time = command.get(size_of::<u64>()..).unwrap_or_default();
         match *first {
-            REGISTRY => Some(self.apply_encoded(apply_if_registry_command, entry_batch.timestamp)),
+            REGISTRY => Some(self.apply_encoded(command, entry_batch.timestamp)),
             REGISTRY_AT => Some(self.apply_encoded(after_log_time, entry_batch.timestamp)),
             REGISTRY_BY => Some(self.apply_authorised(after_log_time, entry_batch.timestamp)),
             _change => None,
         }
     }
 
-    fn apply_encoded(
-        &mut self,
-        apply_if_registry_command: &[u8],
-        timestamp: u64,
-    ) -> io::Result<MachineResponse> {
-        let apply_if_registry_command =
-            BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
-        Ok(MachineResponse(Bytes::from(self.apply_command(&apply_if_registry_command, timestamp).encode())))
+    fn apply_encoded(&mut self, command: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
+        let command = BatchOrder::decode(command).map_err(newer_release_error)?;
+        Ok(MachineResponse(Bytes::from(self.apply_command(&command, timestamp).encode())))
     }
 
-    fn apply_command(&mut self, apply_if_registry_command: &BatchOrder, timestamp: u64) -> BatchReply {
+    fn apply_command(&mut self, command: &BatchOrder, timestamp: u64) -> BatchReply {
         self.clock = timestamp.max(self.clock + 1);
-        self.batches.take(apply_if_registry_command, Timestamp::new(self.clock))
+        self.batches.take(command, Timestamp::new(self.clock))
     }
 
     /// Authorises and executes a registry command that names its requester.
     fn apply_authorised(&mut self, rest: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
         let truncated = || newer_release_error("truncated registry command");
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
-        let (requester, apply_if_registry_command) =
-            rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
-        let mut apply_if_registry_command =
-            BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
+        let (requester, command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
+        let mut command = BatchOrder::decode(command).map_err(newer_release_error)?;
         let (requester, submitted) = (String::from_utf8_lossy(requester), (&self.batches, &self.submitted));
-        let authorised =
-            self.directory.authorise_registry_command(&requester, &apply_if_registry_command, &self.batches);
+        let authorised = self.directory.authorise_registry_command(&requester, &command, &self.batches);
         let now = timestamp.max(self.clock + 1);
-        match authorised.and_then(|()| {
-            self.directory.check_daily_limit(&requester, &mut apply_if_registry_command, submitted, now)
-        }) {
+        match authorised
+            .and_then(|()| self.directory.check_daily_limit(&requester, &mut command, submitted, now))
+        {
             Ok(file) => {
-                let reply = self.apply_command(&apply_if_registry_command, timestamp);
+                let reply = self.apply_command(&command, timestamp);
                 if let Some(file) = file.filter(|_| reply.outcome.status == BatchStatus::Created) {
                     file.add_to(&mut self.submitted);
                 }

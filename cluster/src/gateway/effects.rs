@@ -152,13 +152,10 @@ impl VisibleState {
     }
 
     /// Returns the account named by a loan operation, or else the loan's own repayment account.
-    fn account_of(&self, describe_loan_operation: &LoanOrder) -> u128 {
-        let specified = describe_loan_operation.act.account().map_or(0, AccountId::get);
-        let loan_account = || {
-            self.loans
-                .get(&describe_loan_operation.loan_id)
-                .and_then(|loan| loan["account_id"].as_str()?.parse().ok())
-        };
+    fn account_of(&self, operation: &LoanOrder) -> u128 {
+        let specified = operation.act.account().map_or(0, AccountId::get);
+        let loan_account =
+            || self.loans.get(&operation.loan_id).and_then(|loan| loan["account_id"].as_str()?.parse().ok());
         if specified == 0 { loan_account().unwrap_or(0) } else { specified }
     }
 
@@ -210,12 +207,12 @@ impl VisibleState {
             CommandContent::Orders(orders) => orders
                 .iter()
                 .take(DESCRIBED_EVENTS_MAX)
-                .flat_map(|describe_loan_operation| self.loan_effects(describe_loan_operation))
+                .flat_map(|operation| self.loan_effects(operation))
                 .collect(),
             CommandContent::Agreements(orders) => orders
                 .iter()
                 .take(DESCRIBED_EVENTS_MAX)
-                .flat_map(|describe_loan_operation| self.agreement_effects(describe_loan_operation))
+                .flat_map(|operation| self.agreement_effects(operation))
                 .collect(),
             CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
                 let opened = records::<Account>(bytes).take(DESCRIBED_EVENTS_MAX);
@@ -255,17 +252,16 @@ impl VisibleState {
         })
     }
 
-    fn loan_effects(&self, describe_loan_operation: &LoanOrder) -> Vec<ProposalEffect> {
-        let (loan, account) =
-            (self.loans.get(&describe_loan_operation.loan_id), self.account_of(describe_loan_operation));
-        let amount = classify_loan_event(&describe_loan_operation.act).2;
+    fn loan_effects(&self, operation: &LoanOrder) -> Vec<ProposalEffect> {
+        let (loan, account) = (self.loans.get(&operation.loan_id), self.account_of(operation));
+        let amount = classify_loan_event(&operation.act).2;
         if amount == DUE {
             return Vec::new();
         }
         let amount = i128::try_from(amount.get()).unwrap_or(i128::MAX);
         let ledger = self.ledger(account);
         let owed = loan.map(owed_today);
-        match &describe_loan_operation.act {
+        match &operation.act {
             LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. } => {
                 self.balances(&[(account, amount.saturating_neg())].into())
             }
@@ -274,15 +270,13 @@ impl VisibleState {
             }
             LoanAction::Charge { .. } | LoanAction::Waive { .. } => {
                 let Some(owed) = owed else { return Vec::new() };
-                let change = if matches!(describe_loan_operation.act, LoanAction::Charge { .. }) {
+                let change = if matches!(operation.act, LoanAction::Charge { .. }) {
                     amount
                 } else {
                     amount.saturating_neg()
                 };
-                let (subject, after) = (
-                    format!("amount owed on loan {}", describe_loan_operation.loan_id),
-                    owed.saturating_add(change),
-                );
+                let (subject, after) =
+                    (format!("amount owed on loan {}", operation.loan_id), owed.saturating_add(change));
                 vec![ProposalEffect {
                     what: subject,
                     before: format_amount(ledger, owed),
@@ -296,14 +290,12 @@ impl VisibleState {
             }
             LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. } => {
                 let Some(owed) = owed else { return Vec::new() };
-                let (subject, zero) = (
-                    format!("amount owed on loan {}", describe_loan_operation.loan_id),
-                    format_amount(ledger, 0),
-                );
+                let (subject, zero) =
+                    (format!("amount owed on loan {}", operation.loan_id), format_amount(ledger, 0));
                 vec![ProposalEffect { what: subject, before: format_amount(ledger, owed), after: zero }]
             }
             LoanAction::Reverse { event_id, .. } => {
-                let subject = format!("event {event_id} of loan {}", describe_loan_operation.loan_id);
+                let subject = format!("event {event_id} of loan {}", operation.loan_id);
                 vec![ProposalEffect {
                     what: subject,
                     before: "booked".to_owned(),
@@ -532,9 +524,9 @@ impl Gateway {
 }
 
 impl VisibleState {
-    fn describe_loan_operation(&self, describe_loan_operation: &LoanOrder) -> String {
-        let (operation, _, amount) = classify_loan_event(&describe_loan_operation.act);
-        let account = self.account_of(describe_loan_operation);
+    fn describe_loan_operation(&self, event: &LoanOrder) -> String {
+        let (operation, _, amount) = classify_loan_event(&event.act);
+        let account = self.account_of(event);
         let name = operation.name().replace('_', " ");
         let ledger = self.ledger(account);
         let amount_text = if amount.is_zero() || amount == DUE {
@@ -544,19 +536,13 @@ impl VisibleState {
         } else {
             format!(" of {} {}", unsigned_money(ledger, amount.get()), currency(ledger))
         };
-        let owed = self.loans.get(&describe_loan_operation.loan_id).map(owed_today);
-        let is_disposal = matches!(
-            describe_loan_operation.act,
-            LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. }
-        );
+        let owed = self.loans.get(&event.loan_id).map(owed_today);
+        let is_disposal =
+            matches!(event.act, LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. });
         let owed = owed
             .filter(|_| is_disposal)
             .map(|owed| format!(", of which {} is owed", format_amount(ledger, owed)));
         let account_text = if account == 0 { String::new() } else { format!(", {}", account_label(account)) };
-        format!(
-            "{name}{amount_text}, loan {}{}{account_text}",
-            describe_loan_operation.loan_id,
-            owed.unwrap_or_default()
-        )
+        format!("{name}{amount_text}, loan {}{}{account_text}", event.loan_id, owed.unwrap_or_default())
     }
 }

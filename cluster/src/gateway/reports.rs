@@ -77,26 +77,22 @@ impl Gateway {
         call: &Call,
     ) -> Result<Vec<Option<Document>>, ServeError> {
         Self::set_audit_subject(|| audit_subject(report));
-        let mut fetch_shard_pages = self.documents(report, call).await?;
+        let mut pages = self.documents(report, call).await?;
         match self.read_scope(report_operation(report)) {
             None => {}
             Some(scope) if report.subject() == ReportSubject::Loan => {
-                for document in fetch_shard_pages.iter_mut().flatten() {
+                for document in pages.iter_mut().flatten() {
                     drop(document.take_if(|json| !scope.allows_loan(json)));
                 }
             }
             Some(scope) => {
-                self.filter_by_scope(&scope, &mut fetch_shard_pages, call).await?;
+                self.filter_by_scope(&scope, &mut pages, call).await?;
                 if matches!(report, Report::Rules(_)) {
-                    fetch_shard_pages
-                        .iter_mut()
-                        .flatten()
-                        .flatten()
-                        .for_each(|json| hide_limits(&scope, json));
+                    pages.iter_mut().flatten().flatten().for_each(|json| hide_limits(&scope, json));
                 }
             }
         }
-        report.join(fetch_shard_pages).map_err(|_| malformed_response())
+        report.join(pages).map_err(|_| malformed_response())
     }
 
     /// Collects the documents from each shard that can have results. The query is forwarded in the same text
@@ -131,13 +127,13 @@ impl Gateway {
     async fn filter_by_scope(
         &self,
         scope: &ReadingScope,
-        fetch_shard_pages: &mut [Vec<Option<String>>],
+        pages: &mut [Vec<Option<String>>],
         call: &Call,
     ) -> Result<(), ServeError> {
         let owner = |json: &str| serde_json::from_str::<DocumentOwner>(json).unwrap_or_default();
-        let accounts = fetch_shard_pages.iter().flatten().flatten().filter_map(|json| owner(json).account());
+        let accounts = pages.iter().flatten().flatten().filter_map(|json| owner(json).account());
         let ledgers = self.ledgers(accounts.collect(), call).await?;
-        for document in fetch_shard_pages.iter_mut().flatten() {
+        for document in pages.iter_mut().flatten() {
             let is_out_of_scope = |json: &mut String| {
                 let owner = owner(json);
                 let ledger = owner.ledger.or_else(|| ledgers.get(&owner.account()?).copied());
@@ -177,13 +173,8 @@ impl Gateway {
         let (mut request, valued_on) = merged_statement::by_booking_date(request);
         let (mut lines, mut errors) = (Vec::new(), Vec::new());
         loop {
-            let fetch_shard_pages = self.fetch_shard_pages(shards, &request, call).await?;
-            let page = merged_statement::merge_page(
-                fetch_shard_pages,
-                &request,
-                valued_on.as_ref(),
-                limit - lines.len(),
-            );
+            let pages = self.fetch_shard_pages(shards, &request, call).await?;
+            let page = merged_statement::merge_page(pages, &request, valued_on.as_ref(), limit - lines.len());
             let mut page = page.map_err(ServeError::Rejected)?;
             lines.append(&mut page.lines);
             page.faults.retain(|error| !errors.contains(error));

@@ -194,8 +194,8 @@ impl Gateway {
                 .iter()
                 .map(|unroutable| (unroutable.events.clone().collect(), receipts_of(unroutable))),
         );
-        let submit_with_receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
-        Ok(wire::Receipts { receipts: submit_with_receipts })
+        let receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
+        Ok(wire::Receipts { receipts })
     }
 
     /// Opens accounts with limits and opening balances.
@@ -212,8 +212,8 @@ impl Gateway {
         let directory = self.context.router.directory();
         let (events, parts) = batch_split::openings(&directory, records).map_err(ServeError::Rejected)?;
         let responses = self.submit_parts(kind::OPEN_ACCOUNTS, parts, call).await?;
-        let submit_openings = merge_responses(events, &responses, |part: wire::Openings| part.openings)?;
-        Ok(wire::Openings { openings: submit_openings })
+        let openings = merge_responses(events, &responses, |part: wire::Openings| part.openings)?;
+        Ok(wire::Openings { openings })
     }
 
     /// Submits limit changes.
@@ -303,7 +303,7 @@ pub(super) fn merge_responses<M: Message + Default, T>(
     parts: &[(Vec<usize>, Bytes)],
     extract: impl Fn(M) -> Vec<T>,
 ) -> Result<Vec<T>, ServeError> {
-    let mut merge_responses: Vec<Option<T>> = std::iter::repeat_with(|| None).take(events).collect();
+    let mut merged: Vec<Option<T>> = std::iter::repeat_with(|| None).take(events).collect();
     for (indices, response) in parts {
         let responses =
             extract(peer_request::decode_message(response.clone()).map_err(ServeError::Unavailable)?);
@@ -311,8 +311,8 @@ pub(super) fn merge_responses<M: Message + Default, T>(
             return Err(malformed_response());
         }
         for (index, response) in indices.iter().zip(responses) {
-            *merge_responses.get_mut(*index).ok_or_else(malformed_response)? = Some(response);
+            *merged.get_mut(*index).ok_or_else(malformed_response)? = Some(response);
         }
     }
-    merge_responses.into_iter().collect::<Option<Vec<T>>>().ok_or_else(malformed_response)
+    merged.into_iter().collect::<Option<Vec<T>>>().ok_or_else(malformed_response)
 }

@@ -408,16 +408,16 @@ impl<'a> RemoteSnapshot<'a> {
         });
         let deadline = Instant::now() + CHUNK_TIMEOUT;
         let pending = self.router.query_replica(self.replica, self.group, &query, deadline);
-        let mut fetch_chunk = pending.await.map_err(io_error)?;
-        if fetch_chunk.len() <= STATE_SNAPSHOT_HEAD_BYTES
-            || fetch_chunk.len() as u64 > STATE_SNAPSHOT_HEAD_BYTES as u64 + bytes
+        let mut chunk = pending.await.map_err(io_error)?;
+        if chunk.len() <= STATE_SNAPSHOT_HEAD_BYTES
+            || chunk.len() as u64 > STATE_SNAPSHOT_HEAD_BYTES as u64 + bytes
         {
             return Err(io_error("the peer's snapshot chunk has an invalid length"));
         }
-        let position = (fetch_chunk.get_u64_le(), fetch_chunk.get_u64_le());
-        if position != self.position || fetch_chunk.get_u64_le() != self.size {
+        let position = (chunk.get_u64_le(), chunk.get_u64_le());
+        if position != self.position || chunk.get_u64_le() != self.size {
             return Err(io_error("the peer has switched to a different snapshot"));
         }
-        Ok(fetch_chunk)
+        Ok(chunk)
     }
 }

@@ -243,15 +243,15 @@ impl ShardMachine {
         self.board.publish(self.books.cross_shard_transfers());
     }
 
-    fn apply_command(&mut self, timestamp: u64, apply_command: &PackedCommand) -> io::Result<Bytes> {
-        let bytes = apply_command.body.len();
+    fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
+        let bytes = command.body.len();
         let word_count = bytes.div_ceil(size_of::<u128>());
         if self.aligned.len() < word_count {
             self.aligned.resize(word_count, 0);
         }
         let body = &mut self.aligned.as_mut_bytes()[..bytes];
-        body.copy_from_slice(&apply_command.body);
-        let response = self.books.apply(timestamp, apply_command.kind, body)?;
+        body.copy_from_slice(&command.body);
+        let response = self.books.apply(timestamp, command.kind, body)?;
         for chunk in self.books.shard_mut().take_full_chunks() {
             self.sealer.seal(chunk)?;
         }
@@ -263,15 +263,15 @@ impl ShardMachine {
     fn apply_commands(
         &mut self,
         (entry, timestamp): (u64, u64),
-        apply_commands: &[PackedCommand],
+        commands: &[PackedCommand],
         recipient: Recipient,
         command_index: &mut u32,
     ) -> io::Result<BytesMut> {
         let mut packed = BytesMut::new();
-        for (number, apply_command) in (0..).zip(apply_commands) {
+        for (number, command) in (0..).zip(commands) {
             *command_index = number;
             #[cfg(feature = "planted")]
-            if recipient != Recipient::Client && injected_bug_skips(apply_command, self.shard()) {
+            if recipient != Recipient::Client && injected_bug_skips(command, self.shard()) {
                 continue;
             }
             let failures = self.failures.skips_for(entry, number);
@@ -279,8 +279,7 @@ impl ShardMachine {
                 self.books.shard_mut().set_aside_in_day_end(item);
             }
             let is_skipped = failures.iter().any(|failures| failures.set_aside.is_none());
-            let response =
-                if is_skipped { Bytes::new() } else { self.apply_command(timestamp, apply_command)? };
+            let response = if is_skipped { Bytes::new() } else { self.apply_command(timestamp, command)? };
             if recipient == Recipient::Client {
                 entry_batch::add_response(&mut packed, &response);
             }
@@ -292,7 +291,7 @@ impl ShardMachine {
     fn fail(
         &mut self,
         entry: u64,
-        apply_commands: &[PackedCommand],
+        commands: &[PackedCommand],
         command_index: u32,
         panic: &(dyn Any + Send),
     ) -> io::Error {
@@ -300,11 +299,11 @@ impl ShardMachine {
         let reason = panic.downcast_ref::<&str>().copied();
         let reason = reason.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
         let reason = reason.unwrap_or("no panic message");
-        if let Some(apply_command) =
-            usize::try_from(command_index).ok().and_then(|command_index| apply_commands.get(command_index))
+        if let Some(command) =
+            usize::try_from(command_index).ok().and_then(|command_index| commands.get(command_index))
         {
             let book = self.books.shard().book();
-            self.failures.fail(FailedCommand::new(entry, command_index, apply_command, book, reason));
+            self.failures.fail(FailedCommand::new(entry, command_index, command, book, reason));
         }
         io::Error::other(format!("shard {}: log entry {entry} failed an assertion: {reason}", self.number))
     }
@@ -500,19 +499,19 @@ impl StateMachine for ShardMachine {
         if let Some(response) = self.skip_response(&entry_batch.body) {
             return Ok(response);
         }
-        let apply_commands = entry_batch::unpack(entry_batch.body.clone()).map_err(io::Error::other)?;
+        let commands = entry_batch::unpack(entry_batch.body.clone()).map_err(io::Error::other)?;
         let mut command_index = 0;
         let applied = catch_unwind(AssertUnwindSafe(|| {
             self.apply_commands(
                 (position.index, entry_batch.timestamp),
-                &apply_commands,
+                &commands,
                 recipient,
                 &mut command_index,
             )
         }));
         let packed = match applied {
             Ok(applied) => applied?,
-            Err(panic) => return Err(self.fail(position.index, &apply_commands, command_index, &*panic)),
+            Err(panic) => return Err(self.fail(position.index, &commands, command_index, &*panic)),
         };
         self.publish();
         self.board.deliver(self.books.take_settled());

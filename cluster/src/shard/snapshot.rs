@@ -145,7 +145,7 @@ impl Snapshot {
     }
 
     /// Reads from a segment at its current location, which may be the archive.
-    fn read_segment(&self, number: u32, read_chunk: &mut [u8], offset: u64) -> io::Result<()> {
+    fn read_segment(&self, number: u32, chunk: &mut [u8], offset: u64) -> io::Result<()> {
         let segment = self.segment(number)?;
         let with_path = |error: io::Error| {
             let path = segment.path().display();
@@ -154,7 +154,7 @@ impl Snapshot {
                 format!("{path}: {error}; if it is on a separate disk, check that the disk is mounted"),
             )
         };
-        self.disk.open(segment.path()).map_err(with_path)?.read_at(read_chunk, offset)
+        self.disk.open(segment.path()).map_err(with_path)?.read_at(chunk, offset)
     }
 
     /// Returns a segment. One that is missing because the archive disk is unavailable gives
@@ -194,9 +194,9 @@ impl Snapshot {
             }
             What::Segment(request) => {
                 let size = self.segment(request.number)?.size();
-                let mut read_chunk = vec![0; length(request.offset, size)?];
-                self.read_segment(request.number, &mut read_chunk, request.offset)?;
-                (read_chunk, size)
+                let mut chunk = vec![0; length(request.offset, size)?];
+                self.read_segment(request.number, &mut chunk, request.offset)?;
+                (chunk, size)
             }
         };
         Ok(wire::BackupPiece { content, size })

@@ -164,9 +164,9 @@ impl TestCluster {
     pub async fn startup_error(&self, index: usize) -> String {
         loop {
             let runtime = runtime();
-            let start_uninitialised =
+            let started =
                 start_on(&runtime, &self.configs[index], self.disks.get(index), self.releases[index]).await;
-            let fault = match start_uninitialised {
+            let fault = match started {
                 Ok(node) => {
                     let failed = tokio::time::timeout(Duration::from_mins(1), node.failed()).await;
                     node.stop().await;

@@ -190,13 +190,13 @@ impl Lending<'_> {
         work: impl FnOnce(&mut LendingTally) -> LoadResult<T>,
     ) -> LoadResult<(T, DriveResult)> {
         let (stream, first) = (tally.customers.workload(), tally.next);
-        let (output, with_background) =
+        let (output, background) =
             with_background_load(self.site.target(), (&stream, first), rate, || work(tally))?;
-        for batch in with_background.batches() {
-            tally.customers.add(batch, &with_background.outcomes);
+        for batch in background.batches() {
+            tally.customers.add(batch, &background.outcomes);
             tally.next = tally.next.max(batch + 1);
         }
-        Ok((output, with_background))
+        Ok((output, background))
     }
 
     /// Disburses every borrower's first loan over the course of March, has the insolvent borrowers spend it,
@@ -258,7 +258,7 @@ impl Lending<'_> {
         self.run_march(tally, report)?;
         self.progress.step("day-ends", MEASURED_DAYS);
         let meter = CpuMeter::start(self.site);
-        let (closed, with_background) = self.with_background(BACKGROUND_RATE, tally, |_| {
+        let (closed, background) = self.with_background(BACKGROUND_RATE, tally, |_| {
             let close = |april_day| {
                 let closed = self.close(DUE_DAYS + april_day);
                 self.progress.done(1);
@@ -266,12 +266,12 @@ impl Lending<'_> {
             };
             (1..=MEASURED_DAYS).map(close).collect::<LoadResult<Vec<ClosedDay>>>()
         })?;
-        (report.cpu_seconds, report.cpu_client_seconds) = meter.end(self.site, &with_background);
+        (report.cpu_seconds, report.cpu_client_seconds) = meter.end(self.site, &background);
         tally.record_collections(MEASURED_DAYS);
         summarize_day_ends(report, &closed);
-        report.latency_ms = Some(with_background.timing.latency());
-        report.refused = with_background.outcomes.counts_by_status();
-        add_series(report, &with_background.timing);
+        report.latency_ms = Some(background.timing.latency());
+        report.refused = background.outcomes.counts_by_status();
+        add_series(report, &background.timing);
         Ok(())
     }
 

@@ -367,7 +367,7 @@ impl AgreementRequest {
     fn to_command(&self, ledger: u32) -> Result<Value, FormError> {
         let strings = &MessageCatalog::current().staff;
         let account = self.account.to_string();
-        let mut to_command = match self.kind {
+        let mut command = match self.kind {
             AgreementForm::OpenDeposit => {
                 let product = self.id("product_id")?;
                 let product = product.ok_or_else(|| FormError::of("product_id", strings.invalid_id))?;
@@ -393,16 +393,16 @@ impl AgreementRequest {
             }
             AgreementForm::ReleaseHold => json!({"reference": self.id("reference")?}),
         };
-        to_command["op"] = json!(self.kind.name());
-        to_command["account_id"] = json!(account);
+        command["op"] = json!(self.kind.name());
+        command["account_id"] = json!(account);
         if let Some(on) = self.day("on")? {
-            to_command["effective_on"] = json!(on);
+            command["effective_on"] = json!(on);
         }
         // Omit unspecified fields.
-        if let Some(fields) = to_command.as_object_mut() {
+        if let Some(fields) = command.as_object_mut() {
             fields.retain(|_, value| !value.is_null());
         }
-        Ok(to_command)
+        Ok(command)
     }
 
     fn rule(&self, ledger: u32) -> Result<Value, FormError> {
@@ -430,11 +430,11 @@ impl AgreementRequest {
         let strings = &MessageCatalog::current().staff;
         let found = connection.account(AccountId::new(self.account))?;
         let found = found.ok_or_else(|| FormError::of("", fill(strings.no_account, &[&id(self.account)])))?;
-        let mut to_command = self.to_command(found.ledger.get())?;
+        let mut command = self.to_command(found.ledger.get())?;
         if self.kind == AgreementForm::OpenDeposit {
-            set_initial_date(connection, &mut to_command)?;
+            set_initial_date(connection, &mut command)?;
         }
-        let outcome = execute(connection, &to_command)?;
+        let outcome = execute(connection, &command)?;
         // Setting a limit returns `set` however often it is repeated.
         if outcome.status == "set" { Ok(outcome) } else { Ok(check_outcome(outcome)?) }
     }

@@ -98,7 +98,7 @@ impl VisibleState {
                 vec![effect(format!("transfer {transfer_id} of {name}"), "booked", after)]
             }
             AgreementAction::Release { reference, left, by } => {
-                let describe_hold = self.describe_hold(account, *reference, ledger);
+                let hold = self.describe_hold(account, *reference, ledger);
                 let after = match by {
                     Some(by) => format!(
                         "{}, once all parties agree: {} agrees",
@@ -107,7 +107,7 @@ impl VisibleState {
                     ),
                     None => format_amount(ledger, signed(*left)),
                 };
-                vec![effect(format!("hold {reference} on {name}"), describe_hold, after)]
+                vec![effect(format!("hold {reference} on {name}"), hold, after)]
             }
             AgreementAction::Reactivate => vec![effect(name, "dormant: outgoing payments blocked", "active")],
             AgreementAction::ReopenPeriod { from } => {

@@ -104,9 +104,8 @@ impl<'a> ReportQuery<'a> {
 /// Parses the requested number of lines.
 pub(super) fn parse_limit(text: Option<&str>) -> Result<u32, ExecuteError> {
     let max = fen_ledger::statement::LINES_MAX;
-    let parse_limit =
-        text.map_or(Ok(DEFAULT_LIMIT), str::parse).ok().filter(|parse_limit| (1..=max).contains(parse_limit));
-    parse_limit.ok_or_else(|| invalid_field("limit", format!("must be a number from 1 to {max}")))
+    let limit = text.map_or(Ok(DEFAULT_LIMIT), str::parse).ok().filter(|limit| (1..=max).contains(limit));
+    limit.ok_or_else(|| invalid_field("limit", format!("must be a number from 1 to {max}")))
 }
 
 pub(super) fn parse_id(text: &str) -> Result<u128, ExecuteError> {

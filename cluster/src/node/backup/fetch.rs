@@ -148,11 +148,11 @@ impl<S: SnapshotSource> Fetch<'_, S> {
     ) -> Result<wire::BackupPiece, BackupError> {
         let (group, node) = (part.group, part.node);
         let request = wire::BackupPieceRequest { picture: self.snapshot, group, node, what: Some(selector) };
-        let read_chunk = self.client.read_backup(&request).await?;
-        if read_chunk.content.is_empty() {
+        let chunk = self.client.read_backup(&request).await?;
+        if chunk.content.is_empty() {
             return Err(malformed_chunk());
         }
-        Ok(read_chunk)
+        Ok(chunk)
     }
 
     /// Reads an object that is transferred in chunks.
@@ -163,9 +163,9 @@ impl<S: SnapshotSource> Fetch<'_, S> {
     ) -> Result<Vec<u8>, BackupError> {
         let mut all = Vec::new();
         loop {
-            let read_chunk = self.read_chunk(part, selector(all.len() as u64)).await?;
-            all.extend_from_slice(&read_chunk.content);
-            if all.len() as u64 >= read_chunk.size {
+            let chunk = self.read_chunk(part, selector(all.len() as u64)).await?;
+            all.extend_from_slice(&chunk.content);
+            if all.len() as u64 >= chunk.size {
                 return Ok(all);
             }
         }
@@ -225,17 +225,17 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         }
         for batch in missing.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();
-            let read_chunk = self.read_chunk(part, What::Pages(wire::BackupPages { ids })).await?;
-            if read_chunk.content.len() != batch.len() * PAGE_BYTES {
+            let chunk = self.read_chunk(part, What::Pages(wire::BackupPages { ids })).await?;
+            if chunk.content.len() != batch.len() * PAGE_BYTES {
                 return Err(malformed_chunk());
             }
-            for (page, bytes) in batch.iter().zip(read_chunk.content.chunks_exact(PAGE_BYTES)) {
+            for (page, bytes) in batch.iter().zip(chunk.content.chunks_exact(PAGE_BYTES)) {
                 if Sha256::digest(bytes)[..page.hash.len()] != page.hash {
                     return Err(corrupt(part, &format!("page {} of table {}", page.id.page, page.id.table)));
                 }
                 self.backup_directory.write(&self.backup_directory.page(page.hash), bytes)?;
             }
-            self.update_progress(|progress| progress.add(read_chunk.content.len() as u64, true));
+            self.update_progress(|progress| progress.add(chunk.content.len() as u64, true));
         }
         Ok(())
     }

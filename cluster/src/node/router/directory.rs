@@ -142,17 +142,17 @@ fn list_files(batches: &Batches, query: &wire::BatchQuery) -> wire::BatchList {
 
 /// Lists the standing instructions that match a query.
 fn list_standing(batches: &Batches, query: &wire::StandingQuery) -> wire::StandingList {
-    let list_standing = batches.standing();
+    let instructions = batches.standing();
     let selection = if query.of_day { Which::OfDay } else { Which::All };
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
-    let next_on = if query.after.is_empty() { list_standing.next_on() } else { None };
+    let next_on = if query.after.is_empty() { instructions.next_on() } else { None };
     wire::StandingList {
-        instructions: list_standing
+        instructions: instructions
             .after(&query.after, selection)
             .take(limit)
             .map(instruction_message)
             .collect(),
-        begun: list_standing.begun().get(),
+        begun: instructions.begun().get(),
         next_on: next_on.map(BusinessDate::get),
     }
 }

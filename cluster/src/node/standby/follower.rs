@@ -158,20 +158,20 @@ impl Follower {
             };
             self.logs = standby.places.iter().map(log).collect();
         }
-        let read_round = self.read_round(&disk, standby).await;
+        let read = self.read_round(&disk, standby).await;
         // The fence is irreversible, so it waits while the takeover is known to lose data.
         if is_promoted && (self.obstacle.is_none() || standby.accepts_data_loss) {
             self.fence_other_site(&disk, cluster, standby, term).await?;
         }
-        let entered = if let Ok(Some(run_round)) = &read_round {
-            self.apply_round(run_round, standby, directory).await?;
+        let entered = if let Ok(Some(round)) = &read {
+            self.apply_round(round, standby, directory).await?;
             self.advanced_at = Instant::now();
             true
         } else {
             false
         };
         if !is_promoted {
-            return read_round.map(drop);
+            return read.map(drop);
         }
         let stopped_at = self.stopped_at(&disk, cluster).await;
         let interval = self.run_blocking(move || log_archive::interval(&*disk, cluster)).await.ok().flatten();
@@ -196,7 +196,7 @@ impl Follower {
             Decision::Blocked(reason) => self.promotion_blocked = Some(reason),
             Decision::TakeOver | Decision::Wait => {}
         }
-        read_round.map(drop)
+        read.map(drop)
     }
 
     /// The primary's confirmation of the fence, if it has arrived.
@@ -288,7 +288,7 @@ impl Follower {
     async fn read_round(&mut self, disk: &Arc<dyn Disk>, standby: &Standby) -> Result<Option<Round>, String> {
         let (mut logs, disk) = (std::mem::take(&mut self.logs), disk.clone());
         let reached = standby.reached;
-        let read_round = move || {
+        let read = move || {
             for log in logs.values_mut() {
                 log.read_new(&*disk)?;
             }
@@ -312,9 +312,9 @@ impl Follower {
             let has_any = !parts.is_empty() || logs.values().any(|log| log.exists_in(&*disk));
             Ok((logs, until, parts, (is_split, is_at_split), has_any))
         };
-        let read_round = self.run_blocking(read_round).await;
-        self.obstacle = read_round.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
-        let (logs, until, parts, (is_split, is_at_split), has_any) = read_round?;
+        let read = self.run_blocking(read).await;
+        self.obstacle = read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
+        let (logs, until, parts, (is_split, is_at_split), has_any) = read?;
         self.logs = logs;
         let newest = self.logs.values().map(SourceLog::newest).max().unwrap_or(0);
         if newest > self.newest.0 {
@@ -362,13 +362,13 @@ impl Follower {
     /// Applies a round: each shard's part first, then the cluster directory's.
     async fn apply_round(
         &self,
-        run_round: &Round,
+        round: &Round,
         standby: &Standby,
         directory: &Directory,
     ) -> Result<(), String> {
         let shards = directory.shards.iter().map(|shard| shard.group);
         let appends = shards.map(async |group| {
-            let part = run_round.parts.get(&group).map_or(&[][..], Vec::as_slice);
+            let part = round.parts.get(&group).map_or(&[][..], Vec::as_slice);
             let expected = self.logs.get(&group).map_or(0, SourceLog::last_released);
             let mut position = 0;
             for chunk in split_into_chunks(part) {
@@ -380,8 +380,8 @@ impl Follower {
             Err(format!("shard {group}: at entry {position} of the replicated log, expected {expected}"))
         });
         let shard_positions = try_join_all(appends).await?.into_iter().collect();
-        let part = run_round.parts.get(&0).map_or(&[][..], Vec::as_slice);
-        self.change_directory(part, (run_round.until, shard_positions), standby).await
+        let part = round.parts.get(&0).map_or(&[][..], Vec::as_slice);
+        self.change_directory(part, (round.until, shard_positions), standby).await
     }
 
     /// Updates the cluster directory. This comes last, so its replicated time implies that all shards have
@@ -462,19 +462,19 @@ impl Follower {
 /// Splits a shard's part into chunks for its leader. There is always at least one, which also fetches the
 /// shard's position.
 fn split_into_chunks(part: &[CommittedEntry]) -> Vec<FollowedEntries> {
-    let (mut split_into_chunks, mut bytes) = (vec![FollowedEntries::default()], 0);
+    let (mut chunks, mut bytes) = (vec![FollowedEntries::default()], 0);
     for entry in part {
         let entry_batch = entry.entry_batch();
         let body =
             followed(entry_batch.as_ref().map(|entry_batch| &entry_batch.body[..]), entry.position.index);
         if bytes + body.len() > PIECE_BYTES && bytes > 0 {
-            split_into_chunks.push(FollowedEntries::default());
+            chunks.push(FollowedEntries::default());
             bytes = 0;
         }
         bytes += body.len();
-        if let Some(chunk) = split_into_chunks.last_mut() {
+        if let Some(chunk) = chunks.last_mut() {
             chunk.entries.push(EntryBatch { timestamp: entry.timestamp, body });
         }
     }
-    split_into_chunks
+    chunks
 }

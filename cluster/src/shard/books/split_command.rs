@@ -388,7 +388,7 @@ impl ShardLedger {
                 }
             }
         }
-        let apply_split_command = |account: &Account| {
+        let part = |account: &Account| {
             let [debits, credits] = local_pending.get(&account.id).copied().unwrap_or_default();
             let (debits_posted, credits_posted) = posted(account);
             let balances = [

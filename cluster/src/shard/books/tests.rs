@@ -238,7 +238,7 @@ impl Bank {
                 account.credits_pending,
                 account.credits_posted,
             ];
-            sum.iter_mut().zip(parts).for_each(|(sum, split_shard)| *sum += split_shard.get());
+            sum.iter_mut().zip(parts).for_each(|(sum, part)| *sum += part.get());
         }
         sum
     }

@@ -72,9 +72,9 @@ impl TestCluster {
     async fn submit_records(
         &self,
         kind: wire::RecordKind,
-        submit_records: bytes::Bytes,
+        records: bytes::Bytes,
     ) -> Result<Vec<u16>, String> {
-        let message = wire::PackedBatch { kind: kind.into(), records: submit_records };
+        let message = wire::PackedBatch { kind: kind.into(), records };
         let reply = self.call_with_retry(|gateway| {
             let message = message.clone();
             async move { Ledger::submit(&gateway, Request::new(message)).await }

@@ -122,9 +122,9 @@ impl Cluster {
     fn submit_records(
         &mut self,
         kind: wire::RecordKind,
-        submit_records: bytes::Bytes,
+        records: bytes::Bytes,
     ) -> Vec<records::PackedResult> {
-        let message = wire::PackedBatch { kind: kind.into(), records: submit_records };
+        let message = wire::PackedBatch { kind: kind.into(), records };
         let reply = self.call_with_retry(|gateway| {
             let message = message.clone();
             async move { Ledger::submit(&gateway, Request::new(message)).await }

@@ -31,17 +31,17 @@ impl DocumentSource<'_> {
     pub fn statement(
         &self,
         account: AccountId,
-        format_period: StatementDays,
+        days: StatementDays,
     ) -> Result<CustomerDocument, DocumentError> {
         let labels = PaperWords::of(self.language);
-        let statement = self.fetch_lines(account, format_period)?;
+        let statement = self.fetch_lines(account, days)?;
         let ledger = statement.account.ledger.get();
         let mut document = self.document_for(account, labels.statement);
-        document.file_name = file_name(account, format_period);
+        document.file_name = file_name(account, days);
         document.add_fact(labels.account, account_name(account));
         document.add_fact(labels.customer_number, customer::of(account.get()).to_string());
         document.add_fact(labels.currency, currency(ledger));
-        document.add_fact(labels.period, self.format_period(format_period));
+        document.add_fact(labels.period, self.format_period(days));
         let net =
             |balances: Option<Balances>| balances.map_or_else(String::new, |balances| net(ledger, &balances));
         let posted_lines: Vec<&StatementLine> =
@@ -84,13 +84,13 @@ impl DocumentSource<'_> {
     }
 
     /// Formats the period, for example `1 March 2026 to 31 March 2026`.
-    fn format_period(&self, format_period: StatementDays) -> String {
+    fn format_period(&self, days: StatementDays) -> String {
         let labels = PaperWords::of(self.language);
         let day = |day: Option<Day>| day.map_or_else(|| "…".to_owned(), |day| self.language.day(day));
-        if format_period == (None, None) {
+        if days == (None, None) {
             labels.everything.to_owned()
         } else {
-            fill(labels.from_to, &[&day(format_period.0), &day(format_period.1)])
+            fill(labels.from_to, &[&day(days.0), &day(days.1)])
         }
     }
 
@@ -140,18 +140,16 @@ impl DocumentSource<'_> {
     }
 
     /// Returns the description of each line: its type, counterparty and purpose.
-    fn descriptions(&self, account: AccountId, fetch_lines: &[&StatementLine]) -> Vec<String> {
+    fn descriptions(&self, account: AccountId, lines: &[&StatementLine]) -> Vec<String> {
         let labels = PaperWords::of(self.language);
         let mut remittance_texts =
             self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
-        let payments: Vec<u64> = fetch_lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
+        let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
         // If the lookup fails, the statement has less detail but is still correct.
         let manual_purposes =
             self.customers.and_then(|file| file.purposes(&payments).ok()).unwrap_or_default();
-        let counterparties: BTreeSet<u64> = fetch_lines
-            .iter()
-            .map(|line| customer::of(counterparty_of(account, &line.transfer).get()))
-            .collect();
+        let counterparties: BTreeSet<u64> =
+            lines.iter().map(|line| customer::of(counterparty_of(account, &line.transfer).get())).collect();
         let mut counterparties: Vec<u64> = counterparties.into_iter().collect();
         let names: HashMap<u64, String> =
             self.customers.and_then(|file| file.names(&counterparties).ok()).unwrap_or_default();
@@ -175,7 +173,7 @@ impl DocumentSource<'_> {
             let parts = [Some(kind).filter(|_| !is_plain || (!is_known && purpose.is_none())), name, purpose];
             parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
         };
-        fetch_lines.iter().enumerate().map(text).collect()
+        lines.iter().enumerate().map(text).collect()
     }
 
     /// Returns the customer numbers that are internal accounts of the bank, such as its cash account. Returns

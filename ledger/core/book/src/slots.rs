@@ -91,9 +91,9 @@ impl SlotIndex {
     #[inline]
     pub fn find(&self, hash: u32, mut is_match: impl FnMut(u32) -> bool) -> Option<u32> {
         let mask = self.mask();
-        let mut insert_entry = self.home(hash);
+        let mut position = self.home(hash);
         loop {
-            let entry = self.entries[insert_entry];
+            let entry = self.entries[position];
             if entry == 0 {
                 return None;
             }
@@ -103,7 +103,7 @@ impl SlotIndex {
                     return Some(slot);
                 }
             }
-            insert_entry = insert_entry.wrapping_add(1) & mask;
+            position = position.wrapping_add(1) & mask;
         }
     }
 
@@ -120,11 +120,11 @@ impl SlotIndex {
     #[inline]
     fn insert_entry(&mut self, entry: u64) {
         let mask = self.mask();
-        let mut insert_entry = self.home(hash_in(entry));
-        while self.entries[insert_entry] != 0 {
-            insert_entry = insert_entry.wrapping_add(1) & mask;
+        let mut position = self.home(hash_in(entry));
+        while self.entries[position] != 0 {
+            position = position.wrapping_add(1) & mask;
         }
-        self.entries[insert_entry] = entry;
+        self.entries[position] = entry;
     }
 
     #[cold]

@@ -189,14 +189,12 @@ impl Trader {
         &mut self,
         operations: Vec<(AccountId, AgreementAction)>,
     ) -> Vec<AgreementStatus> {
-        let submit_receivable_commands = |(account_id, operation)| AgreementOrder {
+        let order = |(account_id, operation)| AgreementOrder {
             account_id,
             effective_on: BusinessDate::default(),
             act: operation,
         };
-        let command =
-            AgreementCommand::Orders(operations.into_iter().map(submit_receivable_commands).collect())
-                .encode();
+        let command = AgreementCommand::Orders(operations.into_iter().map(order).collect()).encode();
         let message = wire::LoanBatch { command };
         let reply = self
             .lender
@@ -223,19 +221,16 @@ impl Trader {
         let first = {
             let mut history = lock(&self.lender.client.context.history);
             let first = history.trade.claims.len();
-            let submitted = commands.iter().map(|(_, submit_receivable_commands)| {
-                SubmittedReceivableCommand { order: submit_receivable_commands.clone(), status: None }
-            });
+            let submitted = commands
+                .iter()
+                .map(|(_, order)| SubmittedReceivableCommand { order: order.clone(), status: None });
             history.trade.claims.extend(submitted);
             first
         };
-        let operations = commands.iter().cloned().map(|(debtor, submit_receivable_commands)| {
-            (debtor, AgreementAction::Receivable(submit_receivable_commands))
-        });
+        let operations =
+            commands.iter().cloned().map(|(debtor, order)| (debtor, AgreementAction::Receivable(order)));
         let statuses = self.submit_agreements(operations.collect()).await;
-        for (index, ((debtor, submit_receivable_commands), status)) in
-            commands.into_iter().zip(statuses).enumerate()
-        {
+        for (index, ((debtor, order), status)) in commands.into_iter().zip(statuses).enumerate() {
             lock(&self.lender.client.context.history).trade.claims[first + index].status = Some(status);
             let is_applied = matches!(
                 status,
@@ -244,8 +239,8 @@ impl Trader {
             if !is_applied {
                 continue;
             }
-            let claim = submit_receivable_commands.receivable_id;
-            let (from, to, amount) = match submit_receivable_commands.act {
+            let claim = order.receivable_id;
+            let (from, to, amount) = match order.act {
                 ReceivableAction::Confirm { supplier, amount, .. } => {
                     self.debtors.insert(claim, debtor);
                     (debtor, supplier, amount)
@@ -272,9 +267,8 @@ impl Trader {
         let is_elsewhere = client.rng.chance(500_000);
         let operation =
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late: late_terms };
-        let submit_receivable_commands =
-            ReceivableOrder { receivable_id: client.next_id().get(), act: operation };
-        self.submit_receivable_commands(vec![(debtor, submit_receivable_commands)]).await;
+        let order = ReceivableOrder { receivable_id: client.next_id().get(), act: operation };
+        self.submit_receivable_commands(vec![(debtor, order)]).await;
     }
 
     /// Assigns or sells one or two parts of receivables. Most are valid; some exceed the holding or name the
@@ -311,8 +305,8 @@ impl Trader {
                 ReceivableAction::Pass(assignment)
             };
             let debtor = self.debtors.get(&claim).copied().filter(|_| client.rng.chance(500_000));
-            let submit_receivable_commands = ReceivableOrder { receivable_id: claim, act: operation };
-            commands.push((debtor.unwrap_or(AccountId::ZERO), submit_receivable_commands));
+            let order = ReceivableOrder { receivable_id: claim, act: operation };
+            commands.push((debtor.unwrap_or(AccountId::ZERO), order));
         }
         self.submit_receivable_commands(commands).await;
     }

@@ -121,10 +121,10 @@ impl<'t> ParsedNumber<'t> {
         let digits = self.text.bytes().filter(u8::is_ascii_digit);
         let count = self.leading_digits + self.separators.iter().map(|(_, digits)| digits).sum::<usize>();
         let surplus = written.saturating_sub(decimals);
-        let mut to_minor_units = 0_i128;
+        let mut minor = 0_i128;
         let mut push = |digit: u8| {
-            to_minor_units = to_minor_units * 10 + i128::from(digit);
-            if to_minor_units > MINOR_MAX { Err(AmountErrorKind::TooLarge) } else { Ok(()) }
+            minor = minor * 10 + i128::from(digit);
+            if minor > MINOR_MAX { Err(AmountErrorKind::TooLarge) } else { Ok(()) }
         };
         for (index, digit) in digits.enumerate() {
             if index < count - surplus {
@@ -136,7 +136,7 @@ impl<'t> ParsedNumber<'t> {
         for _ in written..decimals {
             push(0)?;
         }
-        Ok(to_minor_units)
+        Ok(minor)
     }
 }
 

@@ -114,9 +114,8 @@ impl World {
     }
 
     /// Applies an agreement action to Anna's account.
-    pub(crate) fn apply_agreement(&mut self, apply_action: AgreementAction) {
-        let submit =
-            AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: apply_action };
+    pub(crate) fn apply_agreement(&mut self, action: AgreementAction) {
+        let submit = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: action };
         let body = AgreementCommand::Orders(vec![submit]).encode();
         let command = Command::Agreements(&body);
         self.clock += u64::try_from(command.stamp_count()).unwrap();
@@ -142,9 +141,9 @@ impl World {
         outcomes[0].status
     }
 
-    pub(crate) fn apply_action(&mut self, on: &str, apply_action: LoanAction) -> LoanStatus {
+    pub(crate) fn apply_action(&mut self, on: &str, action: LoanAction) -> LoanStatus {
         self.next_id += 1;
-        self.submit(LoanOrder { id: self.next_id, loan_id: 1, effective_on: date(on), act: apply_action })
+        self.submit(LoanOrder { id: self.next_id, loan_id: 1, effective_on: date(on), act: action })
     }
 
     pub(crate) fn lend(&mut self, on: &str, amount: u128) -> LoanStatus {

@@ -120,7 +120,7 @@ impl Splits {
     fn resolve_children(&self, line: usize) -> Result<[Vec<SplitChild>; 2], FileError> {
         let splits = self.features.len();
         let (mut split_taken, mut leaf_taken) = (vec![false; splits], vec![false; splits + 1]);
-        let mut resolve_children = [Vec::with_capacity(splits), Vec::with_capacity(splits)];
+        let mut positions = [Vec::with_capacity(splits), Vec::with_capacity(splits)];
         for split in 0..splits {
             for (side, name) in ["left_child", "right_child"].into_iter().enumerate() {
                 let child = self.children[side][split];
@@ -133,7 +133,7 @@ impl Splits {
                 match (index, taken) {
                     (Some(index), Some(taken)) if !*taken => {
                         *taken = true;
-                        resolve_children[side].push(index);
+                        positions[side].push(index);
                     }
                     (_, _) => {
                         let message = format!(
@@ -144,7 +144,7 @@ impl Splits {
                 }
             }
         }
-        Ok(resolve_children)
+        Ok(positions)
     }
 
     /// Returns the expected value at each split: the mean of the leaves below it, weighted by their training

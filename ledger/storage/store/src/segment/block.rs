@@ -173,12 +173,10 @@ impl Block {
         if let (Some(first), Some(last)) = (rows.first(), rows.last()) {
             let groups = first / GROUP_ROWS..last / GROUP_ROWS + 1;
             if block.group_bytes > 0 {
-                let read_prefix = wide(extent.head) + groups.start * block.group_bytes;
+                let begin = wide(extent.head) + groups.start * block.group_bytes;
                 let end = wide(extent.head) + groups.end * block.group_bytes;
-                source.read_at(
-                    &mut block.bytes[read_prefix..end],
-                    extent.bytes.start + u64::from(narrow(read_prefix)),
-                )?;
+                source
+                    .read_at(&mut block.bytes[begin..end], extent.bytes.start + u64::from(narrow(begin)))?;
             }
             block.check_groups(source, extent, groups)?;
         }
@@ -223,10 +221,10 @@ impl Block {
         groups: Range<usize>,
     ) -> Result<(), JournalError> {
         for group in groups.filter(|_| self.group_bytes > 0) {
-            let read_prefix = wide(extent.head) + group * self.group_bytes;
+            let begin = wide(extent.head) + group * self.group_bytes;
             let part = Section::Rows(first_group(extent.number) + narrow(group));
-            let start = extent.bytes.start + u64::from(narrow(read_prefix));
-            source.check(part, start, &self.bytes[read_prefix..read_prefix + self.group_bytes])?;
+            let start = extent.bytes.start + u64::from(narrow(begin));
+            source.check(part, start, &self.bytes[begin..begin + self.group_bytes])?;
             self.groups |= 1 << group;
         }
         Ok(())
