@@ -2,8 +2,8 @@
 //! clients.
 //!
 //! ```text
-//! authority.pem   what every node and client trusts
-//! authority.key   who has it can name nodes and clients
+//! authority.pem   the CA certificate, trusted by every node and client
+//! authority.key   the CA key, which issues node and client certificates
 //! revoked.pem     the list of revoked certificates, for every node
 //! ```
 //! Nodes reload their files when they change, so a certificate is renewed by replacing its file.

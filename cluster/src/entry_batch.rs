@@ -7,7 +7,7 @@
 //! ```text
 //! entry batch:  version u16, commands u16, 4 zeros, log time u64 (see `log_time.rs`), then for each command:
 //! command: kind u16, 2 zeros, body length u32, 8 zeros, body, zeros up to a multiple of 16
-//! answers: for each command, length u32 and its bytes
+//! responses: for each command, length u32 and its bytes
 //! ```
 //!
 //! A standby site appends replicated entries unchanged except for the version number and the 4 zeros, which

@@ -2,12 +2,12 @@
 //! gateway.
 //!
 //! ```text
-//! server                              starts all of it
-//!  -> gateway                         what clients call: gRPC, REST, metrics; judges, splits, joins
-//!      -> node                        the way to each shard's leader, and the tasks that keep a node in order
-//!          -> directory               who holds what, and who may do what
-//!              -> shard               one shard: its books, its log's entries, its reads
-//!                  -> ask, config, entry_batch, ...   what all of them speak of
+//! server                       starts everything
+//!  -> gateway                  client APIs (gRPC, REST, metrics); authorises, splits and merges requests
+//!      -> node                 routing to shard leaders, and background tasks
+//!          -> directory        data placement and permissions
+//!              -> shard        one shard: its ledger, log entries and reads
+//!                  -> peer_request, config, entry_batch, ...   shared types
 //! ```
 //! Imports may only point downwards; `tests/layers.rs` fails on any that points upwards.
 //!

@@ -70,7 +70,7 @@ struct Recount {
     audit: Audit,
     last_transfer_timestamp: u64,
     non_money_records: NonMoneyReader,
-    /// The account limits according to the non-money records.
+    /// Each account's limit, as rebuilt from the journal's non-money records.
     limits: BTreeMap<AccountId, Amount>,
 }
 

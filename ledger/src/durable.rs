@@ -1,9 +1,9 @@
 //! A durable ledger in a directory: recovery, and the threads that run it.
 //!
 //! ```text
-//! callers -> log thread (stamps, one sync for all that wait) -> apply thread (owns the book) -> callers
-//!                 ^ frees segments                                |  full chunks -> seal thread -> journal
-//!                 +------------- checkpoint thread <--- pages ----+
+//! callers -> log thread (timestamps, one fsync for a batch) -> apply thread (owns the book) -> callers
+//!                 ^ frees segments                               |  full chunks -> seal thread -> journal
+//!                 +------------- checkpoint thread <--- pages ---+
 //! ```
 
 use crate::apply::{Apply, Progress, ReadRequest};

@@ -242,7 +242,7 @@ impl Shard {
         self.book.taken_back().for_each(|payment| referenced.note_taken_back(payment));
         self.book.sales_taken_back(command).iter().for_each(|payment| referenced.note_reversal(payment));
         loop {
-            match self.look_up(&referenced) {
+            match self.prefetch_referenced(&referenced) {
                 Ok(prefetch) => return Ok(prefetch),
                 Err(error) if repairs < REPAIRS_MAX && self.try_repair(&error) => repairs += 1,
                 Err(error) => return Err(LedgerError::Stopped(error_message(&error))),
@@ -256,7 +256,7 @@ impl Shard {
 
     /// During replay the journal is ahead of the book, so records that the book has not applied yet must not
     /// be prefetched.
-    fn look_up(&self, referenced: &Named) -> Result<Prefetch, JournalError> {
+    fn prefetch_referenced(&self, referenced: &Named) -> Result<Prefetch, JournalError> {
         let mut prefetch = Prefetch::nothing();
         let below = self.tail_start();
         let is_resolved = |id: &TransferId| self.book.pendings().get(*id).is_none();

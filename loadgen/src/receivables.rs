@@ -56,7 +56,7 @@ impl Assignments {
         (self.accounts / DEBTOR_ONE_IN).max(1)
     }
 
-    fn suppliers(&self) -> u64 {
+    fn supplier_count(&self) -> u64 {
         self.accounts - self.receivable_count()
     }
 
@@ -70,7 +70,7 @@ impl Assignments {
 
     /// Returns the original supplier of a receivable.
     fn supplier(&self, receivable: u64) -> u64 {
-        self.receivable_count() + receivable % self.suppliers()
+        self.receivable_count() + receivable % self.supplier_count()
     }
 
     fn order(&self, receivable: u64, act: ReceivableAction) -> AgreementOrder {
@@ -108,9 +108,9 @@ impl Assignments {
         let pair = number / 2;
         let receivable = pair % self.receivable_count();
         let mut random = Random::for_batch(self.seed, pair);
-        let other_suppliers = self.suppliers() - 1;
+        let other_suppliers = self.supplier_count() - 1;
         let next = |from: u64, step: u64| {
-            self.receivable_count() + (from - self.receivable_count() + 1 + step) % self.suppliers()
+            self.receivable_count() + (from - self.receivable_count() + 1 + step) % self.supplier_count()
         };
         let first = self.supplier(receivable);
         let second = next(first, random.below(other_suppliers));

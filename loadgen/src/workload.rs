@@ -224,9 +224,8 @@ impl CrossShardMix {
         let is_cross_shard = random.below(100) < u64::from(self.percent);
         let from = self.shard_of(base + debit);
         let mut candidates = (0..accounts).map(|step| (credit + step) % accounts);
-        let is_suitable = |pick_credit_account: &u64| {
-            *pick_credit_account != debit
-                && (self.shard_of(base + *pick_credit_account) != from) == is_cross_shard
+        let is_suitable = |candidate: &u64| {
+            *candidate != debit && (self.shard_of(base + *candidate) != from) == is_cross_shard
         };
         // With few accounts, all of them may be on one shard.
         candidates.find(is_suitable).unwrap_or(credit)

@@ -98,8 +98,8 @@ pub struct Access {
 
 impl From<AccessState> for Access {
     fn from(state: AccessState) -> Self {
-        let principal_by_number = (1..).zip(&state.principals);
-        let mut powers: PermissionTable = principal_by_number
+        let numbered_principals = (1..).zip(&state.principals);
+        let mut powers: PermissionTable = numbered_principals
             .map(|(number, principal)| (principal.clone(), EffectivePermissions::new(number)))
             .collect();
         for grant in state.grants.iter().filter(|grant| grant.revoked_at.is_none()) {

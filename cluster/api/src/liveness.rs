@@ -91,7 +91,7 @@ pub(crate) async fn detect_hang(channel: AuthChannel, other: AuthChannel) {
     }
 }
 
-/// Formats a status with all its causes. See `refusal.rs` for certificate errors.
+/// Formats a status with all its causes. See `tls_diagnosis.rs` for certificate errors.
 pub(crate) fn message(status: &Status) -> String {
     let mut message = status.message().to_owned();
     let mut cause = std::error::Error::source(status);

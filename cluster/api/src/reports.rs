@@ -1,7 +1,7 @@
 //! Wire conversions and client calls for reports: the general ledger, the portfolio and the day-end status.
 //!
 //! **Invariants.** Results from several shards are merged here, by [`include_portfolio`] and
-//! [`include_day_end`]: a product, a month, a day stands once.
+//! [`include_day_end`]: each product, month and day appears once.
 
 use crate::client::{Client, call};
 use crate::error::ClientError;

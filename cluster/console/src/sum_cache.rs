@@ -105,8 +105,8 @@ impl PageSums {
 
     /// Looks up the aggregate for a request made at the given time.
     fn lookup(&self, key: &SumKey, freshness: Freshness, requested_at: Instant) -> Result<SumLookup, Error> {
-        let mut lock = self.lock();
-        let changes = lock.changes(&key.0);
+        let mut cache = self.lock();
+        let changes = cache.changes(&key.0);
         let is_live = |entry: &SumEntry| {
             entry.in_flight.as_ref().is_some_and(is_running)
                 || entry
@@ -114,13 +114,13 @@ impl PageSums {
                     .as_ref()
                     .is_some_and(|calculated| calculated.started_at.elapsed() <= AGE_MAX)
         };
-        if !lock.entries.contains_key(key) && lock.entries.len() >= ENTRIES_MAX {
-            lock.entries.retain(|_, entry| is_live(entry));
-            if lock.entries.len() >= ENTRIES_MAX {
-                lock.entries.clear();
+        if !cache.entries.contains_key(key) && cache.entries.len() >= ENTRIES_MAX {
+            cache.entries.retain(|_, entry| is_live(entry));
+            if cache.entries.len() >= ENTRIES_MAX {
+                cache.entries.clear();
             }
         }
-        let entry = lock.entries.entry(key.clone()).or_default();
+        let entry = cache.entries.entry(key.clone()).or_default();
         if let Some((_, error)) = entry.error.take().filter(|(failed_at, _)| failed_at.elapsed() < ERROR_TTL)
         {
             return Err(error);
@@ -148,14 +148,14 @@ impl PageSums {
 
     /// Returns the previous value, even if it is stale.
     fn stale_value(&self, key: &SumKey) -> Option<(Value, Duration)> {
-        let lock = self.lock();
-        let calculated = lock.entries.get(key)?.calculated.as_ref()?;
+        let cache = self.lock();
+        let calculated = cache.entries.get(key)?.calculated.as_ref()?;
         Some((calculated.value.clone(), calculated.started_at.elapsed())).filter(|(_, age)| *age <= AGE_MAX)
     }
 
     fn store(&self, key: &SumKey, calculated: Result<Calculated, Error>) {
-        let mut lock = self.lock();
-        let entry = lock.entries.entry(key.clone()).or_default();
+        let mut cache = self.lock();
+        let entry = cache.entries.entry(key.clone()).or_default();
         match calculated {
             Ok(calculated) => entry.calculated = Some(calculated),
             Err(error) => entry.error = Some((Instant::now(), error)),

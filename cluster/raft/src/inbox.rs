@@ -2,8 +2,8 @@
 //! snapshot, nor those received earlier.
 //!
 //! ```text
-//! <directory>/<group>-<32 hex>      a part that is whole, and a checksum of it
-//! <directory>/<group>-<32 hex>.<n>  one that is being written
+//! <directory>/<group>-<32 hex>      a complete part and its checksum
+//! <directory>/<group>-<32 hex>.<n>  a part that is being written
 //! ```
 //! Parts are retained until a snapshot of their group takes effect. An interrupted transfer therefore
 //! resumes, even after a restart, and regardless of which leader sends next or whether it sends the same

@@ -36,6 +36,6 @@ pub(crate) enum LogCommand {
     Committed { group: GroupId, at: LogPosition, tail: Arc<Tail> },
     /// Discards the entries from this index on.
     Truncate { group: GroupId, from: u64 },
-    /// Purges entries up to this position; files below `keep_from` are then recycled.
+    /// Purges entries up to this position, then recycles the segments that no group needs any more.
     Purge { group: GroupId, up_to: LogPosition, completion: Completion },
 }

@@ -34,13 +34,13 @@ impl Directory {
         }
         for index in 0..self.shards.len() {
             if self.shards[index].wanted.contains(&node) {
-                let choose_replacement = self.choose_replacement(&self.shards[index], &others);
+                let replacement = self.choose_replacement(&self.shards[index], &others);
                 let shard = &mut self.shards[index];
                 shard.wanted.retain(|replica| *replica != node);
-                if let Some(choose_replacement) = choose_replacement {
-                    shard.wanted.push(choose_replacement);
-                    if !shard.holders.contains(&choose_replacement) {
-                        shard.holders.push(choose_replacement);
+                if let Some(replacement) = replacement {
+                    shard.wanted.push(replacement);
+                    if !shard.holders.contains(&replacement) {
+                        shard.holders.push(replacement);
                     }
                 }
                 if shard.wanted.is_empty() {

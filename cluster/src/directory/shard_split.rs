@@ -1,5 +1,5 @@
 //! Shard splits: which slots the new shard takes over, and when it owns them. Each shard's part in a split is
-//! in `node/reconciler/shard_split.rs` and `shard/books/split_order.rs`.
+//! in `node/reconciler/shard_split.rs` and `shard/books/split_command.rs`.
 
 use super::{Directory, SHARDS_MAX, ShardEntry, ShardSplit, SlotRange, SplitOutcome};
 use fen_book::home::SLOTS;

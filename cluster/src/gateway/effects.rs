@@ -241,13 +241,12 @@ impl VisibleState {
     }
 
     fn limit_effect(&self, change: &LimitChange) -> Option<ProposalEffect> {
-        let (account, limit_effect) = self.accounts.get(&change.account_id.get())?;
-        let format_limit = |limit_effect| {
-            format!("{} {}", unsigned_money(account.ledger, limit_effect), currency(account.ledger))
-        };
+        let (account, limit) = self.accounts.get(&change.account_id.get())?;
+        let format_limit =
+            |limit| format!("{} {}", unsigned_money(account.ledger, limit), currency(account.ledger));
         Some(ProposalEffect {
             what: format!("overdraft of {}", account_label(change.account_id.get())),
-            before: format_limit(*limit_effect),
+            before: format_limit(*limit),
             after: format_limit(change.limit.get()),
         })
     }

@@ -1,17 +1,17 @@
 //! Backs up a running cluster to a directory, and restores a new cluster from a backup.
 //!
 //! ```text
-//! 2026-12-17T14-30-05.250Z-<16 hex>.json   one backup: its cluster, and its contents by hash; the last file written
-//! contents/<hash>                          the directory, and what each shard's snapshot consists of
+//! 2026-12-17T14-30-05.250Z-<16 hex>.json   a backup's manifest: cluster and content hashes; written last
+//! contents/<hash>                          the directory, and the listing of each shard's snapshot
 //! pages/<2 hex>/<hash>                     64 KiB pages of checkpoints
-//! segments/<number>-<hash>.seg             the sealed journals, as they lie with the nodes
-//! DAMAGED                                  files that were found damaged, while there are any: `damage.rs`
+//! segments/<number>-<hash>.seg             sealed journal segments, as stored on the nodes
+//! DAMAGED                                  lists corrupt files, while there are any: `scrub.rs`
 //! ```
 //! **Invariants.** Every file is named by the hash of its contents and is written atomically. A second backup
 //! therefore adds only new data, an interrupted one resumes from the existing files, and a modified file is
 //! detected when it is read. A backup exists once its manifest has been written.
 //!
-//! With the archived logs, a backup can be rolled forward to any later point in time; see `until.rs`.
+//! With the archived logs, a backup can be rolled forward to any later point in time; see `point_in_time.rs`.
 //!
 //! `shard/snapshot.rs` explains why a backup is consistent across all shards. Deliberately not implemented:
 //! pruning old backups (a file that no `.json` references can be deleted) and copying them off site; see

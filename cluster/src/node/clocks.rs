@@ -10,7 +10,7 @@
 //! offset.
 //!
 //! **A jump** of the system clock takes effect only after it has been compared with the peers
-//! (`clock_watch.rs`, every second). Until then, time advances from its previous value. If no peer
+//! (`clock_monitor.rs`, every second). Until then, time advances from its previous value. If no peer
 //! contradicts the jump, it is accepted.
 
 use crate::clock::ProposalClock;

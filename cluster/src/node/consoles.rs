@@ -128,7 +128,7 @@ impl NodeContext {
 
 impl Router {
     /// Serves a request from a peer's console.
-    pub(crate) async fn serve_console(&self, request: &[u8]) -> Result<Bytes, ServeError> {
+    pub(crate) async fn serve_peer_console_request(&self, request: &[u8]) -> Result<Bytes, ServeError> {
         let request: ConsoleRequest =
             serde_json::from_slice(request).map_err(|error| ServeError::Rejected(error.to_string()))?;
         let context = self.recent().context();

@@ -2,20 +2,21 @@
 //!
 //! ```text
 //! <directory>/<cluster, 32 hex digits>/<group>/
-//!     <shelf>/<first>-<last>.log   stretches of the log, see `fen_store::log_archive`
-//!     reached                      how far the log is known
+//!     <shelf>/<first>-<last>.log   log ranges, see `fen_store::log_archive`
+//!     reached                      how far the archive is known to be complete
 //!     diverged                     written when the group's log stops matching the archive, see `continuity.rs`
-//!     interval                     in the directory's folder only: `every_seconds`
-//!     catalogue                    which stretches lie on shelves that are full; made again where it is missing
+//!     interval                     for the directory group only: `every_seconds`
+//!     catalogue                    the ranges in full <shelf> directories; rebuilt if missing
 //! ```
 //! Together with a backup, it allows point-in-time recovery of all shards to any later time
-//! (`backup/until.rs`). A standby cluster at another site can read the same files as they arrive.
+//! (`backup/point_in_time.rs`). A standby cluster at another site can read the same files as they arrive.
 //!
-//! **Invariants.** Only what a majority has is archived. Where a file ends follows from the log alone (`stretches.rs`), and so do its bytes:
-//! so members need not agree on who writes. The leader does; where it does not for a while, the others do (`archiver.rs`). A log is not
-//! cut before it was archived, up to a limit of disk (`[archive] log_mb_max`), and nobody who pays ever waits for any of it. Small files are
-//! merged (`merging.rs`). Files form a hash chain that every reader verifies (`chain.rs`), and a node appends only to an archive that holds
-//! its own history (`continuity.rs`).
+//! **Invariants.** Only committed entries are archived. A file's boundaries and bytes depend only on the log
+//! (`boundaries.rs`), so replicas need not agree on a writer. The leader writes; if it stops for a while, the
+//! followers do (`archiver.rs`). A log is not purged before it is archived, up to a disk space limit
+//! (`[archive] log_mb_max`), and payments never wait for the archive. Small files are merged (`merging.rs`).
+//! Files form a hash chain that every reader verifies (`chain.rs`), and a node appends only to an archive
+//! that holds its own history (`continuity.rs`).
 //!
 //! Deliberately not implemented: encryption and automatic removal of old files. `fen cluster archive` reports
 //! which files are older than every backup.

@@ -84,8 +84,8 @@ impl Round<'_> {
         let learners: Vec<u64> = self.directory.nodes.keys().filter(is_learner).copied().collect();
         self.reconcile_group(GroupId::DIRECTORY, &voters, &learners).await;
         for shard in &self.directory.shards {
-            let reconcile_group = GroupId(shard.group);
-            let is_settled = self.reconcile_group(reconcile_group, &shard.wanted, &[]).await;
+            let group = GroupId(shard.group);
+            let is_settled = self.reconcile_group(group, &shard.wanted, &[]).await;
             if is_settled && sorted(&shard.holders) != sorted(&shard.wanted) {
                 self.change(&DirectoryChange::MembersLeft { group: shard.group }).await;
             }
@@ -133,8 +133,8 @@ impl Round<'_> {
     }
 
     /// Takes one membership step for a group. Returns `true` if none is left.
-    async fn reconcile_group(&mut self, reconcile_group: GroupId, desired: &[u64], learners: &[u64]) -> bool {
-        let status = match self.membership_request(reconcile_group, MembershipRequest::Status).await {
+    async fn reconcile_group(&mut self, group: GroupId, desired: &[u64], learners: &[u64]) -> bool {
+        let status = match self.membership_request(group, MembershipRequest::Status).await {
             Ok(response) => {
                 peer_request::decode_message::<wire::GroupStatus>(response).map_err(ServeError::Unavailable)
             }
@@ -143,12 +143,12 @@ impl Round<'_> {
         let status = match status {
             Ok(status) => status,
             Err(error) => {
-                self.steps.push(format!("{reconcile_group}: {error}"));
+                self.steps.push(format!("{group}: {error}"));
                 return false;
             }
         };
         let step = next_step(&status, desired, learners);
-        let Some(description) = step.describe(reconcile_group) else { return true };
+        let Some(description) = step.describe(group) else { return true };
         if let Some(unresponsive) = self.unresponsive_new_voter(&step, &status).await {
             self.steps.push(format!("{description}: node {unresponsive} does not answer"));
             return false;
@@ -172,7 +172,7 @@ impl Round<'_> {
         let mut description = description;
         if let Some(request) = request {
             // A change in progress rejects the next one, so the next round retries.
-            match self.membership_request(reconcile_group, request).await {
+            match self.membership_request(group, request).await {
                 Ok(_done) => tracing::info!(words = %description, "membership"),
                 Err(error) => description = format!("{description} ({error})"),
             }
@@ -196,63 +196,61 @@ impl Round<'_> {
 
     async fn membership_request(
         &self,
-        reconcile_group: GroupId,
+        group: GroupId,
         request: MembershipRequest,
     ) -> Result<Bytes, ServeError> {
-        if reconcile_group == GroupId::DIRECTORY {
+        if group == GroupId::DIRECTORY {
             let directory = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
             return membership::serve(&directory, request).await;
         }
-        self.call(reconcile_group, &PeerRequest::Membership(request)).await
+        self.call(group, &PeerRequest::Membership(request)).await
     }
 
-    async fn call(&self, reconcile_group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
-        Ok(self.router.request(reconcile_group, request, Instant::now() + STEP_TIMEOUT).await?.bytes)
+    async fn call(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+        Ok(self.router.request(group, request, Instant::now() + STEP_TIMEOUT).await?.bytes)
     }
 
     async fn submit_loan_command(
         &self,
-        reconcile_group: GroupId,
+        group: GroupId,
         command: Vec<u8>,
     ) -> Result<wire::LoanReply, ServeError> {
         let kind = if AgreementCommand::is_one(&command) { kind::AGREEMENTS } else { kind::LOANS };
         let request = PeerRequest::Submit(PackedCommand { kind, body: Bytes::from(command) });
-        peer_request::decode_message(self.call(reconcile_group, &request).await?)
-            .map_err(ServeError::Unavailable)
+        peer_request::decode_message(self.call(group, &request).await?).map_err(ServeError::Unavailable)
     }
 
     /// Activates the cluster's behaviour version on a shard, through an entry in the shard's log.
     async fn activate_behaviour(&mut self, shard: &ShardEntry) {
-        let (reconcile_group, version) = (shard.group, self.directory.behaviour);
+        let (group, version) = (shard.group, self.directory.behaviour);
         if shard.behaviour >= version {
             return;
         }
         let body = Bytes::copy_from_slice(&version.to_le_bytes());
         let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::BEHAVE, body });
-        match self.call(GroupId(reconcile_group), &request).await {
-            Ok(_done) => self.change(&DirectoryChange::Behaves { group: reconcile_group, version }).await,
+        match self.call(GroupId(group), &request).await {
+            Ok(_done) => self.change(&DirectoryChange::Behaves { group, version }).await,
             Err(error) => {
-                self.steps.push(format!("shard {reconcile_group}: activating version {version}: {error}"));
+                self.steps.push(format!("shard {group}: activating version {version}: {error}"));
             }
         }
     }
 
     /// Sends the current grants to a shard, through entries in the shard's log.
     async fn propagate_grants(&mut self, shard: &ShardEntry) {
-        let (reconcile_group, mut since) = (shard.group, shard.grants);
+        let (group, mut since) = (shard.group, shard.grants);
         if shard.behaviour < GRANTS_SINCE {
             return;
         }
         while let Some(update) = self.directory.access.update(since) {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
             let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::GRANTS, body });
-            if let Err(error) = self.call(GroupId(reconcile_group), &request).await {
-                self.steps
-                    .push(format!("shard {reconcile_group}: the latest grants are not applied yet: {error}"));
+            if let Err(error) = self.call(GroupId(group), &request).await {
+                self.steps.push(format!("shard {group}: the latest grants are not applied yet: {error}"));
                 return;
             }
             since = update.version;
-            self.change(&DirectoryChange::Granted { group: reconcile_group, version: since }).await;
+            self.change(&DirectoryChange::Granted { group, version: since }).await;
         }
     }
 
@@ -286,8 +284,8 @@ impl Round<'_> {
     /// Closes days on a shard that lags behind the others because it is new or its day-end was interrupted.
     async fn close_days(&mut self, shard: &ShardEntry) {
         let Some(through) = self.directory.closed_through else { return };
-        let reconcile_group = GroupId(shard.group);
-        let date = match self.call(reconcile_group, &PeerRequest::Read(ShardQuestion::BusinessDate)).await {
+        let group = GroupId(shard.group);
+        let date = match self.call(group, &PeerRequest::Read(ShardQuestion::BusinessDate)).await {
             Ok(response) => <[u8; 4]>::try_from(&response[..]).ok().map(i32::from_le_bytes),
             Err(error) => {
                 self.steps.push(format!("shard {}: {error}", shard.group));
@@ -309,7 +307,7 @@ impl Round<'_> {
         }
         let through = BusinessDate::new(through);
         let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
-        let description = match self.submit_loan_command(reconcile_group, command).await {
+        let description = match self.submit_loan_command(group, command).await {
             Ok(_step) => format!("shard {}: resuming day-end", shard.group),
             Err(error) => format!("shard {}: day-end: {error}", shard.group),
         };

@@ -275,7 +275,7 @@ impl ShardLedger {
             self.apply_caller(body)?;
             return Ok(Bytes::new());
         }
-        if !self.admits(number, body)? {
+        if !self.serves_all_customers(number, body)? {
             return Ok(Bytes::from_static(WRONG_SHARD));
         }
         self.proposed_time = proposed_time_ns;

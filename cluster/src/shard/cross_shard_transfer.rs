@@ -1,9 +1,9 @@
 //! Cross-shard transfers, from a customer on one shard to a customer on another.
 //!
 //! ```text
-//! source shard   out      reserve: payer -> clearing. It is *out* from here on, as state of the shard: nothing is in its history
-//! target shard   in       clearing -> payee; done, or refused for good. This is the decision
-//! source shard   decide   post it: payer -> clearing; or let go of it, and keep the target's reason
+//! source shard   out      reserve: payer -> clearing. Now *out*: shard state only, no journal record yet
+//! target shard   in       clearing -> payee; posted or permanently rejected. This is the decision
+//! source shard   decide   post payer -> clearing, or release the reservation and store the target's reason
 //! ```
 //! A payment therefore has one record on each shard, under its own id, and both records show the payer and
 //! the payee ([`fen_book::clearing`]). The requester is stored until the record exists ([`requesters`]).
@@ -13,14 +13,14 @@
 //! timeout. Two more steps follow:
 //! ```text
 //! target shard   end      post or void the leg
-//! source shard   ended    forget it
+//! source shard   ended    remove it from the table
 //! ```
 //! Before behaviour version 5, every transfer worked this way: a reservation under its own id, a leg under a
 //! derived id, and the post of the reservation. Transfers that were in flight at the upgrade finish that way.
 //!
 //! **Invariants.** Every step is a command in its shard's log, keyed by the transfer's id or one derived from
 //! it, so steps are idempotent. Open transfers are state of the source shard ([`table`]) and are in its log,
-//! checkpoint and snapshot. The leader drives the next step from that state (`node/crossing_driver.rs`); no
+//! checkpoint and snapshot. The leader drives the next step from that state (`node/cross_shard_driver.rs`); no
 //! other component stores anything. The target's decision is final. A rejected payment's id is burned on the
 //! target, so a late duplicate gets the same result, and then on the source, so that the id cannot be reused.
 //! Money is always in exactly one place: a clearing account or a customer's account.
@@ -41,7 +41,7 @@
 //! Deliberately not implemented: chains that span shards, and ending a cross-shard reservation with
 //! `end_chains` or with receipts.
 //!
-//! Tested by `crossing/tests.rs` (two books with repeated, lost and reordered steps) and `tests/crossing.rs`
+//! Tested by `cross_shard_transfer/tests.rs` (two books with repeated, lost and reordered steps) and `tests/cross_shard.rs`
 //! (three nodes whose leaders are killed).
 
 pub mod outcome_board;

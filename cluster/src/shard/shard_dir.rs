@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! shards/<group>/journal
-//! shards/<group>/CURRENT            the number of the checkpoint's folder
+//! shards/<group>/CURRENT            the number of the checkpoint's directory
 //! shards/<group>/<number>/checkpoint
 //! ```
 //! All replicas have the same journal, so installing a snapshot only adds the missing segments. It is

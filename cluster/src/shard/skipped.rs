@@ -5,7 +5,7 @@
 //! command (`directory/passed_over.rs`); the replicas then reopen from their checkpoints and skip it, as does
 //! every later reader of that log. For an end-of-day command, only the failing loan or deposit is
 //! quarantined. A failing cross-shard step is not applied, so its payment stays open until the payer's shard
-//! aborts it (`node/crossing_driver.rs`). A replica that fails alone stays stopped, because its memory or
+//! aborts it (`node/cross_shard_driver.rs`). A replica that fails alone stays stopped, because its memory or
 //! disk is faulty.
 //!
 //! **Invariants.** A command is skipped by every replica or by none: a replica that does not have the list

@@ -5,13 +5,13 @@
 //! the leader takes the next step from the ledger's state. A snapshot must therefore contain, with each step,
 //! all the steps before it:
 //! ```text
-//! prepare       each shard makes a checkpoint, so that the next one begins at once and is small
-//! stand still   each takes no step that another shard asks for; those under way are finished first
-//!               the directory is read
-//! take          each begins the checkpoint that becomes its snapshot, with all that it has applied by then
-//!               the directory is read again: it must be the same
-//! go on         each says whether it has led and stood still until now; if one has not, all of it is done again
-//! finish        each says what its snapshot has of money between shards, and the gateway holds that against the others'
+//! prepare   each shard writes a checkpoint, so that the next one starts immediately and is small
+//! pause     each stops accepting steps from other shards; steps in flight finish first
+//!           the directory is read
+//! take      each starts the checkpoint that becomes its snapshot, with everything applied so far
+//!           the directory is read again and must be unchanged
+//! resume    each confirms that it stayed leader and paused; otherwise the whole procedure is retried
+//! finish    each reports its snapshot's cross-shard balances, which the gateway reconciles
 //! ```
 //! A shard's snapshot must contain what it had applied when *all* shards were paused, not when it paused
 //! itself: until the last shard pauses, it may still serve requests that the first one has sent in the

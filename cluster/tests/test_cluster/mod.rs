@@ -239,11 +239,11 @@ impl TestCluster {
         }
         for chunk in acknowledged.chunks(500) {
             let ids: Vec<TransferId> = chunk.iter().map(|(transfer, _)| transfer.id).collect();
-            for (bootstrap, (request, status)) in
+            for (stored, (request, status)) in
                 self.client.lookup_transfers(&ids).await.unwrap().into_iter().zip(chunk)
             {
                 assert_eq!(
-                    bootstrap.is_some(),
+                    stored.is_some(),
                     matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists),
                     "{request:?}"
                 );

@@ -116,7 +116,7 @@ impl Selection {
     /// # Errors
     /// Returns any [`ExportError`].
     pub fn for_each_deposit(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
-        let (connection, connect_with_date) = self.connect_with_date()?;
+        let (connection, business_date) = self.connect_with_date()?;
         self.for_each_page(connection.as_ref(), &mut |accounts| {
             let mut count = 0;
             let deposits = connection
@@ -124,7 +124,7 @@ impl Selection {
             for (account, deposit) in accounts.iter().zip(deposits) {
                 let Some(deposit) = deposit else { continue };
                 if deposit.closed_on.is_none() {
-                    visit(deposit_row(&deposit, account, connect_with_date)?)?;
+                    visit(deposit_row(&deposit, account, business_date)?)?;
                     count += 1;
                 }
             }
@@ -137,7 +137,7 @@ impl Selection {
     /// # Errors
     /// Returns any [`ExportError`].
     pub fn for_each_customer(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
-        let (connection, connect_with_date) = self.connect_with_date()?;
+        let (connection, business_date) = self.connect_with_date()?;
         let mut sums: BTreeMap<(u128, u32, u16), CustomerTotals> = BTreeMap::new();
         let mut records: BTreeMap<u128, CustomerResponse> = BTreeMap::new();
         let mut written = self.for_each_page(connection.as_ref(), &mut |accounts| {
@@ -168,7 +168,7 @@ impl Selection {
                 Cell::Text(customer.to_string()),
                 Cell::Integer(*ledger),
                 Cell::Integer(u32::from(*code)),
-                Cell::Day(connect_with_date),
+                Cell::Day(business_date),
                 Cell::Integer(sum.accounts),
                 credit_balance,
                 overdrawn,

@@ -192,11 +192,11 @@ impl<'b> LineDecider<'b> {
             }
             Err(error) => return Err(error.into()),
         };
-        let decide_case = if self.json {
+        let output_text = if self.json {
             to_line(&DecisionJson::new(&decision, case, &recorded))?
         } else {
             output::format_decision(&decision, case, number, self.credit.decider(), &recorded)
         };
-        Ok(Ok((decide_case, recorded.is_complete())))
+        Ok(Ok((output_text, recorded.is_complete())))
     }
 }

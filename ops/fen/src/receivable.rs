@@ -35,7 +35,7 @@ pub(crate) struct Arguments {
 enum Action {
     Confirm(Confirm),
     Pass(Pass),
-    Sell(Sell),
+    Sell(SellReceivableArgs),
     /// Show who holds a receivable, and how it changed hands.
     Show {
         /// The receivable's id.
@@ -92,7 +92,7 @@ struct Pass {
 /// Sell part of a receivable, such as to the bank: payment and transfer are one step.
 #[derive(Args, Debug)]
 #[command(group = clap::ArgGroup::new("discount").required(true).args(["price", "rate"]))]
-struct Sell {
+struct SellReceivableArgs {
     #[command(flatten)]
     part: ReceivablePart,
     /// The price.
@@ -211,7 +211,7 @@ fn pass(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
-fn sell(options: &Sell, json: bool) -> Result<Exit, Failure> {
+fn sell(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
     let part = &options.part;
     let connection = part.books.open()?;
     let document = require_receivable(connection.as_ref(), part.receivable)?;

@@ -150,7 +150,7 @@ struct AccountsSearch {
     credits_posted: Option<Bounds<u128>>,
 }
 
-fn flags<T: Copy>(
+fn parse_flags<T: Copy>(
     names: &[String],
     known: &[(&'static str, T)],
     none: T,
@@ -193,8 +193,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn transfers(request: &Transfers, json: bool) -> Result<Exit, Failure> {
     let Transfers { page, shared, .. } = request;
-    let flags =
-        |names: &[String]| flags(names, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with);
+    let flags = |names: &[String]| {
+        parse_flags(names, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with)
+    };
     let (with, without) = (flags(&shared.flag)?, flags(&shared.without)?);
     let search = TransferSearch {
         id: bounds(shared.id.as_ref(), TransferId::new),
@@ -253,7 +254,8 @@ fn transfers(request: &Transfers, json: bool) -> Result<Exit, Failure> {
 
 fn accounts(request: &AccountsSearch, json: bool) -> Result<Exit, Failure> {
     let AccountsSearch { page, shared, .. } = request;
-    let flags = |names: &[String]| flags(names, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
+    let flags =
+        |names: &[String]| parse_flags(names, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
     let (with, without) = (flags(&shared.flag)?, flags(&shared.without)?);
     let search = AccountSearch {
         id: bounds(shared.id.as_ref(), AccountId::new),

@@ -3,11 +3,11 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`config`], [`arguments`] | configuration and command line |
-//! | [`feed`] | reads the feed for a target; [`event`] builds its events, [`marks`] checks balance thresholds |
+//! | [`feed`] | reads the feed for a target; [`event`] builds its events, [`thresholds`] checks balance thresholds |
 //! | [`webhook`] | signs, sends, retries and dead-letters |
 //! | `kafka` | writes events and the position after them in one transaction |
 //! | [`state`] | the lock that selects the active process; each webhook's position |
-//! | [`status`], [`watch`] | lag and errors |
+//! | [`status`], [`metrics_endpoint`] | lag and errors |
 //!
 //! **Invariant.** A target persists only its feed position, and does so after the preceding events were
 //! delivered or in the same transaction, so no event is lost. A redelivered event has the same id.

@@ -2,9 +2,9 @@
 //! customer over a year then costs reads proportional to the number of files, not lines.
 //!
 //! ```text
-//! FENAUDX1   how many entries, as u64
+//! FENAUDX1   the entry count, as u64
 //! fences     the key of every 1,024th entry, as u32
-//! entries    key and offset of a line, both u32, rising
+//! entries    key and offset of a line, both u32, ascending
 //! ```
 //! A key is a hash, so every line found through it is still checked against the query. The index can be
 //! rebuilt at any time.

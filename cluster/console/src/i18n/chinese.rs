@@ -523,7 +523,7 @@ const STAFF: Staff = Staff {
     invalid_currency: "未知币种：请输入代码，如 CNY。",
 };
 
-/// By the status; which field each is about stands beside the English ones.
+/// Rejection messages by status. The English table names the field that each one refers to.
 const REJECTIONS: &[(&str, &str)] = &[
     ("exceeds_credits", "付款账户余额不足。"),
     ("exceeds_debits", "收款账户超出允许范围。"),

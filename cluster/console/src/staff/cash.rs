@@ -59,7 +59,7 @@ pub(super) fn party(session: &Session, party: AccountId, choices: &[(String, Str
     }
 }
 
-/// Renders the form for a cash deposit or withdrawal. `way` is `in` or `out`.
+/// Renders the form for a cash deposit or withdrawal. `direction` is `in` or `out`.
 pub(super) fn form(
     session: &Session,
     (account, ledger, direction): (&str, u32, &str),

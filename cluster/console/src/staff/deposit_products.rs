@@ -11,7 +11,9 @@ use serde_json::Value;
 /// The maximum number of products in a selection list. With more, the user enters the id.
 const CHOICES_MAX: usize = 50;
 
-fn all(connection: &dyn Connection) -> Result<Vec<DepositProductResponse>, ConnectionError> {
+fn load_deposit_products(
+    connection: &dyn Connection,
+) -> Result<Vec<DepositProductResponse>, ConnectionError> {
     match connection.run_report(question::DepositProducts(())) {
         // Nodes of earlier releases do not support this query.
         Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
@@ -21,13 +23,13 @@ fn all(connection: &dyn Connection) -> Result<Vec<DepositProductResponse>, Conne
 
 /// Returns all deposit products. Empty while the lookup is still running.
 pub(super) async fn cached(session: &Session) -> Vec<DepositProductResponse> {
-    let found = session.sum("deposit products", Freshness::UntilChanged, all).await;
+    let found = session.sum("deposit products", Freshness::UntilChanged, load_deposit_products).await;
     let found = found.ok().and_then(|found| found.value_with_age);
     found.map(|(found, _)| found.to_vec()).unwrap_or_default()
 }
 
 /// Formats the rate, such as `0.35 %`, or the lowest and highest of several rates.
-fn rates(terms: &Value) -> String {
+fn format_rate_range(terms: &Value) -> String {
     let single_rate = terms["annual_rate"].as_str().map(str::to_owned);
     let tiers = terms["tiers"].as_array().into_iter().flatten();
     let tiers: Vec<&str> = tiers.filter_map(|tier| tier["annual_rate"].as_str()).collect();
@@ -61,7 +63,7 @@ pub(super) fn choices(
     }
     let line = |product: &&DepositProductResponse| {
         let term = term(product).unwrap_or_else(|| MessageCatalog::current().people.any_time.to_owned());
-        let parts = [currency(product.ledger), rates(&product.terms), term];
+        let parts = [currency(product.ledger), format_rate_range(&product.terms), term];
         (product.product_id.clone(), format!("{}: {}", product.product_id, parts.join(", ")))
     };
     std::iter::once((String::new(), empty_label.to_owned())).chain(offered.iter().map(line)).collect()

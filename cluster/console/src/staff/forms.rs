@@ -149,8 +149,8 @@ pub(super) struct FormInput<'a> {
 }
 
 impl<'a> FormInput<'a> {
-    pub(super) fn resubmitted(posted: &'a PostedForm, error_for: &'a FormError) -> Self {
-        Self { rejected: Some((posted, error_for)) }
+    pub(super) fn resubmitted(posted: &'a PostedForm, error: &'a FormError) -> Self {
+        Self { rejected: Some((posted, error)) }
     }
 
     /// Returns the submitted value of a field, or its initial value.
@@ -159,9 +159,7 @@ impl<'a> FormInput<'a> {
     }
 
     fn error_for(&self, name: &str) -> Option<&'a str> {
-        self.rejected
-            .filter(|(_, error_for)| error_for.field == name)
-            .map(|(_, error_for)| error_for.message.as_str())
+        self.rejected.filter(|(_, error)| error.field == name).map(|(_, error)| error.message.as_str())
     }
 
     /// Renders a required field.
@@ -200,12 +198,12 @@ impl<'a> FormInput<'a> {
             | FieldKind::Count
             | FieldKind::Date => label.to_owned(),
         };
-        let error_for = self.error_for(name);
+        let error = self.error_for(name);
         html! {
             label { span { (label) }
                 input type="text" name=(name) value=(value) inputmode=[mode] placeholder=[example] autocomplete="off"
-                    required[is_required] aria-invalid=[error_for.map(|_| "true")];
-                @if let Some(error_for) = error_for { small.bad-word { (error_for) } }
+                    required[is_required] aria-invalid=[error.map(|_| "true")];
+                @if let Some(error) = error { small.bad-word { (error) } }
             }
         }
     }
@@ -221,7 +219,7 @@ impl<'a> FormInput<'a> {
         let chosen = self.rejected.map_or(initial, |(posted, _)| posted.text(name));
         html! {
             (layout::choice(label, name, choices, chosen))
-            @if let Some(error_for) = self.error_for(name) { small.bad-word { (error_for) } }
+            @if let Some(error) = self.error_for(name) { small.bad-word { (error) } }
         }
     }
 }

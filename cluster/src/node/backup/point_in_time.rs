@@ -5,9 +5,9 @@
 //! directory as they were then, and every step of a transfer together with the steps before it. Transfers
 //! that were in flight resume when the nodes start.
 //!
-//! **Invariants.** Before anything is written it is known that no log has a gap up to the moment, and that the backup and all files are
-//! of one history. Where a backup or a log is of a release
-//! that did not know log times, or a shard was added behind the backup, that is refused with what helps.
+//! **Invariants.** Before writing anything, recovery checks that no log has a gap up to the target time, and
+//! that the backup and all files belong to one history. It is rejected, with a remedy, if a backup or log
+//! comes from a release without log times, or if a shard was added after the backup.
 
 use super::{BackupDirectory, BackupError, Manifest, file_error};
 use crate::directory::DirectoryBackup;

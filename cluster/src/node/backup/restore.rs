@@ -239,12 +239,11 @@ impl RestoreJob<'_> {
         }
         for (group, contents) in shards {
             let shard_entry = directory.directory().shard(GroupId(*group));
-            let Some(restore_shard) =
-                shard_entry.filter(|restore_shard| restore_shard.holders.contains(&config.node))
+            let Some(held_shard) = shard_entry.filter(|held_shard| held_shard.holders.contains(&config.node))
             else {
                 continue;
             };
-            let members = self.members(&restore_shard.holders);
+            let members = self.members(&held_shard.holders);
             let base = shard_dir(*group);
             self.restore_shard(&disk, (*group, base.as_path()), contents, &members).map_err(|error| {
                 match error {

@@ -1,11 +1,12 @@
-//! Splits a shard by running the steps of `shard/books/split_order.rs` in order, each once the previous one
+//! Splits a shard by running the steps of `shard/books/split_command.rs` in order, each once the previous one
 //! is durable.
 //!
 //! ```text
-//! every member gets a copy of the parent's books (`node.rs`) ->
-//! the parent lets its customers go -> the directory notes from where on -> the first founder makes the copy that counts ->
-//! the others get what is new in it and vote -> the child takes over -> the parent closes -> the directory moves the slots ->
-//! the parent goes on
+//! 1. every replica receives a copy of the parent's ledger (`node.rs`)
+//! 2. the parent releases the moving customers, and the directory records the position
+//! 3. the first founder makes the authoritative copy; the others receive the changes and become voters
+//! 4. the child takes over, and the parent closes
+//! 5. the directory moves the slots, and the parent resumes
 //! ```
 //! Customers who move are blocked from the second line on, for as long as it takes to copy the changes since
 //! the first. If the child's first replica is lost before others have the copy, the parent resumes with its

@@ -157,7 +157,9 @@ impl ForwardHandler for Router {
                     Err(ServeError::Busy)
                 }
                 Ok(PeerRequest::Texts(peer_request)) => router.serve_texts(peer_request).await,
-                Ok(PeerRequest::Console(peer_request)) => Box::pin(router.serve_console(&peer_request)).await,
+                Ok(PeerRequest::Console(peer_request)) => {
+                    Box::pin(router.serve_peer_console_request(&peer_request)).await
+                }
                 Ok(PeerRequest::Customers(peer_request)) => {
                     Box::pin(router.serve_customers(peer_request)).await
                 }

@@ -2,9 +2,9 @@
 //! request the same id concurrently.
 //!
 //! ```text
-//! announce   the shard's leader notes the new ids
-//! ask        every other shard's leader says whether it has announced one of them, and then whether its books have one
-//! submit     where none has, the command goes into the log; the ids stay announced until it is applied
+//! announce   the shard's leader records the new ids
+//! query      every other shard's leader checks its announced ids, then its ledger, for any of them
+//! submit     if none has one, the command is logged; the ids stay announced until it is applied
 //! ```
 //! If two leaders do this concurrently, at least one sees the other's announcement. The shard with the lower
 //! number waits, and the other returns `Busy`. So does a shard that finds an id taken: on the retry, the

@@ -25,18 +25,18 @@ struct SlotGuard<'a> {
 
 impl ShardLedger {
     /// Returns whether this shard serves every customer that a command concerns.
-    pub(super) fn admits(&self, number: u16, body: &[u8]) -> io::Result<bool> {
+    pub(super) fn serves_all_customers(&self, number: u16, body: &[u8]) -> io::Result<bool> {
         let Some(slot_ownership) = &self.slot_ownership else { return Ok(true) };
         if slot_ownership.shard != self.number {
             return Ok(false);
         }
         let guard = SlotGuard { ledger: self, slot_ownership };
-        guard.admits(number, body).map_err(invalid_entry)
+        guard.serves_all_customers(number, body).map_err(invalid_entry)
     }
 }
 
 impl SlotGuard<'_> {
-    fn admits(&self, number: u16, body: &[u8]) -> Result<bool, String> {
+    fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, String> {
         Ok(match number {
             book::CREATE_ACCOUNTS => {
                 steps::read::<Account>(body)?.iter().all(|account| self.admits_opening(account.id))

@@ -183,7 +183,7 @@ impl ShardLedger {
 
     /// Authorises a command. Returns `None` for the cluster's internal commands.
     fn authorize(&self, number: u16, body: &[u8]) -> io::Result<Option<Result<(), Rejection>>> {
-        let records = |authorize: CommandAuthoriser<'_>| authorize.check_records(number, body);
+        let records = |authoriser: CommandAuthoriser<'_>| authoriser.check_records(number, body);
         if number == kind::OUT {
             let events: &[Transfer] = steps::read(body).map_err(invalid_entry)?;
             // Payments ordered by a book are made by the cluster itself.
@@ -196,12 +196,12 @@ impl ShardLedger {
         if number == book::LOANS {
             return Ok(match LoanCommand::decode(body) {
                 Ok(LoanCommand::Orders(orders)) => {
-                    Some(self.admit(|authorize| authorize.check_loan_events(&orders)))
+                    Some(self.admit(|authoriser| authoriser.check_loan_events(&orders)))
                 }
                 // The cluster also closes days on its own, once an operator has requested it.
                 Ok(LoanCommand::DayEnd { .. }) if !self.caller.name.is_empty() => {
-                    Some(self.admit(|authorize| {
-                        authorize.holders.check_role(authorize.principal, Operation::CloseDay).map(|_| ())
+                    Some(self.admit(|authoriser| {
+                        authoriser.holders.check_role(authoriser.principal, Operation::CloseDay).map(|_| ())
                     }))
                 }
                 // Products come from the cluster directory. An undecodable command has no effect.
@@ -219,13 +219,13 @@ impl ShardLedger {
                 // Gateways never accept a settlement from a client.
                 Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_settlement) => None,
                 Ok(AgreementCommand::Orders(orders)) => {
-                    Some(self.admit(|authorize| authorize.check_agreements(&orders)))
+                    Some(self.admit(|authoriser| authoriser.check_agreements(&orders)))
                 }
-                Ok(AgreementCommand::Lend(loans)) => Some(self.admit(|authorize| {
+                Ok(AgreementCommand::Lend(loans)) => Some(self.admit(|authoriser| {
                     let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
-                    authorize.check_agreements(&decisions)?;
+                    authoriser.check_agreements(&decisions)?;
                     let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
-                    authorize.check_loan_events(&orders)
+                    authoriser.check_loan_events(&orders)
                 })),
                 // Products come from the cluster directory.
                 Ok(AgreementCommand::PutProduct(_)) | Err(_) => None,

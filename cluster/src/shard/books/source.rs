@@ -1,5 +1,5 @@
 //! The source shard's steps of a cross-shard transfer: it reserves the amount, then posts or voids it
-//! according to the target shard's decision. See `crossing.rs`.
+//! according to the target shard's decision. See `cross_shard_transfer.rs`.
 
 use super::{ClearingAccounts, RESOLVES_PENDING, ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::outcome_board::Milestone;
@@ -302,9 +302,9 @@ impl ShardLedger {
             .ok_or_else(|| invalid_entry("a cross-shard payment must have a target"))?;
         if outcome.status == Status::Created {
             let balancing = TransferFlags::BALANCING_DEBIT;
-            let on_reserved = Some(requested.id).filter(|_| requested.flags.contains(balancing));
-            let on_reserved = on_reserved.and_then(|id| self.shard.book().pendings().get(id));
-            let amount = on_reserved.map_or(requested.amount, |pending| pending.transfer.amount);
+            let reservation = Some(requested.id).filter(|_| requested.flags.contains(balancing));
+            let reservation = reservation.and_then(|id| self.shard.book().pendings().get(id));
+            let amount = reservation.map_or(requested.amount, |pending| pending.transfer.amount);
             let requested = Transfer { amount, timestamp: outcome.timestamp, ..requested };
             self.cross_shard_transfers.insert(CrossShardTransfer::single_record(requested, target, caller));
             return Ok((outcome, Disposition::InFlight));

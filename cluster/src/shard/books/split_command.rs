@@ -1,13 +1,13 @@
 //! The commands, in the logs of both shards, that move some of a shard's customers to a new shard.
 //!
 //! ```text
-//! parent   let go      its customers who move can change nothing from here on; what they and others have reserved for each
-//!                      other is carried over into reservations as between two shards
-//! (a copy of the parent's books is made, and the child's members have it)
-//! child    take over   it serves those who move; what is the parent's stands still in its books
-//! parent   close       the same the other way round
-//! parent   go on       accounts of the bank's own, products and day-ends are taken again; and its customers too, if the
-//!                      child was given up before it took over
+//! parent   release     freezes the moving customers; reservations between them and other customers become
+//!                      cross-shard reservations
+//! (the parent's ledger is copied to the child's replicas)
+//! child    take over   serves the moving customers; the parent's data is frozen in its ledger
+//! parent   close       the same in the other direction
+//! parent   resume      accepts internal accounts, products and day-ends again; also the moving customers, if
+//!                      the child was abandoned before it took over
 //! ```
 //! Each command is idempotent.
 

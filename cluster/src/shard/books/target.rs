@@ -1,5 +1,5 @@
 //! The target shard's steps of a cross-shard transfer: it credits the money or rejects it permanently. See
-//! `crossing.rs`.
+//! `cross_shard_transfer.rs`.
 
 use super::{ClearingAccounts, ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd};

@@ -1,18 +1,18 @@
 //! The commands and responses of the cross-shard steps, as encoded in the two shards' logs.
 //!
 //! ```text
-//! out      records of 128 bytes, as the client sent them; one that crosses bears the flag [`ACROSS`] and, in the place
-//!          of its stamp, the number of its target shard and, where the payer's rule asks for it, the code of the payee's
-//!          account; one that books have ordered bears [`ORDERED`] on all its way
-//!          answer: for each, its result of 16 bytes with a [`Word`] in byte 10
-//! in       16 bytes: source and target shard u32, zeros; then the transfers as the source reserved them, marked with
-//!          [`TransferFlags::TO_ELSEWHERE`] where they have one record on each side. The pair names
-//!          the clearing account, and may be others than those who ask and answer: see `books/split_order.rs`
-//!          answer: a [`Verdict`] for each
-//! decide   a [`Verdict`] for each; answer: a result for each
-//! end      16 bytes as before; then a [`LegEnd`] for each; answer: a result for each
-//! ended    ids of 16 bytes; no answer
-//! give up  as `in`; what did not come in then never will. Answer: a [`Verdict`] for each
+//! out      128-byte records as the client sent them. A cross-shard one has the flag [`CROSS_SHARD`], and its
+//!          timestamp field holds the target shard's number and, if the payer's rule requires it, the code of
+//!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED`] in every step
+//!          response: a 16-byte result for each, with a [`Disposition`] in byte 10
+//! in       16 bytes: source and target shard u32, zeros; then the transfers as the source reserved them,
+//!          marked [`TransferFlags::TO_ELSEWHERE`] if they have one record on each side. The pair identifies
+//!          the clearing account and may differ from the sender and receiver: see `books/split_command.rs`
+//!          response: a [`LegDecision`] for each
+//! decide   a [`LegDecision`] for each; response: a result for each
+//! end      16 bytes as for `in`; then a [`LegEnd`] for each; response: a result for each
+//! ended    16-byte ids; no response
+//! abandon  as `in`; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
 //! ```
 
 use bytes::{BufMut, Bytes, BytesMut};

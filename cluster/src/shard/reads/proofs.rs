@@ -13,8 +13,8 @@ fn hashes(path: &[TreeHash]) -> Vec<Vec<u8>> {
     path.iter().map(|hash| hash.bytes().to_vec()).collect()
 }
 
-fn hash_bytes(hash_bytes: Option<TreeHash>) -> Vec<u8> {
-    hash_bytes.map(|hash_bytes| hash_bytes.bytes().to_vec()).unwrap_or_default()
+fn hash_bytes(hash: Option<TreeHash>) -> Vec<u8> {
+    hash.map(|hash| hash.bytes().to_vec()).unwrap_or_default()
 }
 
 fn excerpt_message(excerpt: &Excerpt) -> wire::Excerpt {

@@ -84,9 +84,9 @@ impl SnapshotLeader {
     /// Returns the progress of the snapshot with this number.
     fn stage_of(&self, snapshot: u64) -> Option<watch::Receiver<Stage>> {
         let mut state = self.state();
-        let stage_of = state.retained.as_mut().filter(|stage_of| stage_of.snapshot == snapshot)?;
-        stage_of.accessed_at = Instant::now();
-        Some(stage_of.stage.clone())
+        let retained = state.retained.as_mut().filter(|retained| retained.snapshot == snapshot)?;
+        retained.accessed_at = Instant::now();
+        Some(retained.stage.clone())
     }
 
     /// Executes one phase on the shard's leader.

@@ -18,7 +18,7 @@ struct FuzzOptions {
     /// For each of them
     #[arg(long, default_value_t = 10)]
     seconds: u64,
-    /// The same seed tries the same inputs; drawn anew where none is given
+    /// The same seed tries the same inputs; random by default
     #[arg(long)]
     seed: Option<u64>,
     /// Where inputs that bring a decoder down are kept

@@ -214,9 +214,9 @@ impl SimClient {
         // reserved.
         let payee = if self.rng.chance(30_000) { AccountId::new(payee.get() + 1) } else { payee };
         let amount = self.rng.between(1, 500);
-        let next_id = self.next_id();
+        let id = self.next_id();
         let base = Transfer {
-            id: next_id,
+            id,
             ledger: CNY,
             code: Code::new(1),
             amount: Amount::new(u128::from(amount)),
@@ -470,16 +470,11 @@ impl SimClient {
     /// Creates all accounts before the other clients start.
     pub async fn open_accounts(&mut self) {
         let customers = self.context.accounts_by_shard.iter().flatten().copied().collect::<Vec<_>>();
-        let flags = |next_id: AccountId| {
-            if next_id == BANK { AccountFlags::NONE } else { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS }
+        let flags = |id: AccountId| {
+            if id == BANK { AccountFlags::NONE } else { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS }
         };
-        let account = |next_id| Account {
-            id: next_id,
-            ledger: CNY,
-            code: Code::new(1),
-            flags: flags(next_id),
-            ..Account::default()
-        };
+        let account =
+            |id| Account { id, ledger: CNY, code: Code::new(1), flags: flags(id), ..Account::default() };
         let accounts: Vec<Account> = std::iter::once(BANK).chain(customers).map(account).collect();
         self.open(&accounts).await;
     }

@@ -1,12 +1,12 @@
 //! The simulator's command-line entry point.
 //!
 //! ```text
-//! fen-sim 7                    one seed, with its story
-//! fen-sim --seeds 500          so many, each in a process of its own, and a summary
-//! fen-sim --minutes 60         as many as that time allows
-//! fen-sim --old-disks --seeds 5    those in which a node comes back on an older image of its disk
-//! fen-sim --sites 7            a standby site takes over from one that is lost; also with --seeds and --minutes
-//! fen-sim --failures           a command that fails on every member of its shard
+//! fen-sim 7                    one seed, with its trace
+//! fen-sim --seeds 500          500 seeds, each in its own process, and a summary
+//! fen-sim --minutes 60         as many seeds as fit in 60 minutes
+//! fen-sim --old-disks --seeds 5    only seeds in which a node restarts from an older disk image
+//! fen-sim --sites 7            a standby site takes over from a lost one; also with --seeds and --minutes
+//! fen-sim --failures           a command that fails on every replica of its shard
 //! fen-sim --scripts            the golden scripts on three nodes whose leaders are killed
 //! ```
 
@@ -24,40 +24,40 @@ use std::time::Duration;
 )]
 #[allow(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
 struct SimOptions {
-    /// One seed, told as it happens.
+    /// Runs one seed and prints its trace.
     seed: Option<u64>,
-    /// So many seeds, and a summary.
+    /// Runs this many seeds and prints a summary.
     #[arg(long, conflicts_with = "seed")]
     seeds: Option<u64>,
-    /// Seeds for so long, and a summary.
+    /// Runs seeds for this long and prints a summary.
     #[arg(long, conflicts_with_all = ["seed", "seeds"])]
     minutes: Option<u64>,
-    /// The first of them; drawn from the time of day where none is given.
+    /// The first seed. Derived from the current time by default.
     #[arg(long)]
     from: Option<u64>,
-    /// The golden scripts, on three nodes whose leaders are killed between lines as the seed says, or 0.
+    /// The golden scripts, on three nodes whose leaders are killed between lines as determined by the seed (default 0).
     #[arg(long, conflicts_with = "seeds")]
     scripts: bool,
-    /// A command fails an assertion on every member of its shard, as the seed says, or 0.
+    /// A command fails an assertion on every replica of its shard, as determined by the seed (default 0).
     #[arg(long, conflicts_with_all = ["seeds", "scripts"])]
     failures: bool,
     /// Two sites, of which the first one is lost.
     #[arg(long, conflicts_with_all = ["scripts", "failures"])]
     sites: bool,
-    /// Of many seeds those in which a node comes back on an older image of its disk.
+    /// Runs only seeds in which a node restarts from an older disk image.
     #[arg(long, conflicts_with_all = ["seed", "sites", "scripts", "failures"])]
     old_disks: bool,
-    /// Processes at once.
+    /// The number of parallel processes.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// One seed, answered with one line of JSON.
+    /// Runs one seed and prints one line of JSON.
     #[arg(long, hide = true)]
     quiet: bool,
-    /// Plants each known bug in turn and says after how many seeds it was found.
+    /// Enables each mutation in turn and reports how many seeds it took to detect.
     #[cfg(feature = "planted")]
     #[arg(long, conflicts_with_all = ["seed", "seeds", "minutes"])]
     planted: bool,
-    /// The bug in this process, by its number.
+    /// The number of the mutation to enable in this process.
     #[cfg(feature = "planted")]
     #[arg(long, hide = true)]
     bug: Option<usize>,

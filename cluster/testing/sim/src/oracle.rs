@@ -65,14 +65,14 @@ impl Digests {
             let Some((node, incarnation)) = &host.running else { continue };
             for shard in 1..=sim_cluster.shards {
                 let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
-                let inspect = proposer.group().read_local(|machine| ReplicaView {
+                let view = proposer.group().read_local(|machine| ReplicaView {
                     applied: machine.shard().applied().get(),
                     digest: machine.shard().digest(),
                     clock: machine.shard().book().clock().get(),
                 });
-                let Ok(Ok(inspect)) = tokio::time::timeout(INSPECT_TIMEOUT, inspect).await else { continue };
+                let Ok(Ok(view)) = tokio::time::timeout(INSPECT_TIMEOUT, view).await else { continue };
                 if !incarnation.has_ended() {
-                    self.compare(host.id, shard, &inspect, &sim_cluster.trace);
+                    self.compare(host.id, shard, &view, &sim_cluster.trace);
                 }
             }
         }
@@ -84,17 +84,17 @@ impl Digests {
         self.seen.get(&(shard, applied)).map(|(digest, clock, _)| (*digest, *clock))
     }
 
-    fn compare(&mut self, node: u64, shard: u32, inspect: &ReplicaView, trace: &Trace) {
+    fn compare(&mut self, node: u64, shard: u32, view: &ReplicaView, trace: &Trace) {
         let (digest, clock, other) =
-            *self.seen.entry((shard, inspect.applied)).or_insert((inspect.digest, inspect.clock, node));
+            *self.seen.entry((shard, view.applied)).or_insert((view.digest, view.clock, node));
         if other != node {
             trace.cover("two replicas were compared at one place of the log");
         }
-        if digest != inspect.digest || clock != inspect.clock {
+        if digest != view.digest || clock != view.clock {
             trace.fail(&format!(
                 "shard {shard} after {} commands: node {node} and node {other} have different {}",
-                inspect.applied,
-                if digest == inspect.digest { "clocks" } else { "books" }
+                view.applied,
+                if digest == view.digest { "clocks" } else { "books" }
             ));
         }
     }

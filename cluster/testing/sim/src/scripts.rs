@@ -280,8 +280,8 @@ impl Subject for Cluster {
             let message = wire::Ids { ids: ids.clone() };
             async move { Ledger::lookup_accounts(&gateway, Request::new(message)).await }
         });
-        let account = |bootstrap: &wire::FoundAccount| {
-            bootstrap.account.as_ref().map(|it| records::account(it).expect(VALID_RESPONSE))
+        let account = |found: &wire::FoundAccount| {
+            found.account.as_ref().map(|it| records::account(it).expect(VALID_RESPONSE))
         };
         reply.found.iter().map(account).collect()
     }
@@ -324,7 +324,7 @@ impl Subject for Cluster {
         reply
             .found
             .iter()
-            .filter_map(|bootstrap| bootstrap.account.as_ref())
+            .filter_map(|found| found.account.as_ref())
             .map(|it| records::account(it).expect(VALID_RESPONSE))
             .collect()
     }

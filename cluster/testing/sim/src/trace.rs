@@ -10,7 +10,7 @@ use tokio::time::Instant;
 #[derive(Clone)]
 pub struct Trace {
     started: Instant,
-    lock_state: Arc<Mutex<TraceState>>,
+    state: Arc<Mutex<TraceState>>,
     verbose: bool,
 }
 
@@ -25,11 +25,11 @@ struct TraceState {
 impl Trace {
     /// Starts a trace now. If `verbose` is set, each line is printed as it is recorded.
     pub fn start(verbose: bool) -> Self {
-        Self { started: Instant::now(), lock_state: Arc::default(), verbose }
+        Self { started: Instant::now(), state: Arc::default(), verbose }
     }
 
     fn lock_state(&self) -> MutexGuard<'_, TraceState> {
-        self.lock_state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the virtual milliseconds since the start.
@@ -40,8 +40,8 @@ impl Trace {
     /// Mixes a value into the hash without logging a line.
     pub fn mix(&self, number: u64) {
         let now = self.elapsed_ms();
-        let mut lock_state = self.lock_state();
-        lock_state.hash = mix(lock_state.hash ^ mix(number ^ now.rotate_left(40)));
+        let mut state = self.lock_state();
+        state.hash = mix(state.hash ^ mix(number ^ now.rotate_left(40)));
     }
 
     /// Logs a line.
@@ -76,12 +76,7 @@ impl Trace {
 
     /// Returns the first failure, the hash, and the fault and coverage counters.
     pub fn summary(&self) -> (Option<String>, u64, BTreeMap<String, u64>, BTreeMap<String, u64>) {
-        let lock_state = self.lock_state();
-        (
-            lock_state.failures.first().cloned(),
-            lock_state.hash,
-            lock_state.faults.clone(),
-            lock_state.coverage.clone(),
-        )
+        let state = self.lock_state();
+        (state.failures.first().cloned(), state.hash, state.faults.clone(), state.coverage.clone())
     }
 }

@@ -170,26 +170,26 @@ impl Chart {
     /// Returns the index of the balance sheet account for a source whose balance is on `side`. The bank's own
     /// accounts map to the same index on either side.
     pub fn index_of_balance(&self, source: BalanceSource, side: PostingSide) -> Option<usize> {
-        let index_of = self.index_of(source)?;
-        let is_debit = self.accounts[index_of].kind.is_debit();
+        let index = self.index_of(source)?;
+        let is_debit = self.accounts[index].kind.is_debit();
         let is_customer_account = matches!(source, BalanceSource::Code(code) if code < CONTROL_CODE);
         let is_overdrawn = is_customer_account && is_debit != (side == PostingSide::Debit);
-        self.overdrawn.get(&index_of).copied().filter(|_| is_overdrawn).or(Some(index_of))
+        self.overdrawn.get(&index).copied().filter(|_| is_overdrawn).or(Some(index))
     }
 
     /// Assigns an account for opposite-side balances to each chart account that may have them: the one it
     /// names or, for a liability, a generated one.
     fn map_overdrawn(&mut self) -> Vec<String> {
         let mut errors = Vec::new();
-        for index_of in 0..self.accounts.len() {
-            let account = &self.accounts[index_of];
+        for index in 0..self.accounts.len() {
+            let account = &self.accounts[index];
             if let Some(number) = &account.overdrawn {
                 let same_branch = |(_, other): &(usize, &ChartAccount)| other.branch == account.branch;
                 let found =
                     self.with_number(number).find(same_branch).or_else(|| self.with_number(number).next());
                 match found {
                     Some((other, _)) if !self.accounts[other].kind.is_profit_and_loss() => {
-                        self.overdrawn.insert(index_of, other);
+                        self.overdrawn.insert(index, other);
                     }
                     Some(_) | None => errors.push(format!(
                         "line {}: overdrawn: '{number}' is not a balance sheet account",
@@ -208,7 +208,7 @@ impl Chart {
                     line: 0,
                     ..account.clone()
                 };
-                self.overdrawn.insert(index_of, self.accounts.len());
+                self.overdrawn.insert(index, self.accounts.len());
                 self.accounts.push(added);
             }
         }
@@ -235,7 +235,7 @@ impl Chart {
     fn build_index(&mut self) -> Vec<String> {
         let mut errors = Vec::new();
         let mut report_duplicate = |subject: String, one: usize, other: usize| {
-            let [one, other] = [one, other].map(|index_of| &self.accounts[index_of]);
+            let [one, other] = [one, other].map(|index| &self.accounts[index]);
             errors.push(format!(
                 "line {}: {subject} is already mapped to {} (line {}); remove it from one of the two \
                  accounts",
@@ -244,10 +244,10 @@ impl Chart {
                 one.line
             ));
         };
-        for (index_of, account) in self.accounts.iter().enumerate() {
+        for (index, account) in self.accounts.iter().enumerate() {
             for code in &account.codes {
-                if let Some(other) = self.codes.insert(*code, index_of) {
-                    report_duplicate(format!("code {code}"), other, index_of);
+                if let Some(other) = self.codes.insert(*code, index) {
+                    report_duplicate(format!("code {code}"), other, index);
                 }
             }
             for role in &account.roles {
@@ -255,10 +255,10 @@ impl Chart {
                 let products: Vec<Option<u128>> =
                     if account.products.is_empty() { vec![None] } else { products.collect() };
                 for product in products {
-                    if let Some(other) = self.roles.insert((*role, product.map(product_bits)), index_of) {
+                    if let Some(other) = self.roles.insert((*role, product.map(product_bits)), index) {
                         let product_suffix =
                             product.map_or_else(String::new, |product| format!(" of product {product}"));
-                        report_duplicate(format!("role {}{product_suffix}", role.name()), other, index_of);
+                        report_duplicate(format!("role {}{product_suffix}", role.name()), other, index);
                     }
                 }
             }

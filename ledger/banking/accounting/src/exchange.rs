@@ -43,7 +43,7 @@ pub struct CurrencyPosition {
     pub equivalent: DebitsAndCredits,
 }
 
-fn sum(account: Option<&Account>) -> DebitsAndCredits {
+fn posted_totals(account: Option<&Account>) -> DebitsAndCredits {
     account.map_or_else(DebitsAndCredits::default, |account| {
         DebitsAndCredits::of(account.debits_posted, account.credits_posted)
     })
@@ -57,7 +57,7 @@ pub fn positions(
     books: &dyn Connection,
     base_currency: Currency,
 ) -> Result<Vec<CurrencyPosition>, AccountingError> {
-    positions_with(books, base_currency, &BTreeSet::new(), &|account| Ok(sum(account)))
+    positions_with(books, base_currency, &BTreeSet::new(), &|account| Ok(posted_totals(account)))
 }
 
 /// Returns each position with the result in its currency that no year-end close has moved to the position
@@ -81,7 +81,7 @@ pub fn positions_and_results(
     }
     results.retain(|_, result| !result.is_balanced());
     let all = positions_with(books, base_currency, &results.keys().copied().collect(), &|account| {
-        Ok(sum(account))
+        Ok(posted_totals(account))
     })?;
     let result = |ledger: u32| results.get(&ledger).copied().unwrap_or_default();
     Ok(all.into_iter().map(|position| (position, result(position.ledger))).collect())
@@ -176,7 +176,7 @@ pub fn revaluation(
     let is_closed = today(books)?.is_some_and(|today| day < today);
     let late = if is_closed { late::booked_after(books, day)? } else { LateSums::new() };
     let read = |account: Option<&Account>| {
-        let Some(account) = account.filter(|_| is_closed) else { return Ok(sum(account)) };
+        let Some(account) = account.filter(|_| is_closed) else { return Ok(posted_totals(account)) };
         let mut balance = posted(&opening_and_closing(books, account.id, None, date(day))?.1);
         balance.include(&late.get(&account.id).copied().unwrap_or_default());
         Ok(balance)

@@ -19,7 +19,7 @@ fn example_charts_map_all_accounts_and_roles() {
     let chinese = Chart::parse(include_str!("../../../../ops/examples/gl/chinese-standard.toml")).unwrap();
     for chart in [chart(), chinese] {
         let balances = source_balances(&books, None, &|role| chart.splits_by_product(role)).unwrap();
-        assert_eq!(chart.missing(&balances), [], "{}", chart.name);
+        assert_eq!(chart.unmapped_sources(&balances), [], "{}", chart.name);
         for role in Role::ALL {
             assert!(
                 chart.index_of(BalanceSource::Loans { role: *role, product: None }).is_some(),
@@ -55,7 +55,7 @@ fn duplicate_and_missing_mappings_are_reported() {
     open(&books, 77, 156, 7777);
     let chart = chart();
     let balances = source_balances(&books, None, &|role| chart.splits_by_product(role)).unwrap();
-    let missing = chart.missing(&balances);
+    let missing = chart.unmapped_sources(&balances);
     assert_eq!(missing.iter().map(UnmappedSource::description).collect::<Vec<_>>(), ["code 7777"]);
     assert!(missing[0].remedy().ends_with("kind = \"asset\"\ncodes = [7777]"), "{}", missing[0].remedy());
     assert!(

@@ -52,11 +52,8 @@ impl EntryStore {
     /// # Errors
     /// Returns an error if the files cannot be read. The same applies to the methods below.
     pub(crate) fn read(&self, number: u64) -> io::Result<Option<CustomerDetails>> {
-        let encrypted_entries = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
-        encrypted_entries
-            .filter(|encrypted_entries| !encrypted_entries.is_erased())
-            .map(SealedEntry::open)
-            .transpose()
+        let encrypted = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
+        encrypted.filter(|encrypted| !encrypted.is_erased()).map(SealedEntry::open).transpose()
     }
 
     /// Returns a limited number of entries whose names contain the words of `text`, or whose identity or

@@ -1,9 +1,9 @@
 //! The two files that store a directory's entries, and their in-memory index.
 //!
 //! ```text
-//! keys      "FEN CUSTOMERS 1\n", filled up to 64 bytes, then for each entry 64: number, version, place and length in `records`, key,
-//!           crc32c
-//! records   what the keys open; a change is written behind the others, and its entry then leads there
+//! keys      "FEN CUSTOMERS 1\n", padded to 64 bytes, then 64 bytes per entry: number, version, offset and
+//!           length in `records`, key, crc32c
+//! records   the encrypted records; a change is appended, and its entry then points to it
 //! ```
 //! **Invariants.** A key entry points only to durable content. Erasure overwrites both key and content. The
 //! files are created by the first write, never by a read. **Limits.** The space of superseded records is not

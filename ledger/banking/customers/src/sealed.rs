@@ -2,7 +2,7 @@
 //! between nodes.
 //!
 //! ```text
-//! kind 1 byte, number 8, version 8, key 32, length of the rest 4; then nonce 12, what AES-256-GCM made of the JSON, mark 16
+//! kind 1 byte, number 8, version 8, key 32, length of the rest 4; then nonce 12, AES-256-GCM ciphertext of the JSON, tag 16
 //! ```
 //! **Invariants.** Each entry has a unique key, generated once, and each version has its own nonce. An entry
 //! cannot be decrypted under another entry's kind or number. An erased entry has neither key nor content.

@@ -182,8 +182,8 @@ impl PageLayout<'_> {
         let style = if table.columns.len() > 6 { Style::plain(8.0) } else { Style::plain(8.5) };
         let widths = self.column_widths(table, style);
         self.table_header(table, &widths, style);
-        for (push, row) in table.rows.iter().enumerate() {
-            let style = Style { is_bold: table.bold_rows.contains(&push), ..style };
+        for (row_index, row) in table.rows.iter().enumerate() {
+            let style = Style { is_bold: table.bold_rows.contains(&row_index), ..style };
             let cells: Vec<Vec<String>> =
                 row.iter().zip(&widths).map(|(cell, width)| self.wrap(cell, style, *width)).collect();
             let height = style.height() * count_as_f32(cells.iter().map(Vec::len).max().unwrap_or(1));
@@ -233,10 +233,10 @@ impl PageLayout<'_> {
         const MEASURED_ROWS: usize = 2_000;
         let bold = Style { is_bold: true, ..style };
         let mut widths: Vec<f32> = Vec::new();
-        for (push, column) in table.columns.iter().enumerate() {
+        for (column_index, column) in table.columns.iter().enumerate() {
             let mut widest = self.width(&column.name, bold);
             for row in table.rows.iter().take(MEASURED_ROWS) {
-                widest = widest.max(self.width(row.get(push).map_or("", String::as_str), bold));
+                widest = widest.max(self.width(row.get(column_index).map_or("", String::as_str), bold));
             }
             widths.push(widest + 1.0);
         }

@@ -328,9 +328,9 @@ fn timestamps(found: &[Option<Transfer>]) -> Vec<Option<Timestamp>> {
 
 /// Converts outcomes to the form stored for a file's items.
 fn to_item_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> ItemOutcomes {
-    let to_item_outcomes =
+    let to_item_outcome =
         |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
-    outcomes.into_iter().map(to_item_outcomes).collect()
+    outcomes.into_iter().map(to_item_outcome).collect()
 }
 
 /// Returns the account's available funds, or `None` if it has no limit.

@@ -206,8 +206,8 @@ impl Rules {
     ///
     /// # Errors
     /// Returns an error message, with the location, if the rules are invalid.
-    pub fn parse(decode: &str) -> Result<Self, String> {
-        let rules: Self = fen_tabular::from_toml(decode).map_err(|error| simplify_parse_error(&error))?;
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let rules: Self = fen_tabular::from_toml(text).map_err(|error| simplify_parse_error(&error))?;
         rules.check()?;
         Ok(rules)
     }
@@ -313,17 +313,17 @@ impl Rules {
     /// Returns the bank's holiday calendar.
     pub(crate) fn holidays(&self) -> Result<Holidays, String> {
         let days = |name: &str, texts: &[String]| -> Result<Vec<Day>, String> {
-            let day = |decode: &String| {
-                Day::parse(decode)
-                    .ok_or_else(|| format!("dates.{name}: '{decode}' is not a date like 2026-10-01"))
+            let day = |text: &String| {
+                Day::parse(text)
+                    .ok_or_else(|| format!("dates.{name}: '{text}' is not a date like 2026-10-01"))
             };
             texts.iter().map(day).collect()
         };
-        let weekday = |decode: &String| {
-            let known = WEEKDAYS.iter().find(|(_, name)| name.eq_ignore_ascii_case(decode));
+        let weekday = |text: &String| {
+            let known = WEEKDAYS.iter().find(|(_, name)| name.eq_ignore_ascii_case(text));
             known
                 .map(|(day, _)| *day)
-                .ok_or_else(|| format!("dates.weekend: '{decode}' is not a day of the week"))
+                .ok_or_else(|| format!("dates.weekend: '{text}' is not a day of the week"))
         };
         let holidays = Holidays {
             roll: Roll::Following,
@@ -357,12 +357,10 @@ impl Rules {
         if self.dates.zone_hours != 0 {
             return Err("dates: give zone or zone_hours, not both".to_owned());
         }
-        let offset = name
-            .strip_prefix('+')
-            .map(|decode| (1, decode))
-            .or(name.strip_prefix('-').map(|decode| (-1, decode)));
+        let offset =
+            name.strip_prefix('+').map(|text| (1, text)).or(name.strip_prefix('-').map(|text| (-1, text)));
         let zone = match offset {
-            Some((sign, decode)) => minutes(decode)
+            Some((sign, text)) => minutes(text)
                 .and_then(|minutes| Offset::from_seconds(sign * i32::from(minutes) * 60).ok())
                 .map(TimeZone::fixed),
             None => TimeZone::get(name).ok(),
@@ -385,17 +383,19 @@ impl Rules {
 
     /// Returns the date of a timestamp as written, or in the bank's time zone if both the timestamp and the
     /// rules specify a zone.
-    pub(crate) fn day_of_instant(&self, decode: &str) -> Option<Day> {
-        let written = Day::parse(decode.get(..10)?)?;
+    pub(crate) fn day_of_instant(&self, text: &str) -> Option<Day> {
+        let written = Day::parse(text.get(..10)?)?;
         let has_zone = self.dates.zone.is_some() || self.dates.zone_hours != 0;
-        let instant = decode.parse::<Timestamp>().ok().filter(|_| has_zone);
+        let instant = text.parse::<Timestamp>().ok().filter(|_| has_zone);
         Some(instant.map_or(written, |instant| self.local_time(instant.as_second()).0))
     }
 
     /// Returns the cut-off time in minutes since midnight.
     fn cut_off_minutes(&self) -> Result<Option<u16>, String> {
-        let Some(decode) = &self.dates.cut_off else { return Ok(None) };
-        minutes(decode).map(Some).ok_or_else(|| format!("dates.cut_off: '{decode}' is not a time like 16:30"))
+        let Some(cut_off) = &self.dates.cut_off else { return Ok(None) };
+        minutes(cut_off)
+            .map(Some)
+            .ok_or_else(|| format!("dates.cut_off: '{cut_off}' is not a time like 16:30"))
     }
 
     /// Returns the default value of a field, or an empty string if it has none.

@@ -11,7 +11,7 @@
 //!
 //! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
 //! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other
-//! payment traffic (`pace.rs`).
+//! payment traffic (`throttle.rs`).
 
 mod collect;
 

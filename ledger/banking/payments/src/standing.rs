@@ -1,7 +1,7 @@
 //! Standing instructions. They are created from the items of a file, and each date on which some are due
 //! produces its own payment file.
 //!
-//! An instruction's remittance text is stored outside the ledger (`texts/given.rs`) and is copied into the
+//! An instruction's remittance text is stored outside the ledger (`texts/instructions.rs`) and is copied into the
 //! texts of each day's file.
 //!
 //! A day is first started in the registry, which fixes the set of instructions due on it. Its file is then

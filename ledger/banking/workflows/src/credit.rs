@@ -2,7 +2,7 @@
 //! the decision and disburses an approved loan.
 //!
 //! ```text
-//! line of JSON -> case::read -> Desk::decide -> the decision, what the books say to it, and the loan
+//! JSON line -> case::read -> DecisionService::decide -> the decision, its ledger status, and the loan
 //! ```
 //!
 //! The policy and its models are loaded once, and `fen-credit` decides in this process. A single command

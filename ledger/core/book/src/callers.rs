@@ -38,18 +38,18 @@ impl Callers {
     /// Encodes the state for a checkpoint, where it follows the behaviour version.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let since = self.recorded.since.map_or(0, |since| since.get().saturating_add(1));
-        let mut encode = since.to_le_bytes().to_vec();
-        encode.extend_from_slice(&self.recorded.told_at.get().to_le_bytes());
+        let mut bytes = since.to_le_bytes().to_vec();
+        bytes.extend_from_slice(&self.recorded.told_at.get().to_le_bytes());
         for name in [&self.current, &self.recorded.name] {
-            encode.push(u8::try_from(name.len()).unwrap_or(0));
-            encode.extend_from_slice(name.as_bytes());
+            bytes.push(u8::try_from(name.len()).unwrap_or(0));
+            bytes.extend_from_slice(name.as_bytes());
         }
-        encode
+        bytes
     }
 
     /// Decodes the state. Returns `None` if an earlier release left it empty.
-    pub(crate) fn read(encode: &[u8]) -> Option<Self> {
-        let (since, rest) = encode.split_first_chunk::<8>()?;
+    pub(crate) fn read(bytes: &[u8]) -> Option<Self> {
+        let (since, rest) = bytes.split_first_chunk::<8>()?;
         let (recorded_at, mut rest) = rest.split_first_chunk::<8>()?;
         let mut name = || {
             let (length, remaining) = rest.split_first()?;

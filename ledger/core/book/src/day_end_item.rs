@@ -1,4 +1,4 @@
-//! Identifies the item at which a day-end failed. See `apply/set_aside.rs`.
+//! Identifies the item at which a day-end failed. See `apply/quarantine.rs`.
 
 use core::fmt;
 

@@ -2,8 +2,8 @@
 //!
 //! The journal is a single sequence of 128-byte records in apply order. It contains transfers, markers for
 //! burned ids ([`TransferFlags::BURNED`](crate::TransferFlags::BURNED): `id` and a timestamp, all other
-//! fields zero), expiries ([`TransferFlags::EXPIRY`](crate::TransferFlags::EXPIRY): the pending transfer's
-//! `pending_id`, accounts, amount, ledger and code, with `id` zero), and [non-money
+//! fields zero), expiries ([`TransferFlags::EXPIRY`](crate::TransferFlags::EXPIRY): `pending_id` set to the
+//! pending transfer's id, that transfer's accounts, amount, ledger and code, and `id` zero), and [non-money
 //! records](crate::non_money) for commands that move no money. Timestamps never decrease, and transfer
 //! timestamps strictly increase.
 //!

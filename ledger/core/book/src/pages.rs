@@ -130,18 +130,18 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Returns the record in `slot`, which must exist.
     #[inline]
     pub fn get(&self, slot: usize) -> &T {
-        let (page, locate) = Self::locate(slot);
-        &self.pages[page].0[locate]
+        let (page, index_in_page) = Self::locate(slot);
+        &self.pages[page].0[index_in_page]
     }
 
     /// Returns a mutable reference to the record in `slot`, which must exist.
     #[inline]
     pub fn get_mut(&mut self, slot: usize) -> &mut T {
-        let (page, locate) = Self::locate(slot);
+        let (page, index_in_page) = Self::locate(slot);
         if self.states[page] != PageState::Dirty {
-            self.mark_dirty(page, locate);
+            self.mark_dirty(page, index_in_page);
         }
-        &mut self.pages[page].0[locate]
+        &mut self.pages[page].0[index_in_page]
     }
 
     /// Appends a record and returns its slot.
@@ -163,9 +163,9 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     #[cold]
-    fn mark_dirty(&mut self, page: usize, locate: usize) {
+    fn mark_dirty(&mut self, page: usize, index_in_page: usize) {
         if self.states[page] == PageState::Frozen {
-            self.save_record(page, locate);
+            self.save_record(page, index_in_page);
             if !self.saved.len().is_multiple_of(WRITES_PER_COPY) {
                 return;
             }
@@ -175,10 +175,10 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         self.states[page] = PageState::Dirty;
     }
 
-    fn save_record(&mut self, page: usize, locate: usize) {
-        let (record, previous) = (self.pages[page].0[locate], self.last_saved[page]);
-        let locate = u16::try_from(locate).expect("a page has at most 2^16 records");
-        self.saved.push(SavedRecord { record, index_in_page: locate, previous });
+    fn save_record(&mut self, page: usize, index_in_page: usize) {
+        let (record, previous) = (self.pages[page].0[index_in_page], self.last_saved[page]);
+        let index_in_page = u16::try_from(index_in_page).expect("a page has at most 2^16 records");
+        self.saved.push(SavedRecord { record, index_in_page, previous });
         self.last_saved[page] =
             u32::try_from(self.saved.len()).expect("64 saved records per page total less than 2^32");
     }

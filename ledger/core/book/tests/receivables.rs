@@ -96,9 +96,8 @@ impl Bank {
         action: ReceivableAction,
     ) -> AgreementStatus {
         let action = AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action });
-        let submit =
-            AgreementOrder { account_id: debtor, effective_on: BusinessDate::default(), act: action };
-        let command = AgreementCommand::Orders(vec![submit]);
+        let order = AgreementOrder { account_id: debtor, effective_on: BusinessDate::default(), act: action };
+        let command = AgreementCommand::Orders(vec![order]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
             panic!("unexpected reply")

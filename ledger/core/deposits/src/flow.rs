@@ -20,7 +20,7 @@ pub(crate) struct Flow {
 
 /// Paid interest that does not itself earn interest. A day's net withdrawal is taken from it first.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct PaidInterest {
+pub(crate) struct NonEarningInterest {
     /// Paid interest still in the account. Negative for charged interest.
     remaining: i128,
     /// The most recent interest payment and its date. It can be withdrawn from the following day.
@@ -35,7 +35,7 @@ pub(crate) struct PaidInterest {
     booked: Vec<(Day, i128)>,
 }
 
-impl PaidInterest {
+impl NonEarningInterest {
     /// Books interest, net of tax, on a day.
     pub(crate) fn pay(&mut self, on: Day, net: i128) {
         self.booked.push((on, net));
@@ -156,7 +156,7 @@ impl Flow {
 
     /// Adds withdrawn interest back to the balances before `until`, so that withdrawing it does not reduce
     /// the principal.
-    pub(crate) fn restore_withdrawn_interest(&mut self, paid: &mut PaidInterest, until: Day) {
+    pub(crate) fn restore_withdrawn_interest(&mut self, paid: &mut NonEarningInterest, until: Day) {
         while let Some((on, _)) = self.steps.get(paid.steps).copied().filter(|(on, _)| *on < until) {
             if self.reversals.iter().any(|reversal| reversal.since() == on) {
                 *paid = self.recalculate_paid(paid, on);
@@ -171,8 +171,8 @@ impl Flow {
 
     /// Recalculates the paid interest at the start of a day, as if the payments reversed by then had never
     /// been made.
-    fn recalculate_paid(&self, before: &PaidInterest, today: Day) -> PaidInterest {
-        let mut paid = PaidInterest { steps: before.steps, ..PaidInterest::default() };
+    fn recalculate_paid(&self, before: &NonEarningInterest, today: Day) -> NonEarningInterest {
+        let mut paid = NonEarningInterest { steps: before.steps, ..NonEarningInterest::default() };
         let mut booked = before.booked.iter().copied().peekable();
         for (index, (on, _)) in self.steps.iter().enumerate().take(before.steps) {
             while let Some((booked_on, net)) = booked.next_if(|(booked_on, _)| booked_on < on) {

@@ -50,7 +50,8 @@ pub fn interest_with_taken_back(
         Backdated::Rebook => postings(deposit, &deposit.movements, withdrawals)?,
         Backdated::CorrectNow => postings_with_corrections(deposit, withdrawals)?,
     };
-    let total_interest = sum(&lines, PostingKind::Interest) - sum(&lines, PostingKind::TakenBack);
+    let total_interest =
+        total_of_kind(&lines, PostingKind::Interest) - total_of_kind(&lines, PostingKind::TakenBack);
     let part = separate_part_movement(deposit);
     let all_movements: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
     let balance =
@@ -92,7 +93,7 @@ fn ledger_postings(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<Ve
     Ok(postings(deposit, &deposit.movements, withdrawals)?.lines)
 }
 
-fn sum(lines: &[Posting], kind: PostingKind) -> i128 {
+fn total_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
     lines.iter().filter(|line| line.what == kind).map(|line| line.amount).sum()
 }
 
@@ -131,7 +132,7 @@ fn postings_with_corrections(
         lines.extend(planned.lines.iter().filter(|line| line.on >= since && line.on < day));
         planned = postings(&known(Some(day)))?;
         let due: Vec<Posting> = planned.lines.iter().filter(|line| line.on < day).copied().collect();
-        let missing = |kind| sum(&due, kind) - sum(&lines, kind);
+        let missing = |kind| total_of_kind(&due, kind) - total_of_kind(&lines, kind);
         let interest = missing(PostingKind::Interest) - missing(PostingKind::TakenBack);
         let corrections = [
             (PostingKind::Interest, interest.max(0)),

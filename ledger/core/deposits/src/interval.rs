@@ -1,7 +1,7 @@
 //! Steps through a deposit's lifetime from one interest posting to the next.
 
 use crate::accrual::{Earned, RoundingPeriod, rates};
-use crate::flow::{Flow, PaidInterest};
+use crate::flow::{Flow, NonEarningInterest};
 use crate::grid::{Anchor, Grid, first_of_month, week_end_after};
 use crate::rate::Scale;
 use crate::status::{COMPOUNDINGS_MAX, DepositStatus};
@@ -22,7 +22,7 @@ pub(crate) struct DepositInterval<'a> {
     /// Whether interest that is accrued but not posted by `until` is posted on that day.
     pub(crate) settles: bool,
     /// Earlier interest that does not earn interest.
-    pub(crate) paid: PaidInterest,
+    pub(crate) paid: NonEarningInterest,
 }
 
 /// An interest posting and the tax on it.
@@ -42,7 +42,7 @@ pub(crate) type PeriodCallback<'a> =
 #[derive(Debug)]
 pub(crate) struct IntervalResult {
     pub(crate) postings: Vec<Posted>,
-    pub(crate) paid: PaidInterest,
+    pub(crate) paid: NonEarningInterest,
     pub(crate) flow: Flow,
 }
 

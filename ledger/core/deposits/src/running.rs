@@ -5,7 +5,7 @@
 
 use crate::accrual::{Earned, rates};
 use crate::fast_path;
-use crate::flow::{Flow, HalfMonth, PaidInterest};
+use crate::flow::{Flow, HalfMonth, NonEarningInterest};
 use crate::grid::first_of_month;
 use crate::interval::{DepositInterval, is_in_range};
 use crate::rate::Scale;
@@ -135,7 +135,7 @@ impl RunningDeposit<'_> {
 
     fn interval<'f>(&'f self, flow: &'f Flow) -> DepositInterval<'f> {
         let Self { terms, opened_on, .. } = *self;
-        let paid = PaidInterest::default();
+        let paid = NonEarningInterest::default();
         DepositInterval { terms, flow, from: opened_on, until: Day::MAX, earning: 0, settles: false, paid }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::accrual::{Earned, RoundingPeriod, simple_interest};
 use crate::count::Counting;
-use crate::flow::{Flow, PaidInterest};
+use crate::flow::{Flow, NonEarningInterest};
 use crate::interval::{DepositInterval, IntervalResult, Posted, tax};
 use crate::posting::{Posting, PostingKind};
 use crate::rate::AnnualRate;
@@ -192,7 +192,7 @@ fn interval<'a>(
     (from, until): (Day, Day),
     settles: bool,
 ) -> DepositInterval<'a> {
-    DepositInterval { terms, flow, from, until, earning: 0, settles, paid: PaidInterest::default() }
+    DepositInterval { terms, flow, from, until, earning: 0, settles, paid: NonEarningInterest::default() }
 }
 
 /// Returns the total interest of the postings before a day.
@@ -233,7 +233,7 @@ pub(crate) struct TermDeposit<'a> {
     lines: Vec<Posting>,
     withdrawn_interest: Vec<(Day, i128)>,
     /// Paid interest that does not earn interest.
-    paid: PaidInterest,
+    paid: NonEarningInterest,
     on_overdraft: i128,
     stages: Vec<TermStage>,
 }
@@ -270,7 +270,7 @@ impl<'a> TermDeposit<'a> {
             flow: withdrawals.flow(&ordinary),
             lines: Vec::new(),
             withdrawn_interest: Vec::new(),
-            paid: PaidInterest::default(),
+            paid: NonEarningInterest::default(),
             on_overdraft: 0,
             stages: Vec::new(),
         };
@@ -292,7 +292,7 @@ impl<'a> TermDeposit<'a> {
             && terms.early.is_none_or(|early| early.part.is_none());
         let run_on = |flow: &Flow, settles| run(terms, flow, opened_on, self.until, settles);
         let mut planned = run_on(&self.flow, self.settles)?;
-        let (mut since, mut paid) = (opened_on, PaidInterest::default());
+        let (mut since, mut paid) = (opened_on, NonEarningInterest::default());
         for withdrawal in early_withdrawals {
             let posted =
                 planned.postings.iter().filter(|posted| posted.on >= since && posted.on < withdrawal.on);

@@ -57,7 +57,9 @@ impl CommonDenominator {
 
 /// The multiplier and divisor of each period's level instalment, calculated backwards from the last period.
 pub(crate) struct Levels {
-    /// For each period k: the product of (d + g) after k, and the weighted sum of such products from k on, times d.
+    /// The multiplier and divisor of the level instalment from each period k on. With each period's factor
+    /// written as g / d (see the module documentation), the multiplier is the product of (d + g) over the
+    /// periods after k, and the divisor is d times the weighted sum of such products from k on.
     weights: Vec<(BigUint, BigUint)>,
 }
 

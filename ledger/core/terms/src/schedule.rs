@@ -62,7 +62,7 @@ pub fn exact_schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
 
 /// The principal and interest of one instalment.
 #[derive(Clone, Copy, Debug)]
-struct Part {
+struct PrincipalAndInterest {
     principal: Money,
     interest: Money,
 }
@@ -101,11 +101,11 @@ impl<'a> ScheduleCalculator<'a> {
     }
 
     /// Returns the principal and interest of every instalment, or `None` if an amount overflows 128 bits.
-    fn parts(mut self) -> Option<Vec<Part>> {
+    fn parts(mut self) -> Option<Vec<PrincipalAndInterest>> {
         (0..self.periods).map(|index| self.part(index)).collect()
     }
 
-    fn part(&mut self, index: usize) -> Option<Part> {
+    fn part(&mut self, index: usize) -> Option<PrincipalAndInterest> {
         let new_draws = self.draws_made..self.draws.partition_point(|draw| draw.period <= index);
         self.draws_made = new_draws.end;
         self.owed.before = self.owed.current;
@@ -119,7 +119,7 @@ impl<'a> ScheduleCalculator<'a> {
         let principal = self.principal(index, &own_interest)?.min(self.owed.current);
         self.owed.current = self.owed.current.checked_sub(principal)?;
         let interest = self.bill(index, own_interest)?;
-        Some(Part { principal, interest })
+        Some(PrincipalAndInterest { principal, interest })
     }
 
     fn is_last(&self, index: usize) -> bool {
@@ -208,7 +208,12 @@ impl<'a> ScheduleCalculator<'a> {
 }
 
 /// Arranges instalments, down payments and fees into ordered rows.
-fn rows(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw], parts: &[Part]) -> Option<Schedule> {
+fn rows(
+    terms: &Terms,
+    spans: &[Span],
+    draws: &[ScheduledDraw],
+    parts: &[PrincipalAndInterest],
+) -> Option<Schedule> {
     let mut builder = RowBuilder::new(draws);
     for (index, (span, part)) in spans.iter().zip(parts).enumerate() {
         for draw in draws.iter().filter(|draw| draw.period == index && !draw.down_payment.is_zero()) {

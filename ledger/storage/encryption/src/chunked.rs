@@ -2,7 +2,7 @@
 //! holding all of it in memory.
 //!
 //! ```text
-//! "FENPARTS", 16 bytes that are this file's alone, then pieces of 64 KiB as `keys` seals them; the last one is shorter, or empty
+//! "FENPARTS", 16 bytes unique to this file, then 64 KiB chunks encrypted by `keys`; the last is shorter or empty
 //! ```
 //! **Invariants.** A chunk decrypts only at its own position in its own file, and the last chunk only as the
 //! last. A file that was truncated, reordered or spliced from two files is rejected. Plaintext files can be
@@ -175,8 +175,8 @@ impl FileContent {
             *last = Some((number, read_chunk(&self.file, sealed, number)?));
         }
         let chunk = last.as_ref().map_or(&[][..], |(_, chunk)| chunk);
-        let reader_at = usize::try_from(offset % CHUNK_BYTES as u64).unwrap_or(usize::MAX);
-        let available = chunk.get(reader_at..).unwrap_or_default();
+        let offset_in_chunk = usize::try_from(offset % CHUNK_BYTES as u64).unwrap_or(usize::MAX);
+        let available = chunk.get(offset_in_chunk..).unwrap_or_default();
         let size = available.len().min(buffer.len());
         buffer[..size].copy_from_slice(&available[..size]);
         Ok(size)

@@ -2,7 +2,7 @@
 //! file's own salt.
 //!
 //! ```text
-//! "FENSEAL1", the key's name 8 bytes, salt 32 bytes, then what was sealed by AES-256-GCM, with its mark of 16 bytes
+//! "FENSEAL1", the key's name 8 bytes, salt 32 bytes, then the AES-256-GCM ciphertext and its 16-byte tag
 //! ```
 //! **Rotation.** There may be several keys: the first encrypts, and each decrypts what it encrypted. To
 //! rotate, put the new key first and keep the old ones for as long as their backups exist.

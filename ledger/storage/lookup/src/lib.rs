@@ -3,7 +3,7 @@
 //! The indexed data comes in complete, immutable units of [`UNIT_POSITIONS`] positions: sealed journal
 //! segments, or full ranges of the account list. A unit's keys become a *run*, sorted by hash and divided
 //! into buckets. Eight adjacent runs are merged into one, up to [`RUN_UNITS_MAX`] units. The buckets are
-//! stored in sled (`index_folder.rs`).
+//! stored in sled (`index_dir.rs`).
 //!
 //! **Invariants.** An index is a hint and never the only copy of any data: a search checks each position
 //! against the key. It never silently omits a result. The run list records which units are covered, each

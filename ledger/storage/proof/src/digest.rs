@@ -2,13 +2,13 @@
 //! (c2sp.org/tlog-checkpoint).
 //!
 //! ```text
-//! <name>/shard/<number>         whose history: the key's name and the shard
-//! <size>                        how many records
+//! <name>/shard/<number>         the origin: the key's name and the shard
+//! <size>                        the record count
 //! <base64>                      root of their tree
-//! identity <16 hexadecimal digits>    which ledger directory, as its FORMAT file says
+//! identity <16 hexadecimal digits>    the ledger directory's identity, from its FORMAT file
 //! date <yyyy-mm-dd>|none        business date
-//! clock <nanoseconds>           stamp of the last command
-//! books <64 hexadecimal digits> SHA-256 of all the books; may be left out
+//! clock <nanoseconds>           timestamp of the last command
+//! books <64 hexadecimal digits> SHA-256 of the ledger state; optional
 //! total <ledger> <accounts> <debits posted> <credits posted> <debits pending> <credits pending>
 //! ```
 //!

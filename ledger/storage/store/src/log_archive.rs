@@ -3,9 +3,10 @@
 //! ```text
 //! <first entry>-<last entry>.log     a header of 80 bytes, then for each entry 48 bytes and its body
 //! ```
-//! **Invariants.** A file's bytes follow from the entries in its name and the entry before them, so every writer of a stretch writes
-//! the same file, and two writers do no harm. It is in its place whole or not at all. Every byte is under a checksum, and each entry knows its
-//! place: a file that is cut, changed or misnamed is refused by name.
+//! **Invariants.** A file's bytes depend only on the entries in its range and the entry before them, so every
+//! writer of a range produces the same file and concurrent writers are harmless. A file appears atomically.
+//! Every byte is checksummed and each entry records its position, so a truncated, modified or misnamed file
+//! is rejected with an error that names it.
 //!
 //! Out of scope: choosing range boundaries and interpreting entries. `fen-cluster` does both.
 

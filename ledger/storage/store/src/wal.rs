@@ -42,7 +42,7 @@ mod writer;
 
 pub use error::WalError;
 pub use frame::checksum_of;
-pub use index::{EntryLocation, GroupIndex, IndexError};
+pub use index::{EntryLocation, GroupIndex, LogGapError};
 pub use reader::{StoredEntry, WalReader};
 pub use recovery::Recovery;
 pub use spares::Spares;

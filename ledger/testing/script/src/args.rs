@@ -13,10 +13,10 @@ impl<'a> ScriptArgs<'a> {
     pub(crate) fn of(line: &'a str) -> Self {
         let mut positional = Vec::new();
         let mut options = Vec::new();
-        for required in line.split_whitespace() {
-            match required.split_once('=') {
+        for argument in line.split_whitespace() {
+            match argument.split_once('=') {
                 Some((key, value)) => options.push((key, value, false)),
-                None => positional.push(required),
+                None => positional.push(argument),
             }
         }
         Self { positional, next: 0, options }
@@ -29,16 +29,16 @@ impl<'a> ScriptArgs<'a> {
 
     /// Returns the next positional argument, if any.
     pub(crate) fn optional(&mut self) -> Option<&'a str> {
-        let required = self.positional.get(self.next).copied();
-        self.next += usize::from(required.is_some());
-        required
+        let argument = self.positional.get(self.next).copied();
+        self.next += usize::from(argument.is_some());
+        argument
     }
 
     /// Returns the next positional argument if it is one of the given values.
     pub(crate) fn optional_of(&mut self, choices: &[&str]) -> Option<&'a str> {
-        let required = self.positional.get(self.next).copied().filter(|required| choices.contains(required));
-        self.next += usize::from(required.is_some());
-        required
+        let argument = self.positional.get(self.next).copied().filter(|argument| choices.contains(argument));
+        self.next += usize::from(argument.is_some());
+        argument
     }
 
     /// Consumes and returns the unused options in their original order.
@@ -53,8 +53,8 @@ impl<'a> ScriptArgs<'a> {
     }
 
     /// Consumes the next positional argument if it equals this value.
-    pub(crate) fn consume(&mut self, required: &str) -> bool {
-        let found = self.positional.get(self.next) == Some(&required);
+    pub(crate) fn consume(&mut self, argument: &str) -> bool {
+        let found = self.positional.get(self.next) == Some(&argument);
         self.next += usize::from(found);
         found
     }
@@ -99,8 +99,8 @@ impl<'a> ScriptArgs<'a> {
 
     /// Returns an error if any argument or option was not consumed.
     pub(crate) fn finish(self) -> Result<(), String> {
-        if let Some(required) = self.positional.get(self.next) {
-            return Err(format!("unexpected argument `{required}`"));
+        if let Some(argument) = self.positional.get(self.next) {
+            return Err(format!("unexpected argument `{argument}`"));
         }
         match self.options.iter().find(|(_, _, used)| !used) {
             Some((key, value, _)) => Err(format!("unexpected option `{key}={value}`")),

@@ -1,14 +1,14 @@
 //! The script file format: sections of input lines and expected (blessed) output.
 //!
 //! ```text
-//! # Comments stand on lines of their own.
+//! # Comments go on separate lines.
 //! open Bank:Cash CNY overdraft=yes
 //! balance Bank:Cash
 //! ---
 //! Bank:Cash  posted 0.00  pending 0.00
 //! audit: CNY debits 0.00 = credits 0.00
 //! ===
-//! # the next act, on the same books
+//! # the next block, on the same ledger
 //! ```
 
 /// One section of a script: input lines and their expected output.

@@ -6,8 +6,8 @@
 //! `cargo xtask bless` regenerates the expected output, which should be reviewed like code.
 //!
 //! ```text
-//! day 2026-03-02                                 the clock moves to a day's first moment
-//! wait 90s                                       ... or on by a while: d, h, m, s, ns
+//! day 2026-03-02                                 the clock moves to the start of a day
+//! wait 90s                                       ... or advances by a duration: d, h, m, s, ns
 //! open Customers:Anna CNY                        an account that may not be overdrawn
 //!     overdraft=yes | kind=asset  history=yes  closed=yes  code=N  user_data_64=N  at=DAY
 //!     limit=50.00  balance=10.00 against=Bank:Cash id=opening
@@ -19,7 +19,7 @@
 //! post card-1 25.00                              no amount: all of it
 //! void card-1
 //! post chain card-1 id=trip; void chain ...     all that was reserved in one chain with it
-//! chain ... end                                  what stands between is all or nothing
+//! chain ... end                                  the enclosed events are atomic
 //! chain open ... end                             ... with its last event linked to nothing
 //! batch ... end                                  one command of several events
 //! position NAME                                  the balance and its open reservations

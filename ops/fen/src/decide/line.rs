@@ -54,13 +54,13 @@ impl<'b> PolicyCache<'b> {
             Some((field, reason)) => Err(LineErrors::new(0, field, reason)),
             None => Ok(case),
         });
-        let decide_line = match case {
+        let outcome = match case {
             Ok(case) => line_decider.decide_case(&case, 0, &mut self.scratch)?,
             Err(errors) => Err(errors),
         };
-        Ok(match decide_line {
-            Ok((decide_line, _is_done)) => {
-                Ok(format!("{{\"op\":\"{OP}\",\"results\":[{}]}}", decide_line.trim_end()))
+        Ok(match outcome {
+            Ok((output_text, _is_done)) => {
+                Ok(format!("{{\"op\":\"{OP}\",\"results\":[{}]}}", output_text.trim_end()))
             }
             Err(LineErrors { field, reason, .. }) => Err(FieldError { field, reason }),
         })

@@ -53,7 +53,7 @@ fn compare(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Fai
         }
     }
     Ok(ChartComparison {
-        missing: chart.missing(&all),
+        missing: chart.unmapped_sources(&all),
         unknown: chart.unknown_products(&products),
         unused: chart.unused(&all),
     })

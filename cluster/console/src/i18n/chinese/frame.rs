@@ -1,4 +1,4 @@
-//! What stands on every page, and on pages of faults, in simplified Chinese.
+//! Text shared by all pages, and the error pages, in simplified Chinese.
 
 use crate::i18n::{Errors, Frame};
 

@@ -1,7 +1,7 @@
 //! Clients that trade receivables. Firms confirm their debts, assign and sell parts of receivables, and pay
 //! each other under spending rules, while due dates pass and other clients keep running.
 //!
-//! Trading uses a separate currency, so that the naive payment model can ignore it. `oracle/claims.rs` checks
+//! Trading uses a separate currency, so that the naive payment model can ignore it. `oracle/receivables.rs` checks
 //! it.
 
 use super::lender::Lender;
@@ -73,8 +73,8 @@ impl Trader {
     pub async fn run(mut self, operations: u64) {
         self.open_accounts().await;
         self.lender.close_days(first_day().get() - 1).await;
-        for random_firm in 1..=FIRMS {
-            self.pay(self.account(0), self.account(random_firm)).await;
+        for firm in 1..=FIRMS {
+            self.pay(self.account(0), self.account(firm)).await;
         }
         for _operation in 0..operations {
             let pause = self.lender.client.rng.delay(0, 400);
@@ -162,7 +162,7 @@ impl Trader {
 
     /// Sets a random spending rule that limits a firm's payees, amounts and number of payments, or removes
     /// the rule.
-    async fn change_rule(&mut self, random_firm: AccountId) {
+    async fn change_rule(&mut self, firm: AccountId) {
         let payees = (0..self.lender.client.rng.below(4)).map(|_| self.random_firm()).collect();
         let rng = &mut self.lender.client.rng;
         let mut random_limit =
@@ -170,7 +170,7 @@ impl Trader {
         let amount = |random_limit: Option<u64>| {
             random_limit.map(|random_limit| Amount::new(u128::from(random_limit)))
         };
-        let change_rule = SpendingRule {
+        let rule = SpendingRule {
             payees,
             payment_max: amount(random_limit(400_000, 2_000)),
             total_max: amount(random_limit(400_000, 4_000)),
@@ -180,9 +180,9 @@ impl Trader {
         let operation = if random_limit(200_000, 1).is_some() {
             AgreementAction::EndRule
         } else {
-            AgreementAction::SetRule(Box::new(change_rule))
+            AgreementAction::SetRule(Box::new(rule))
         };
-        self.submit_agreements(vec![(random_firm, operation)]).await;
+        self.submit_agreements(vec![(firm, operation)]).await;
     }
 
     async fn submit_agreements(

@@ -53,7 +53,7 @@ impl UnmappedSource {
 
 impl Chart {
     /// Returns the ledger balances that the chart does not map, grouped by source.
-    pub fn missing(&self, balances: &[SourceBalance]) -> Vec<UnmappedSource> {
+    pub fn unmapped_sources(&self, balances: &[SourceBalance]) -> Vec<UnmappedSource> {
         let mut missing: BTreeMap<BalanceSource, UnmappedSource> = BTreeMap::new();
         for balances in balances.iter().filter(|balances| self.index_of(balances.source).is_none()) {
             let empty =

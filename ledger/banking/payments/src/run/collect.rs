@@ -42,7 +42,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         let (item, today) = (&sent_item.item, self.planner.today);
         let (ids, last) = self.attempts(sent_item);
         if item.amount == DUE {
-            return self.collect_due(sent_item, &ids, last);
+            return self.collect_full_amount_due(sent_item, &ids, last);
         }
         let is_finished = self.has_ended();
         let events: Vec<u128> = ids.iter().map(|(_, id)| *id).collect();
@@ -77,7 +77,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
 
     /// Collects for a repayment of the full amount due. The loan determines that amount on each attempt,
     /// until nothing is due.
-    fn collect_due(
+    fn collect_full_amount_due(
         &mut self,
         sent_item: &SentItem,
         ids: &[(Day, u128)],

@@ -48,9 +48,9 @@ impl InMemoryBooks {
 }
 
 fn convert_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> ItemOutcomes {
-    let convert_outcomes =
+    let convert_outcome =
         |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
-    outcomes.into_iter().map(convert_outcomes).collect()
+    outcomes.into_iter().map(convert_outcome).collect()
 }
 
 impl PaymentLedger for InMemoryBooks {

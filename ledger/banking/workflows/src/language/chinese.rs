@@ -171,7 +171,7 @@ pub(super) const TERMS: &[(&str, &str)] = &[
     ("stopped", "已停止"),
     ("subsidy", "贴息"),
     ("watch", "关注"),
-    // What the audit trail tells.
+    // Audit trail descriptions.
     ("read_accounts", "查看账户"),
     ("read_transfers", "查看付款"),
     ("read_texts", "查看附言"),

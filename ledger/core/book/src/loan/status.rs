@@ -101,7 +101,7 @@ named! {
         EventNotFound = 240, "event_not_found";
         /// The event belongs to another loan.
         EventHasDifferentLoan = 250, "event_has_different_loan";
-        /// Only receipts, payouts and charges can be reversed; reversals, waivers and write-offs cannot.
+        /// The event is itself a reversal, or reversing it would leave the loan unbalanced.
         EventNotReversible = 260, "event_not_reversible";
         /// The credit line has already been drawn on.
         LineDrawn = 265, "line_drawn";

@@ -269,11 +269,11 @@ impl Batches {
         command: &BatchOrder,
         now: Timestamp,
     ) -> BatchReply {
-        let validate = self.validate(command, version);
-        if validate.is_none() {
+        let rejection = self.validate(command, version);
+        if rejection.is_none() {
             self.commit(command, now);
         }
-        let status = validate.unwrap_or(BatchStatus::Created);
+        let status = rejection.unwrap_or(BatchStatus::Created);
         let entry = self.by_key.get(&command.key());
         let original_timestamp =
             entry.filter(|_| status == BatchStatus::Exists).map(|entry| entry.submitted_at);

@@ -91,7 +91,7 @@ impl AccountRestrictions {
 
     /// Returns the total amount on hold.
     pub(crate) fn total_held(&self) -> u128 {
-        self.holds.values().fold(0, |sum, total_held| sum.saturating_add(total_held.amount.get()))
+        self.holds.values().fold(0, |sum, hold| sum.saturating_add(hold.amount.get()))
     }
 
     fn is_empty(&self) -> bool {

@@ -115,8 +115,8 @@ impl World {
 
     /// Applies an agreement action to Anna's account.
     pub(crate) fn apply_agreement(&mut self, action: AgreementAction) {
-        let submit = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: action };
-        let body = AgreementCommand::Orders(vec![submit]).encode();
+        let order = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: action };
+        let body = AgreementCommand::Orders(vec![order]).encode();
         let command = Command::Agreements(&body);
         self.clock += u64::try_from(command.stamp_count()).unwrap();
         let Reply::Agreements(outcomes) =
@@ -133,8 +133,8 @@ impl World {
         outcome.status
     }
 
-    pub(crate) fn submit(&mut self, submit: LoanOrder) -> LoanStatus {
-        let reply = self.run(&LoanCommand::Orders(vec![submit]));
+    pub(crate) fn submit(&mut self, order: LoanOrder) -> LoanStatus {
+        let reply = self.run(&LoanCommand::Orders(vec![order]));
         let LoanReply::Orders(outcomes) = reply else {
             panic!("expected a reply to loan operations, got {reply:?}")
         };

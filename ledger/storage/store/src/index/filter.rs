@@ -51,7 +51,7 @@ fn line_bits(fingerprint: u64) -> Line {
 impl Filter {
     /// Creates an empty filter sized for `count` keys.
     pub(crate) fn for_keys(count: u64) -> Self {
-        Self::zeroed(lines_for(count))
+        Self::zeroed(cache_lines_for_keys(count))
     }
 
     fn zeroed(lines: usize) -> Self {
@@ -109,7 +109,7 @@ impl Filter {
             let end = indices.len().min(begin + PREFETCH_GROUP);
             let group = indices[begin..end].iter();
             let lines =
-                group.map(|line_index| self.lines[self.line_index(keys[*line_index].fingerprint())].words[0]);
+                group.map(|key_index| self.lines[self.line_index(keys[*key_index].fingerprint())].words[0]);
             core::hint::black_box(lines.fold(0, |seen, word| seen ^ word));
             for position in begin..end {
                 // Avoid a branch, since it is unpredictable whether a key passes.
@@ -122,7 +122,7 @@ impl Filter {
 }
 
 /// Returns the number of lines for `count` keys.
-pub(crate) fn lines_for(count: u64) -> usize {
+pub(crate) fn cache_lines_for_keys(count: u64) -> usize {
     usize::try_from((count * KEY_BITS).div_ceil(512)).unwrap_or(usize::MAX).max(1)
 }
 

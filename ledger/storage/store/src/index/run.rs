@@ -5,7 +5,7 @@
 //! blocks      256 entries each: fingerprints, record numbers counted from the run's first
 //! filter      the filter's lines
 //! directory   segments, entries, spans of ids, ends and first fingerprints of the blocks
-//! trailer     where the directory is, first segment, format, magic    40 bytes
+//! trailer     the directory's offset, first segment, format, magic    40 bytes
 //! ```
 //!
 //! As in a segment, every section has a crc32c over its position and bytes.

@@ -159,7 +159,7 @@ impl<'a> Walk<'a> {
         let Some(hit) = self.next_segment() else { return false };
         let visit = match hit {
             Ok((reader, account)) => {
-                Ok(Visit::begin(&self.context, reader, account, &mut self.carried_balances))
+                Ok(Visit::start_segment(&self.context, reader, account, &mut self.carried_balances))
             }
             Err(error) => {
                 self.carried_balances = None;

@@ -240,7 +240,7 @@ impl Listing {
     fn add_segment(&mut self, number: u32, hash: SegmentHash, path: PathBuf) {
         let copies = self.segments.entry(number).or_default();
         // The same file may be in both locations while it is being moved.
-        if copies.iter().all(|(segment_meta, _)| *segment_meta != hash) {
+        if copies.iter().all(|(known_hash, _)| *known_hash != hash) {
             copies.push((hash, path));
         }
     }

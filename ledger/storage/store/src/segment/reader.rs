@@ -30,7 +30,7 @@ impl SegmentReader {
         if self
             .block
             .as_ref()
-            .is_none_or(|(cached_block, block)| *cached_block != number || !block.is_complete())
+            .is_none_or(|(cached_number, block)| *cached_number != number || !block.is_complete())
         {
             let recycled = self.block.take().map(|(_, block)| block);
             self.block = Some((number, self.segment.block_reusing(number, recycled)?));
@@ -41,8 +41,10 @@ impl SegmentReader {
     /// Returns the rows of an account in a block. Afterwards the cached block contains these rows, but
     /// possibly no others.
     pub(crate) fn rows_of(&mut self, number: u32, reference: u32) -> Result<Vec<usize>, JournalError> {
-        if let Some((_, block)) =
-            self.block.as_ref().filter(|(cached_block, block)| *cached_block == number && block.is_complete())
+        if let Some((_, block)) = self
+            .block
+            .as_ref()
+            .filter(|(cached_number, block)| *cached_number == number && block.is_complete())
         {
             return Ok(block.rows_of(reference));
         }
@@ -55,7 +57,7 @@ impl SegmentReader {
     /// Returns the cached block with this number, as it was last read.
     pub(crate) fn cached_block(&self, number: u32) -> Result<&Block, JournalError> {
         match &self.block {
-            Some((cached_block, block)) if *cached_block == number => Ok(block),
+            Some((cached_number, block)) if *cached_number == number => Ok(block),
             Some(_) | None => Err(self.segment.missing_part_error(Section::Block(number))),
         }
     }
@@ -66,13 +68,13 @@ impl SegmentReader {
         }
         self.segment.check_reference(reference)?;
         let (number, row) = page_and_row(reference);
-        let cached_block = &mut self.pages[wide(number)];
-        if let Some(page) = cached_block {
+        let cached_page = &mut self.pages[wide(number)];
+        if let Some(page) = cached_page {
             return Ok(page.id(row));
         }
         let page = self.segment.account_page(number)?;
         let id = page.id(row);
-        *cached_block = Some(page);
+        *cached_page = Some(page);
         Ok(id)
     }
 

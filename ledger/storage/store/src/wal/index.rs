@@ -17,7 +17,7 @@ pub struct EntryLocation {
 /// An error for an entry that does not directly follow the previous entry of its group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[error("group {group}: found entry {found}, expected entry {expected}")]
-pub struct IndexError {
+pub struct LogGapError {
     /// The group whose log has the gap.
     pub group: GroupId,
     /// The index that was expected next.
@@ -67,7 +67,7 @@ impl GroupIndex {
     }
 
     /// Applies a frame reported by recovery.
-    pub fn observe(&mut self, position: Position, found: &RecoveredFrame<'_>) -> Result<(), IndexError> {
+    pub fn observe(&mut self, position: Position, found: &RecoveredFrame<'_>) -> Result<(), LogGapError> {
         match *found {
             RecoveredFrame::Entry(Entry { group, index, term, .. }) => {
                 self.insert(group, index, EntryLocation { position, term })?;
@@ -87,14 +87,14 @@ impl GroupIndex {
         group: GroupId,
         index: LogIndex,
         location: EntryLocation,
-    ) -> Result<(), IndexError> {
+    ) -> Result<(), LogGapError> {
         let entries = self.groups.entry(group).or_default();
         if entries.purged.is_some_and(|(up_to, _)| index <= up_to) {
             return Ok(());
         }
         match entries.next() {
             Some(expected) if expected != index.get() => {
-                return Err(IndexError { group, expected: LogIndex::new(expected), found: index });
+                return Err(LogGapError { group, expected: LogIndex::new(expected), found: index });
             }
             Some(_) | None => {}
         }

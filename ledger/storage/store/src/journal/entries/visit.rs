@@ -32,7 +32,7 @@ pub(super) struct Visit {
 impl Visit {
     /// Starts on a segment. When newest first, `carried_balances` holds the account's balances after the
     /// segment, if known, and is updated to its balances before it.
-    pub(super) fn begin(
+    pub(super) fn start_segment(
         context: &WalkContext<'_>,
         mut reader: SegmentReader,
         account: SegmentAccount,
