@@ -2,8 +2,8 @@
 //! clients.
 //!
 //! ```text
-//! authority.pem   what every node and client trusts
-//! authority.key   who has it can name nodes and clients
+//! authority.pem   the CA certificate, trusted by every node and client
+//! authority.key   the CA key, which issues node and client certificates
 //! revoked.pem     the list of revoked certificates, for every node
 //! ```
 //! Nodes reload their files when they change, so a certificate is renewed by replacing its file.
@@ -107,8 +107,8 @@ impl CaDirectory {
         write_private(key, &key_pem).map_err(file_error(key))?;
         write_private(certificate, &certificate_pem).map_err(file_error(certificate))?;
         self.write_trust_anchor(authority)?;
-        if let Some(read_crl) = &security.revoked {
-            write_private(read_crl, &self.read_crl()?).map_err(file_error(read_crl))?;
+        if let Some(revoked) = &security.revoked {
+            write_private(revoked, &self.read_crl()?).map_err(file_error(revoked))?;
         }
         Ok(())
     }

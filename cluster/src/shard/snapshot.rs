@@ -5,13 +5,13 @@
 //! the leader takes the next step from the ledger's state. A snapshot must therefore contain, with each step,
 //! all the steps before it:
 //! ```text
-//! prepare       each shard makes a checkpoint, so that the next one begins at once and is small
-//! stand still   each takes no step that another shard asks for; those under way are finished first
-//!               the directory is read
-//! take          each begins the checkpoint that becomes its snapshot, with all that it has applied by then
-//!               the directory is read again: it must be the same
-//! go on         each says whether it has led and stood still until now; if one has not, all of it is done again
-//! finish        each says what its snapshot has of money between shards, and the gateway holds that against the others'
+//! prepare   each shard writes a checkpoint, so that the next one starts immediately and is small
+//! pause     each stops accepting steps from other shards; steps in flight finish first
+//!           the directory is read
+//! take      each starts the checkpoint that becomes its snapshot, with everything applied so far
+//!           the directory is read again and must be unchanged
+//! resume    each confirms that it stayed leader and paused; otherwise the whole procedure is retried
+//! finish    each reports its snapshot's cross-shard balances, which the gateway reconciles
 //! ```
 //! A shard's snapshot must contain what it had applied when *all* shards were paused, not when it paused
 //! itself: until the last shard pauses, it may still serve requests that the first one has sent in the
@@ -145,7 +145,7 @@ impl Snapshot {
     }
 
     /// Reads from a segment at its current location, which may be the archive.
-    fn read_segment(&self, number: u32, read_chunk: &mut [u8], offset: u64) -> io::Result<()> {
+    fn read_segment(&self, number: u32, chunk: &mut [u8], offset: u64) -> io::Result<()> {
         let segment = self.segment(number)?;
         let with_path = |error: io::Error| {
             let path = segment.path().display();
@@ -154,7 +154,7 @@ impl Snapshot {
                 format!("{path}: {error}; if it is on a separate disk, check that the disk is mounted"),
             )
         };
-        self.disk.open(segment.path()).map_err(with_path)?.read_at(read_chunk, offset)
+        self.disk.open(segment.path()).map_err(with_path)?.read_at(chunk, offset)
     }
 
     /// Returns a segment. One that is missing because the archive disk is unavailable gives
@@ -194,9 +194,9 @@ impl Snapshot {
             }
             What::Segment(request) => {
                 let size = self.segment(request.number)?.size();
-                let mut read_chunk = vec![0; length(request.offset, size)?];
-                self.read_segment(request.number, &mut read_chunk, request.offset)?;
-                (read_chunk, size)
+                let mut chunk = vec![0; length(request.offset, size)?];
+                self.read_segment(request.number, &mut chunk, request.offset)?;
+                (chunk, size)
             }
         };
         Ok(wire::BackupPiece { content, size })

@@ -164,9 +164,9 @@ impl TestCluster {
     pub async fn startup_error(&self, index: usize) -> String {
         loop {
             let runtime = runtime();
-            let start_uninitialised =
+            let started =
                 start_on(&runtime, &self.configs[index], self.disks.get(index), self.releases[index]).await;
-            let fault = match start_uninitialised {
+            let fault = match started {
                 Ok(node) => {
                     let failed = tokio::time::timeout(Duration::from_mins(1), node.failed()).await;
                     node.stop().await;
@@ -239,11 +239,11 @@ impl TestCluster {
         }
         for chunk in acknowledged.chunks(500) {
             let ids: Vec<TransferId> = chunk.iter().map(|(transfer, _)| transfer.id).collect();
-            for (bootstrap, (request, status)) in
+            for (stored, (request, status)) in
                 self.client.lookup_transfers(&ids).await.unwrap().into_iter().zip(chunk)
             {
                 assert_eq!(
-                    bootstrap.is_some(),
+                    stored.is_some(),
                     matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists),
                     "{request:?}"
                 );

@@ -1,7 +1,7 @@
 //! Clients that trade receivables. Firms confirm their debts, assign and sell parts of receivables, and pay
 //! each other under spending rules, while due dates pass and other clients keep running.
 //!
-//! Trading uses a separate currency, so that the naive payment model can ignore it. `oracle/claims.rs` checks
+//! Trading uses a separate currency, so that the naive payment model can ignore it. `oracle/receivables.rs` checks
 //! it.
 
 use super::lender::Lender;
@@ -73,8 +73,8 @@ impl Trader {
     pub async fn run(mut self, operations: u64) {
         self.open_accounts().await;
         self.lender.close_days(first_day().get() - 1).await;
-        for random_firm in 1..=FIRMS {
-            self.pay(self.account(0), self.account(random_firm)).await;
+        for firm in 1..=FIRMS {
+            self.pay(self.account(0), self.account(firm)).await;
         }
         for _operation in 0..operations {
             let pause = self.lender.client.rng.delay(0, 400);
@@ -162,7 +162,7 @@ impl Trader {
 
     /// Sets a random spending rule that limits a firm's payees, amounts and number of payments, or removes
     /// the rule.
-    async fn change_rule(&mut self, random_firm: AccountId) {
+    async fn change_rule(&mut self, firm: AccountId) {
         let payees = (0..self.lender.client.rng.below(4)).map(|_| self.random_firm()).collect();
         let rng = &mut self.lender.client.rng;
         let mut random_limit =
@@ -170,7 +170,7 @@ impl Trader {
         let amount = |random_limit: Option<u64>| {
             random_limit.map(|random_limit| Amount::new(u128::from(random_limit)))
         };
-        let change_rule = SpendingRule {
+        let rule = SpendingRule {
             payees,
             payment_max: amount(random_limit(400_000, 2_000)),
             total_max: amount(random_limit(400_000, 4_000)),
@@ -180,23 +180,21 @@ impl Trader {
         let operation = if random_limit(200_000, 1).is_some() {
             AgreementAction::EndRule
         } else {
-            AgreementAction::SetRule(Box::new(change_rule))
+            AgreementAction::SetRule(Box::new(rule))
         };
-        self.submit_agreements(vec![(random_firm, operation)]).await;
+        self.submit_agreements(vec![(firm, operation)]).await;
     }
 
     async fn submit_agreements(
         &mut self,
         operations: Vec<(AccountId, AgreementAction)>,
     ) -> Vec<AgreementStatus> {
-        let submit_receivable_commands = |(account_id, operation)| AgreementOrder {
+        let order = |(account_id, operation)| AgreementOrder {
             account_id,
             effective_on: BusinessDate::default(),
             act: operation,
         };
-        let command =
-            AgreementCommand::Orders(operations.into_iter().map(submit_receivable_commands).collect())
-                .encode();
+        let command = AgreementCommand::Orders(operations.into_iter().map(order).collect()).encode();
         let message = wire::LoanBatch { command };
         let reply = self
             .lender
@@ -223,19 +221,16 @@ impl Trader {
         let first = {
             let mut history = lock(&self.lender.client.context.history);
             let first = history.trade.claims.len();
-            let submitted = commands.iter().map(|(_, submit_receivable_commands)| {
-                SubmittedReceivableCommand { order: submit_receivable_commands.clone(), status: None }
-            });
+            let submitted = commands
+                .iter()
+                .map(|(_, order)| SubmittedReceivableCommand { order: order.clone(), status: None });
             history.trade.claims.extend(submitted);
             first
         };
-        let operations = commands.iter().cloned().map(|(debtor, submit_receivable_commands)| {
-            (debtor, AgreementAction::Receivable(submit_receivable_commands))
-        });
+        let operations =
+            commands.iter().cloned().map(|(debtor, order)| (debtor, AgreementAction::Receivable(order)));
         let statuses = self.submit_agreements(operations.collect()).await;
-        for (index, ((debtor, submit_receivable_commands), status)) in
-            commands.into_iter().zip(statuses).enumerate()
-        {
+        for (index, ((debtor, order), status)) in commands.into_iter().zip(statuses).enumerate() {
             lock(&self.lender.client.context.history).trade.claims[first + index].status = Some(status);
             let is_applied = matches!(
                 status,
@@ -244,8 +239,8 @@ impl Trader {
             if !is_applied {
                 continue;
             }
-            let claim = submit_receivable_commands.receivable_id;
-            let (from, to, amount) = match submit_receivable_commands.act {
+            let claim = order.receivable_id;
+            let (from, to, amount) = match order.act {
                 ReceivableAction::Confirm { supplier, amount, .. } => {
                     self.debtors.insert(claim, debtor);
                     (debtor, supplier, amount)
@@ -272,9 +267,8 @@ impl Trader {
         let is_elsewhere = client.rng.chance(500_000);
         let operation =
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late: late_terms };
-        let submit_receivable_commands =
-            ReceivableOrder { receivable_id: client.next_id().get(), act: operation };
-        self.submit_receivable_commands(vec![(debtor, submit_receivable_commands)]).await;
+        let order = ReceivableOrder { receivable_id: client.next_id().get(), act: operation };
+        self.submit_receivable_commands(vec![(debtor, order)]).await;
     }
 
     /// Assigns or sells one or two parts of receivables. Most are valid; some exceed the holding or name the
@@ -311,8 +305,8 @@ impl Trader {
                 ReceivableAction::Pass(assignment)
             };
             let debtor = self.debtors.get(&claim).copied().filter(|_| client.rng.chance(500_000));
-            let submit_receivable_commands = ReceivableOrder { receivable_id: claim, act: operation };
-            commands.push((debtor.unwrap_or(AccountId::ZERO), submit_receivable_commands));
+            let order = ReceivableOrder { receivable_id: claim, act: operation };
+            commands.push((debtor.unwrap_or(AccountId::ZERO), order));
         }
         self.submit_receivable_commands(commands).await;
     }

@@ -114,10 +114,9 @@ impl World {
     }
 
     /// Applies an agreement action to Anna's account.
-    pub(crate) fn apply_agreement(&mut self, apply_action: AgreementAction) {
-        let submit =
-            AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: apply_action };
-        let body = AgreementCommand::Orders(vec![submit]).encode();
+    pub(crate) fn apply_agreement(&mut self, action: AgreementAction) {
+        let order = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: action };
+        let body = AgreementCommand::Orders(vec![order]).encode();
         let command = Command::Agreements(&body);
         self.clock += u64::try_from(command.stamp_count()).unwrap();
         let Reply::Agreements(outcomes) =
@@ -134,17 +133,17 @@ impl World {
         outcome.status
     }
 
-    pub(crate) fn submit(&mut self, submit: LoanOrder) -> LoanStatus {
-        let reply = self.run(&LoanCommand::Orders(vec![submit]));
+    pub(crate) fn submit(&mut self, order: LoanOrder) -> LoanStatus {
+        let reply = self.run(&LoanCommand::Orders(vec![order]));
         let LoanReply::Orders(outcomes) = reply else {
             panic!("expected a reply to loan operations, got {reply:?}")
         };
         outcomes[0].status
     }
 
-    pub(crate) fn apply_action(&mut self, on: &str, apply_action: LoanAction) -> LoanStatus {
+    pub(crate) fn apply_action(&mut self, on: &str, action: LoanAction) -> LoanStatus {
         self.next_id += 1;
-        self.submit(LoanOrder { id: self.next_id, loan_id: 1, effective_on: date(on), act: apply_action })
+        self.submit(LoanOrder { id: self.next_id, loan_id: 1, effective_on: date(on), act: action })
     }
 
     pub(crate) fn lend(&mut self, on: &str, amount: u128) -> LoanStatus {
