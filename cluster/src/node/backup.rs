@@ -192,7 +192,7 @@ impl BackupDirectory {
         let mut header = Vec::new();
         let read =
             File::open(path).and_then(|file| file.take(keys::SEAL_OVERHEAD_BYTES).read_to_end(&mut header));
-        read.is_ok() && keys.open(&Self::name(path), header).err().as_deref() != Some(keys::UNKNOWN_KEY_ERROR)
+        read.is_ok() && !keys.lacks_key_for(&header)
     }
 
     /// Rejects adding unencrypted backups, or backups with a different key, to a directory of encrypted ones,

@@ -6,7 +6,6 @@
 
 use super::{BackupDirectory, BackupError, ShardPart, hash_of, write_atomically};
 use crate::shard::snapshot::Contents;
-use fen_encryption::keys;
 use fen_store::segment::{self, SegmentHash};
 use std::collections::BTreeSet;
 use std::fs;
@@ -104,8 +103,11 @@ impl BackupDirectory {
     fn matches_hash(&self, path: &Path) -> bool {
         let (name, bytes) = match (Self::name(path), self.read(path)) {
             (name, Ok(bytes)) => (name, bytes),
-            // The file is encrypted with a key that was not supplied.
-            (_, Err(BackupError::Rejected(reason))) => return reason.contains(keys::UNKNOWN_KEY_ERROR),
+            // A file that is encrypted with a key that was not supplied cannot be checked.
+            (_, Err(BackupError::Rejected(_))) => {
+                let Some(keys) = &self.keys else { return false };
+                return std::fs::read(path).is_ok_and(|sealed| keys.lacks_key_for(&sealed));
+            }
             (_, Err(_)) => return false,
         };
         match segment::parse_file_name(&name) {

@@ -44,9 +44,6 @@ impl std::fmt::Debug for Keys {
     }
 }
 
-/// The error that [`Keys::open`] returns if the file was encrypted with an unknown key.
-pub const UNKNOWN_KEY_ERROR: &str = "it is encrypted under a key that was not given";
-
 /// Returns whether a file's bytes are sealed.
 pub fn is_sealed(bytes: &[u8]) -> bool {
     bytes.starts_with(MAGIC) && bytes.len() >= HEADER_BYTES + TAG_BYTES
@@ -111,6 +108,13 @@ impl Keys {
             .is_some_and(|key| bytes.get(MAGIC.len()..).is_some_and(|rest| rest.starts_with(&key.id)))
     }
 
+    /// Returns whether the bytes have a complete header that names a key which is not in this ring.
+    pub fn lacks_key_for(&self, sealed: &[u8]) -> bool {
+        sealed
+            .get(MAGIC.len()..HEADER_BYTES)
+            .is_some_and(|header| !self.0.iter().any(|key| header.starts_with(&key.id)))
+    }
+
     /// Encrypts content that is to be stored under `name`.
     ///
     /// # Errors
@@ -143,7 +147,7 @@ impl Keys {
         let (header, content) =
             sealed.split_at_mut_checked(HEADER_BYTES).ok_or("the encrypted file is truncated")?;
         let key = self.0.iter().find(|key| header[MAGIC.len()..].starts_with(&key.id));
-        let key = key.ok_or(UNKNOWN_KEY_ERROR)?;
+        let key = key.ok_or("it is encrypted under a key that was not given")?;
         let mut salt = [0; SALT_BYTES];
         salt.copy_from_slice(&header[HEADER_BYTES - SALT_BYTES..]);
         let associated_data = Aad::from([&*header, name.as_bytes()].concat());
@@ -211,5 +215,15 @@ mod tests {
         assert!(Keys::read("").is_err() && Keys::read("abc").unwrap_err().contains("line 1"));
         assert_eq!(format!("{rotated_keys:?}"), "2 keys");
         assert!(Keys::from_command("exit 3").is_err() && Keys::from_command(&format!("echo {old}")).is_ok());
+    }
+
+    #[test]
+    fn missing_key_is_distinguished_from_corruption() {
+        let [own, other] = ["1", "2"].map(|digit| Keys::read(&digit.repeat(64)).unwrap());
+        let mut sealed = own.seal("page", b"content").unwrap();
+        assert!(other.lacks_key_for(&sealed));
+        assert!(!other.lacks_key_for(&sealed[..HEADER_BYTES - 1]), "a truncated header is corrupt");
+        sealed[HEADER_BYTES] ^= 1;
+        assert!(!own.lacks_key_for(&sealed), "modified content is corrupt");
     }
 }
