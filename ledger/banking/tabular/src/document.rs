@@ -8,6 +8,31 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+/// The error inside the I/O error that [`read_document`] returns for text in an unsupported encoding.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("line {line}: {}", self.reason())]
+pub struct NotUtf8Error {
+    /// The 1-based line of the invalid bytes.
+    pub line: u64,
+    likely: TextEncoding,
+}
+
+impl NotUtf8Error {
+    /// Extracts this error from an I/O error, if it contains one.
+    pub fn of(error: &io::Error) -> Option<Self> {
+        error.get_ref().and_then(|inner| inner.downcast_ref::<Self>()).copied()
+    }
+
+    /// Returns the message without the line number.
+    pub fn reason(&self) -> String {
+        // A stray invalid byte indicates corruption rather than another encoding.
+        let is_corrupt = self.likely == TextEncoding::UTF_8;
+        let likely =
+            if is_corrupt { "it is corrupt".to_owned() } else { format!("it looks like {}", self.likely) };
+        format!("the text is not UTF-8 ({likely}); save the file as UTF-8")
+    }
+}
+
 /// Reads the text of a file with [`read_document`].
 ///
 /// # Errors
@@ -24,13 +49,7 @@ pub fn read_document(reader: impl Read) -> io::Result<String> {
     let mut text = String::new();
     TextReader::new(reader, None).read_to_string(&mut text).map_err(|error| {
         let Some(error) = EncodingError::of(&error) else { return error };
-        // A stray invalid byte indicates corruption rather than another encoding.
-        let is_corrupt = error.likely == TextEncoding::UTF_8;
-        let likely =
-            if is_corrupt { "it is corrupt".to_owned() } else { format!("it looks like {}", error.likely) };
-        let line = error.line;
-        let message = format!("line {line}: the text is not UTF-8 ({likely}); save the file as UTF-8");
-        io::Error::new(io::ErrorKind::InvalidData, message)
+        io::Error::new(io::ErrorKind::InvalidData, NotUtf8Error { line: error.line, likely: error.likely })
     })?;
     // Old programs end lines with a lone CR, which no format read here supports.
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
@@ -131,5 +150,12 @@ mod tests {
             plain.starts_with("TOML parse error at line 1") && plain.ends_with("expected a string"),
             "{plain}"
         );
+    }
+
+    #[test]
+    fn encoding_error_has_its_line_as_a_field() {
+        let error = read_document(&b"a = 1\nb = \"caf\xe9 noir\"\n"[..]).unwrap_err();
+        assert_eq!(NotUtf8Error::of(&error).map(|error| error.line), Some(2));
+        assert_eq!(NotUtf8Error::of(&io::Error::other(error.to_string())), None);
     }
 }

@@ -41,7 +41,7 @@ mod table;
 mod text;
 
 pub use amount::{AmountError, AmountErrorKind, AmountFormat, SeparatorDetector, Separators};
-pub use document::{confusable_hint, from_toml, read_document, read_document_file};
+pub use document::{NotUtf8Error, confusable_hint, from_toml, read_document, read_document_file};
 pub use name::{folded, is_total_label, same_name, tidy};
 pub use number::{IntegerFormat, is_scientific_notation, padded, plain_number, strip_leading_zeros};
 pub use spreadsheet::as_text_cell;

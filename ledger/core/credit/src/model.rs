@@ -132,13 +132,13 @@ pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
         return Ok(Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(text)));
     }
     fen_tabular::read_document(bytes).map(Cow::Owned).map_err(|error| {
-        let error_text = error.to_string();
-        let location = error_text.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
-        let location = location.and_then(|(line, message)| Some((line.parse().ok()?, message)));
-        let (line, message) = location.unwrap_or((1, &error_text));
+        let (line, message) = match fen_tabular::NotUtf8Error::of(&error) {
+            Some(error) => (usize::try_from(error.line).unwrap_or(usize::MAX), error.reason()),
+            None => (1, error.to_string()),
+        };
         let is_text = !bytes.iter().take(512).any(|byte| matches!(byte, 0..9 | 14..32));
         let pickled = "this is not UTF-8 text; a pickled model must be saved with save_model";
-        FileError::at(line, "", if is_text { message } else { pickled })
+        FileError::at(line, "", if is_text { message.as_str() } else { pickled })
     })
 }
 
