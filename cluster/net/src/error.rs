@@ -43,6 +43,11 @@ pub enum NetError {
 }
 
 impl NetError {
+    /// Returns the reason of a rejection, or the whole message of any other error.
+    pub(crate) fn reason(&self) -> String {
+        if let Self::Rejected(reason) = self { reason.clone() } else { self.to_string() }
+    }
+
     /// Returns the error class, for use as a metric label.
     pub fn class(&self) -> &'static str {
         match self {

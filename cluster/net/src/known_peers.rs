@@ -79,18 +79,13 @@ pub(crate) struct KnownPeers {
     removed: BTreeSet<u64>,
     /// The start id last observed at each peer's own address, and when.
     observed: BTreeMap<u64, (u64, Instant)>,
-    /// The last connection error for each peer, and whether it was a rejection of this node.
-    errors: BTreeMap<u64, (bool, String)>,
+    /// The last connection error for each peer, and the reason if it was a rejection of this node.
+    errors: BTreeMap<u64, (Option<String>, String)>,
     /// Callers that failed the identity check, with the reason and the time of their last attempt.
     rejected: BTreeMap<u64, (String, Instant)>,
     /// Peers running on an outdated copy of their disk, with the evidence. An entry stays until the peer
     /// returns with its newest disk or is replaced.
     stale: BTreeMap<u64, String>,
-}
-
-/// Strips the error kind prefix from a rejection message.
-fn strip_kind_prefix(reason: &str) -> String {
-    reason.strip_prefix("refused: ").unwrap_or(reason).to_owned()
 }
 
 impl KnownPeers {
@@ -126,7 +121,7 @@ impl KnownPeers {
                     // A peer that is unresponsive at its address may have restarted.
                     self.forget_start_id(peer);
                 }
-                self.errors.insert(peer.0, (is_rejection, error.to_string()));
+                self.errors.insert(peer.0, (is_rejection.then(|| error.reason()), error.to_string()));
             }
             None => {
                 self.errors.remove(&peer.0);
@@ -139,8 +134,7 @@ impl KnownPeers {
     }
 
     pub(crate) fn rejections(&self) -> Vec<(u64, String)> {
-        let rejections = self.errors.iter().filter(|(_, (is_rejection, _))| *is_rejection);
-        rejections.map(|(node, (_, reason))| (*node, strip_kind_prefix(reason))).collect()
+        self.errors.iter().filter_map(|(node, (rejection, _))| Some((*node, rejection.clone()?))).collect()
     }
 
     /// Returns the recently rejected peers with the reasons.
@@ -148,7 +142,7 @@ impl KnownPeers {
         let recent = self.rejected.iter().filter(|(_, (_, at))| at.elapsed() < REJECTION_TTL);
         // For a peer with a stale disk, report only that.
         let recent = recent.filter(|(node, _)| !self.stale.contains_key(node));
-        let recent = recent.map(|(node, (reason, _))| (*node, strip_kind_prefix(reason)));
+        let recent = recent.map(|(node, (reason, _))| (*node, reason.clone()));
         recent.chain(self.stale.iter().map(|(node, reason)| (*node, reason.clone()))).collect()
     }
 
@@ -168,7 +162,7 @@ impl KnownPeers {
     pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
         let admitted = self.check(node, incarnation);
         if let Err(error) = &admitted {
-            self.rejected.insert(node.0, (error.to_string(), Instant::now()));
+            self.rejected.insert(node.0, (error.reason(), Instant::now()));
         }
         admitted
     }
