@@ -1,5 +1,6 @@
 //! Errors of a node.
 
+use axum::http::{HeaderMap, HeaderValue};
 use fen_net::{NetError, NodeId};
 use fen_raft::GroupError;
 use fen_store::wal::WalError;
@@ -21,12 +22,48 @@ pub enum ServeError {
     /// No response is available now. The request may or may not have been executed.
     #[error("{0}")]
     Unavailable(String),
-    /// The caller lacks permission or needs approval. The request was not executed.
+    /// The caller lacks permission. The request was not executed.
     #[error("{0}")]
     Forbidden(String),
+    /// The request was not executed, but a second person's approval would allow it.
+    #[error("{0}")]
+    NeedsApproval(String),
+    /// The request was not executed. It is stored as a proposal for a second person to approve.
+    #[error("{message}")]
+    AwaitingApproval {
+        /// The proposal's id.
+        proposal: u64,
+        /// The reason why approval is needed, and how to give it.
+        message: String,
+    },
     /// The request is invalid and was not executed.
     #[error("{0}")]
     Rejected(String),
+}
+
+impl ServeError {
+    /// Returns the stable code that clients receive. `docs/reference/error-codes.md` lists the codes.
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::NotLeader(_) | Self::Unavailable(_) => "unavailable",
+            Self::Busy => "overloaded",
+            Self::DiskFull(_) => "disk_full",
+            Self::Forbidden(_) => "permission_denied",
+            Self::NeedsApproval(_) => "approval_required",
+            Self::AwaitingApproval { .. } => "awaiting_approval",
+            Self::Rejected(_) => "invalid_request",
+        }
+    }
+
+    /// Returns the code and its fields, as HTTP headers or gRPC metadata.
+    pub(crate) fn headers(&self) -> HeaderMap {
+        let mut headers = HeaderMap::new();
+        headers.insert(fen_api::ERROR_CODE_KEY, HeaderValue::from_static(self.code()));
+        if let Self::AwaitingApproval { proposal, .. } = self {
+            headers.insert(fen_api::PROPOSAL_KEY, HeaderValue::from(*proposal));
+        }
+        headers
+    }
 }
 
 impl From<GroupError> for ServeError {
@@ -70,4 +107,21 @@ pub enum NodeError {
     /// An operating system error.
     #[error(transparent)]
     Io(#[from] io::Error),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn code_and_fields_do_not_depend_on_the_message() {
+        for message in ["", "; it waits as proposal 9: fen approve 9"] {
+            let headers = ServeError::AwaitingApproval { proposal: 7, message: message.to_owned() }.headers();
+            assert_eq!(headers["fen-error-code"], "awaiting_approval");
+            assert_eq!(headers["fen-proposal"], "7");
+            let headers = ServeError::Forbidden(message.to_owned()).headers();
+            assert_eq!(headers["fen-error-code"], "permission_denied");
+            assert!(!headers.contains_key("fen-proposal"));
+        }
+    }
 }

@@ -206,18 +206,20 @@ fn malformed_response() -> ServeError {
 }
 
 fn status(error: ServeError) -> Status {
-    match error {
+    let metadata = tonic::metadata::MetadataMap::from_headers(error.headers());
+    let mut status = match error {
         ServeError::NotLeader(_) | ServeError::Unavailable(_) => Status::unavailable(error.to_string()),
         ServeError::Rejected(reason) => Status::invalid_argument(reason),
-        ServeError::Forbidden(reason) => Status::permission_denied(reason),
+        ServeError::Forbidden(reason) | ServeError::NeedsApproval(reason) | ServeError::AwaitingApproval { message: reason, .. } => Status::permission_denied(reason),
         ServeError::DiskFull(reason) => Status::failed_precondition(reason),
-        ServeError::Busy => {
-            let mut status = Status::resource_exhausted(error.to_string());
-            let retry = RETRY_MS.to_string().parse().expect("digits are a valid metadata value");
-            status.metadata_mut().insert(RETRY_KEY, retry);
-            status
-        }
+        ServeError::Busy => Status::resource_exhausted(error.to_string()),
+    };
+    *status.metadata_mut() = metadata;
+    if status.code() == tonic::Code::ResourceExhausted {
+        let retry = RETRY_MS.to_string().parse().expect("digits are a valid metadata value");
+        status.metadata_mut().insert(RETRY_KEY, retry);
     }
+    status
 }
 
 /// Parses a gRPC timeout: up to eight digits and a unit.

@@ -22,6 +22,7 @@
 pub mod certificates;
 pub mod clock;
 mod command_subjects;
+mod compat_0_2_0_3;
 pub mod config;
 pub mod directory;
 pub mod entry_batch;

@@ -8,6 +8,7 @@ mod reads;
 pub use reads::ShardQuestion;
 
 use crate::entry_batch::PackedCommand;
+use crate::compat_0_2_0_3::{decode_denial, encode_denial};
 use crate::error::ServeError;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;
@@ -347,9 +348,13 @@ pub(crate) fn encode_response_at(log_time: Option<u64>, response: &Result<Bytes,
             bytes.put_slice(reason.as_bytes());
         }
         // Only nodes that send a caller's name receive this tag, and all of them can decode it.
-        Err(ServeError::Forbidden(reason)) => {
+        Err(ServeError::Forbidden(reason) | ServeError::AwaitingApproval { message: reason, .. }) => {
             bytes.put_u8(6);
-            bytes.put_slice(reason.as_bytes());
+            bytes.put_slice(encode_denial(reason, false).as_bytes());
+        }
+        Err(ServeError::NeedsApproval(reason)) => {
+            bytes.put_u8(6);
+            bytes.put_slice(encode_denial(reason, true).as_bytes());
         }
         Err(ServeError::Unavailable(reason)) => {
             bytes.put_u8(4);
@@ -380,7 +385,7 @@ pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
         3 => Err(ServeError::Rejected(to_text(&bytes))),
         4 => Err(ServeError::Unavailable(to_text(&bytes))),
         5 => Err(ServeError::DiskFull(to_text(&bytes))),
-        6 => Err(ServeError::Forbidden(to_text(&bytes))),
+        6 => Err(decode_denial(to_text(&bytes))),
         _unknown => Err(malformed()),
     }
 }

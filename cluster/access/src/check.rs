@@ -314,13 +314,8 @@ impl PermissionTable {
     }
 }
 
-/// The suffix of a rejection message that a second person's approval can overcome.
-const NEEDS_APPROVAL_SUFFIX: &str = ": a second person has to release it";
-
-/// Returns whether a rejection message from a shard can be overcome by a second person's approval.
-pub fn needs_approval(rejection: &str) -> bool {
-    rejection.ends_with(NEEDS_APPROVAL_SUFFIX)
-}
+/// The suffix by which releases 0.2.0 and 0.3.0 recognise a rejection that approval can overcome.
+pub const NEEDS_APPROVAL_SUFFIX: &str = ": a second person has to release it";
 
 /// The reason why a request is denied, and what would allow it.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]

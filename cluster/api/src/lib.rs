@@ -94,6 +94,12 @@ pub const LEADER_KEY: &str = "fen-leader";
 /// The metadata key under which an overloaded node returns the retry delay, in milliseconds.
 pub const RETRY_KEY: &str = "fen-retry-ms";
 
+/// The metadata key under which a node returns the stable code of an error.
+pub const ERROR_CODE_KEY: &str = "fen-error-code";
+
+/// The metadata key under which a node returns the id of the proposal that a request was stored as.
+pub const PROPOSAL_KEY: &str = "fen-proposal";
+
 /// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch
 /// into an approval request: it rejects the batch, and the client sends each call alone.
 pub const MERGED_KEY: &str = "fen-merged";

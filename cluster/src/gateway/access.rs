@@ -15,7 +15,7 @@ use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use fen_access::access::AccessCommand;
 use fen_access::audit::{AuditEntry, AuditQuery};
-use fen_access::check::{ApprovalRole, EffectivePermissions, needs_approval};
+use fen_access::check::{ApprovalRole, EffectivePermissions};
 use fen_access::principal::PrincipalKind;
 use fen_access::proposal::{Proposal, pending_message};
 use fen_access::request::{AccessReply, Request as Asked};
@@ -105,7 +105,8 @@ impl Gateway {
             return Ok(());
         }
         caller.record_rejection(message.clone());
-        Err(forbidden(message))
+        let needs_approval = matches!(rejection, Rejection::NeedsApproval { .. });
+        Err(if needs_approval { ServeError::NeedsApproval(message) } else { forbidden(message) })
     }
 
     /// Authorises everything in a command. A command that needs maker-checker approval is stored as a
@@ -174,7 +175,7 @@ impl Gateway {
         self.settle_allowance(&result, call).await;
         let Some(caller) = Caller::current().filter(|caller| !caller.is_approved) else { return result };
         match result {
-            Err(ServeError::Forbidden(message)) if needs_approval(&message) => {
+            Err(ServeError::NeedsApproval(message)) => {
                 let approver = self.require_approval(&content, &message, call).await?;
                 caller.record_authorisation(
                     self.context.router.directory().access.grants_version(),
@@ -295,7 +296,7 @@ impl Gateway {
         if let Some(caller) = caller {
             caller.record_rejection(message.clone());
         }
-        Err(forbidden(message))
+        Err(ServeError::AwaitingApproval { proposal: id, message })
     }
 
     /// Executes an access control command given as JSON.

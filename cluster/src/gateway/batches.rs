@@ -76,7 +76,7 @@ impl Batches for Gateway {
         let query = PeerRequest::Batch(command.encode().into());
         let response = self.context.router.request_directory(&query, call.deadline).await.map_err(status)?;
         if let Some(reason) = parse_rejection(&response) {
-            let error = ServeError::Forbidden(reason);
+            let error = crate::compat_0_2_0_3::decode_denial(reason);
             record_rejection(&error);
             return Err(status(error));
         }

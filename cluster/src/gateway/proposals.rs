@@ -270,7 +270,7 @@ impl Gateway {
         let maker = Arc::new(Caller::from_proposal(&proposal.by, &approver, known_grants(&directory)));
         maker.set_allowance(allowed);
         let outcome = match Box::pin(maker.scope(self.execute_approved(decoded, call))).await {
-            Err(ServeError::Rejected(text) | ServeError::Forbidden(text)) => {
+            Err(ServeError::Rejected(text) | ServeError::Forbidden(text) | ServeError::NeedsApproval(text) | ServeError::AwaitingApproval { message: text, .. }) => {
                 ProposalOutcome { text, is_done: false }
             }
             outcome => outcome?,

@@ -155,11 +155,20 @@ pub(crate) async fn not_found(headers: HeaderMap) -> Response {
 #[derive(Clone, Copy)]
 pub(super) struct Overloaded;
 
-fn error_response(error_response: &ExecuteError) -> Response {
-    match error_response {
+fn error_response(failure: &ExecuteError) -> Response {
+    let mut response = error_without_code(failure);
+    response.headers_mut().extend(match failure {
+        ExecuteError::Invalid(invalid) => ServeError::Rejected(invalid.reason.clone()).headers(),
+        ExecuteError::Serve(error) => error.headers(),
+    });
+    response
+}
+
+fn error_without_code(failure: &ExecuteError) -> Response {
+    match failure {
         ExecuteError::Invalid(invalid) => error(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason),
         ExecuteError::Serve(ServeError::Rejected(reason)) => error(StatusCode::BAD_REQUEST, "", reason),
-        ExecuteError::Serve(ServeError::Forbidden(reason)) => error(StatusCode::FORBIDDEN, "", reason),
+        ExecuteError::Serve(ServeError::Forbidden(reason) | ServeError::NeedsApproval(reason) | ServeError::AwaitingApproval { message: reason, .. }) => error(StatusCode::FORBIDDEN, "", reason),
         ExecuteError::Serve(ServeError::DiskFull(reason)) => {
             error(StatusCode::INSUFFICIENT_STORAGE, "", reason)
         }
