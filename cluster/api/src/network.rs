@@ -46,7 +46,8 @@ impl From<ClientError> for ConnectionError {
         match error {
             ClientError::Refused(reason) => Self::Rejected(reason),
             ClientError::Setup(reason) => Self::Config(reason),
-            ClientError::Unreachable { .. } | ClientError::NoRoom(_) | ClientError::Garbled(_) => {
+            ClientError::NoRoom(_) => Self::DiskFull(error.to_string()),
+            ClientError::Unreachable { .. } | ClientError::Garbled(_) => {
                 Self::Unreachable(error.to_string())
             }
         }
@@ -360,6 +361,21 @@ impl RemoteReply for ReplyReceiver {
                 return Ok(None);
             }
             reply = condvar.wait_timeout(reply, remaining).unwrap_or_else(PoisonError::into_inner).0;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_disk_is_recognised_whatever_the_message() {
+        for message in ["", "no room", "any wording"] {
+            let full = ConnectionError::from(ClientError::NoRoom(message.to_owned()));
+            assert!(matches!(full, ConnectionError::DiskFull(_)), "{full}");
+            let malformed = ConnectionError::from(ClientError::Garbled(message));
+            assert!(matches!(malformed, ConnectionError::Unreachable(_)), "{malformed}");
         }
     }
 }

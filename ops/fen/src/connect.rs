@@ -162,7 +162,8 @@ pub(crate) fn failure(error: ClientError) -> Failure {
     match error {
         ClientError::Refused(reason) => Failure::rejected(reason),
         ClientError::Setup(reason) => Failure::usage(reason),
-        ClientError::Unreachable { .. } | ClientError::NoRoom(_) | ClientError::Garbled(_) => {
+        ClientError::NoRoom(_) => disk_full_failure(error.to_string()),
+        ClientError::Unreachable { .. } | ClientError::Garbled(_) => {
             unreachable_failure(error.to_string())
         }
     }
@@ -170,15 +171,18 @@ pub(crate) fn failure(error: ClientError) -> Failure {
 
 /// Returns the failure for a cluster that is unreachable or sent an unexpected response.
 pub(crate) fn unreachable_failure(reason: String) -> Failure {
-    // This matches the message of `ClientError::NoRoom`.
-    let help = if reason.starts_with("no room") {
-        "free space on the disk that `fen cluster status` reports; the request had no effect and can \
-         be retried"
-    } else {
+    Failure::unreachable(reason).help(
         "check that the cluster is running, that this is its client address, and that the \
-         certificates belong to it"
-    };
-    Failure::unreachable(reason).help(help)
+         certificates belong to it",
+    )
+}
+
+/// Returns the failure for a cluster whose disk is full.
+pub(crate) fn disk_full_failure(reason: String) -> Failure {
+    Failure::unreachable(reason).help(
+        "free space on the disk that `fen cluster status` reports; the request had no effect and can \
+         be retried",
+    )
 }
 
 /// Creates the async runtime for network calls.

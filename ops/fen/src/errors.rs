@@ -86,6 +86,7 @@ impl From<ConnectionError> for Failure {
             ConnectionError::Cursor(reason) => Self::usage(format!("--after: {reason}"))
                 .help("pass the cursor that the previous page printed"),
             ConnectionError::Config(reason) => Self::usage(reason),
+            ConnectionError::DiskFull(reason) => crate::connect::disk_full_failure(reason),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
             ConnectionError::Ledger(error) => ledger_failure(&error),
         }

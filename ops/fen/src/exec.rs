@@ -237,6 +237,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
         Err(
             error @ (ConnectionError::Cursor(_)
             | ConnectionError::Config(_)
+            | ConnectionError::DiskFull(_)
             | ConnectionError::Unreachable(_)),
         ) => Err(error.into()),
     }

@@ -95,6 +95,9 @@ pub enum ConnectionError {
     /// There was no response, or it was malformed. Retry with the same ids.
     #[error("{0}")]
     Unreachable(String),
+    /// A disk of the cluster is full. The request had no effect and can be retried once space is freed.
+    #[error("{0}")]
+    DiskFull(String),
     /// An error from the embedded ledger.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
