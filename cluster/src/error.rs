@@ -78,6 +78,20 @@ impl From<GroupError> for ServeError {
     }
 }
 
+/// The reason why a running node must stop.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum FatalError {
+    /// The write-ahead log cannot be written.
+    #[error("{0}")]
+    Log(String),
+    /// The cluster has moved to a behaviour version that this release does not support.
+    #[error("{0}")]
+    ReleaseTooOld(String),
+    /// The data directory lacks writes that the node has acknowledged.
+    #[error("{0}")]
+    StaleDisk(String),
+}
+
 /// An error that prevents a node from starting or forces it to stop.
 #[derive(Debug, Error)]
 pub enum NodeError {

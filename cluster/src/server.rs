@@ -10,7 +10,7 @@
 use crate::config::Config;
 use crate::directory::{self, Directory, DirectoryMachine, ShardEntry};
 use crate::environment::{ClientListener, Environment};
-use crate::error::NodeError;
+use crate::error::{FatalError, NodeError};
 use crate::gateway::Gateway;
 use crate::gateway::listener::GatewayListener;
 use crate::node::access::NodeAccess;
@@ -265,16 +265,25 @@ impl Node {
 
     /// Waits until the node fails fatally, and returns the reason.
     pub async fn failed(&self) -> String {
+        self.fatal_error().await.to_string()
+    }
+
+    /// Waits until the node fails fatally, and returns the error.
+    pub async fn fatal_error(&self) -> FatalError {
         let (mut failed, mut changes, mut stale) =
             (self.failed.clone(), self.changes.clone(), self.stale.clone());
         let too_old = changes.wait_for(|directory| is_too_old(self.release, directory).is_some());
         tokio::select! {
             failed = failed.wait_for(Option::is_some) => match failed {
-                Ok(reason) => reason.clone().unwrap_or_default(),
-                Err(_closed) => "the log writer thread has exited".to_owned(),
+                Ok(reason) => FatalError::Log(reason.clone().unwrap_or_default()),
+                Err(_closed) => FatalError::Log("the log writer thread has exited".to_owned()),
             },
-            Ok(directory) = too_old => is_too_old(self.release, &directory).unwrap_or_default(),
-            Ok(reason) = stale.wait_for(Option::is_some) => reason.clone().unwrap_or_default(),
+            Ok(directory) = too_old => {
+                FatalError::ReleaseTooOld(is_too_old(self.release, &directory).unwrap_or_default())
+            }
+            Ok(reason) = stale.wait_for(Option::is_some) => {
+                FatalError::StaleDisk(reason.clone().unwrap_or_default())
+            }
         }
     }
 

@@ -4,6 +4,7 @@ use crate::connect;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::log::{self, Level};
 use clap::{Args, ValueEnum as _};
+use fen_cluster::error::FatalError;
 use fen_cluster::{Config, Node, NodeError};
 use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
@@ -132,8 +133,8 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
         _signal = interrupted.recv() => false,
         () = parent => false,
         () = node.restart_requested() => true,
-        reason = node.failed() => {
-            let includes_remedy = reason.contains("replace-node");
+        reason = node.fatal_error() => {
+            let includes_remedy = !matches!(reason, FatalError::Log(_));
             let failure = Failure::unreachable(format!("the node is stopping: {reason}"));
             return Err(if includes_remedy {
                 failure
