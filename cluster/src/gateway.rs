@@ -210,7 +210,9 @@ fn status(error: ServeError) -> Status {
     let mut status = match error {
         ServeError::NotLeader(_) | ServeError::Unavailable(_) => Status::unavailable(error.to_string()),
         ServeError::Rejected(reason) => Status::invalid_argument(reason),
-        ServeError::Forbidden(reason) | ServeError::NeedsApproval(reason) | ServeError::AwaitingApproval { message: reason, .. } => Status::permission_denied(reason),
+        ServeError::Forbidden(reason)
+        | ServeError::NeedsApproval(reason)
+        | ServeError::AwaitingApproval { message: reason, .. } => Status::permission_denied(reason),
         ServeError::DiskFull(reason) => Status::failed_precondition(reason),
         ServeError::Busy => Status::resource_exhausted(error.to_string()),
     };

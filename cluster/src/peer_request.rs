@@ -7,8 +7,8 @@ mod reads;
 
 pub use reads::ShardQuestion;
 
-use crate::entry_batch::PackedCommand;
 use crate::compat_0_2_0_3::{decode_denial, encode_denial};
+use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;

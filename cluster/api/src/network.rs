@@ -47,9 +47,7 @@ impl From<ClientError> for ConnectionError {
             ClientError::Refused(reason) => Self::Rejected(reason),
             ClientError::Setup(reason) => Self::Config(reason),
             ClientError::NoRoom(_) => Self::DiskFull(error.to_string()),
-            ClientError::Unreachable { .. } | ClientError::Garbled(_) => {
-                Self::Unreachable(error.to_string())
-            }
+            ClientError::Unreachable { .. } | ClientError::Garbled(_) => Self::Unreachable(error.to_string()),
         }
     }
 }

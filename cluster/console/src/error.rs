@@ -136,9 +136,9 @@ impl From<ConnectionError> for Error {
         match error {
             ConnectionError::Rejected(message) => Self::rejected(message),
             ConnectionError::Cursor(_) => Self::bad_request(MessageCatalog::current().errors.cursor),
-            ConnectionError::Config(message) | ConnectionError::Unreachable(message) | ConnectionError::DiskFull(message) => {
-                Self::unavailable(&message)
-            }
+            ConnectionError::Config(message)
+            | ConnectionError::Unreachable(message)
+            | ConnectionError::DiskFull(message) => Self::unavailable(&message),
             ConnectionError::Ledger(error) => Self::unavailable(&error.to_string()),
         }
     }

@@ -188,7 +188,13 @@ impl Gateway {
         let Some(allowed) = Caller::current().and_then(|caller| caller.take_allowance()) else { return };
         let outcomes = match result {
             Ok(response) => response.applied(allowed.is_retry),
-            Err(ServeError::Rejected(_) | ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. } | ServeError::DiskFull(_)) => Vec::new(),
+            Err(
+                ServeError::Rejected(_)
+                | ServeError::Forbidden(_)
+                | ServeError::NeedsApproval(_)
+                | ServeError::AwaitingApproval { .. }
+                | ServeError::DiskFull(_),
+            ) => Vec::new(),
             Err(ServeError::Busy | ServeError::Unavailable(_) | ServeError::NotLeader(_)) => return,
         };
         self.release_unapplied(allowed, &outcomes, call).await;

@@ -270,9 +270,12 @@ impl Gateway {
         let maker = Arc::new(Caller::from_proposal(&proposal.by, &approver, known_grants(&directory)));
         maker.set_allowance(allowed);
         let outcome = match Box::pin(maker.scope(self.execute_approved(decoded, call))).await {
-            Err(ServeError::Rejected(text) | ServeError::Forbidden(text) | ServeError::NeedsApproval(text) | ServeError::AwaitingApproval { message: text, .. }) => {
-                ProposalOutcome { text, is_done: false }
-            }
+            Err(
+                ServeError::Rejected(text)
+                | ServeError::Forbidden(text)
+                | ServeError::NeedsApproval(text)
+                | ServeError::AwaitingApproval { message: text, .. },
+            ) => ProposalOutcome { text, is_done: false },
             outcome => outcome?,
         };
         // Nodes of earlier releases cannot record a proposal as rejected.

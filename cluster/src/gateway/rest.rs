@@ -168,7 +168,11 @@ fn error_without_code(failure: &ExecuteError) -> Response {
     match failure {
         ExecuteError::Invalid(invalid) => error(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason),
         ExecuteError::Serve(ServeError::Rejected(reason)) => error(StatusCode::BAD_REQUEST, "", reason),
-        ExecuteError::Serve(ServeError::Forbidden(reason) | ServeError::NeedsApproval(reason) | ServeError::AwaitingApproval { message: reason, .. }) => error(StatusCode::FORBIDDEN, "", reason),
+        ExecuteError::Serve(
+            ServeError::Forbidden(reason)
+            | ServeError::NeedsApproval(reason)
+            | ServeError::AwaitingApproval { message: reason, .. },
+        ) => error(StatusCode::FORBIDDEN, "", reason),
         ExecuteError::Serve(ServeError::DiskFull(reason)) => {
             error(StatusCode::INSUFFICIENT_STORAGE, "", reason)
         }

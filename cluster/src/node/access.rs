@@ -247,7 +247,13 @@ pub(crate) fn known_grants(directory: &Directory) -> Option<u32> {
 
 /// Also records a rejection by a shard of a call that the gateway had admitted.
 pub(crate) fn record_rejection(error: &ServeError) {
-    if let (ServeError::Forbidden(reason) | ServeError::NeedsApproval(reason) | ServeError::AwaitingApproval { message: reason, .. }, Some(caller)) = (error, Caller::current()) {
+    if let (
+        ServeError::Forbidden(reason)
+        | ServeError::NeedsApproval(reason)
+        | ServeError::AwaitingApproval { message: reason, .. },
+        Some(caller),
+    ) = (error, Caller::current())
+    {
         caller.record_rejection(reason.clone());
     }
 }

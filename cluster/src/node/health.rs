@@ -227,7 +227,9 @@ fn health_of(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
             error @ (ServeError::DiskFull(_)
             | ServeError::NotLeader(_)
             | ServeError::Rejected(_)
-            | ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. }
+            | ServeError::Forbidden(_)
+            | ServeError::NeedsApproval(_)
+            | ServeError::AwaitingApproval { .. }
             | ServeError::Unavailable(_)),
         ) => error.to_string(),
     };

@@ -270,7 +270,12 @@ impl Router {
                 Ok(response) => return Ok(response),
                 Err(error) => error.into(),
             };
-            if let ServeError::Rejected(_) | ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. } | ServeError::DiskFull(_) = error {
+            if let ServeError::Rejected(_)
+            | ServeError::Forbidden(_)
+            | ServeError::NeedsApproval(_)
+            | ServeError::AwaitingApproval { .. }
+            | ServeError::DiskFull(_) = error
+            {
                 return Err(error);
             }
             if let Some(rejected) = self.quorum_rejection(GroupId::DIRECTORY) {
@@ -284,7 +289,9 @@ impl Router {
                     ServeError::Busy
                     | ServeError::DiskFull(_)
                     | ServeError::Rejected(_)
-                    | ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. }
+                    | ServeError::Forbidden(_)
+                    | ServeError::NeedsApproval(_)
+                    | ServeError::AwaitingApproval { .. }
                     | ServeError::Unavailable(_) => error,
                 });
             }
@@ -395,7 +402,9 @@ impl Router {
                 ServeError::Busy
                 | ServeError::DiskFull(_)
                 | ServeError::Rejected(_)
-                | ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. } => return Err(error),
+                | ServeError::Forbidden(_)
+                | ServeError::NeedsApproval(_)
+                | ServeError::AwaitingApproval { .. } => return Err(error),
                 ServeError::NotLeader(Some(leader)) if *leader != target => {
                     hint = Some(*leader);
                     Duration::ZERO
@@ -411,7 +420,9 @@ impl Router {
                     ServeError::Busy
                     | ServeError::DiskFull(_)
                     | ServeError::Rejected(_)
-                    | ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. }
+                    | ServeError::Forbidden(_)
+                    | ServeError::NeedsApproval(_)
+                    | ServeError::AwaitingApproval { .. }
                     | ServeError::Unavailable(_) => error,
                 });
             }

@@ -264,7 +264,8 @@ impl Proposer {
                 if &response[..] == WRONG_SHARD {
                     return Err(ServeError::Busy);
                 }
-                parse_rejection(&response).map_or(Ok(response), |reason| Err(crate::compat_0_2_0_3::decode_denial(reason)))
+                parse_rejection(&response)
+                    .map_or(Ok(response), |reason| Err(crate::compat_0_2_0_3::decode_denial(reason)))
             }
             Err(mpsc::error::TrySendError::Full(_)) => Err(ServeError::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => {

@@ -158,7 +158,9 @@ impl From<ConnectionError> for ExportError {
         match error {
             ConnectionError::Rejected(reason) => Self::Value(reason),
             ConnectionError::Config(reason) | ConnectionError::Cursor(reason) => Self::Usage(reason),
-            ConnectionError::Unreachable(reason) | ConnectionError::DiskFull(reason) => Self::Unreachable(reason),
+            ConnectionError::Unreachable(reason) | ConnectionError::DiskFull(reason) => {
+                Self::Unreachable(reason)
+            }
             ConnectionError::Ledger(error) => Self::Unreachable(error.to_string()),
         }
     }

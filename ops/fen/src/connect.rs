@@ -163,9 +163,7 @@ pub(crate) fn failure(error: ClientError) -> Failure {
         ClientError::Refused(reason) => Failure::rejected(reason),
         ClientError::Setup(reason) => Failure::usage(reason),
         ClientError::NoRoom(_) => disk_full_failure(error.to_string()),
-        ClientError::Unreachable { .. } | ClientError::Garbled(_) => {
-            unreachable_failure(error.to_string())
-        }
+        ClientError::Unreachable { .. } | ClientError::Garbled(_) => unreachable_failure(error.to_string()),
     }
 }
 

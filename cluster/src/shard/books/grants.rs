@@ -89,7 +89,9 @@ impl CallerEntry {
 pub(crate) fn forbidden(rejection: &Rejection) -> Bytes {
     let mut response = vec![FORBIDDEN];
     let needs_approval = matches!(rejection, Rejection::NeedsApproval { .. });
-    response.extend_from_slice(crate::compat_0_2_0_3::encode_denial(&rejection.to_string(), needs_approval).as_bytes());
+    response.extend_from_slice(
+        crate::compat_0_2_0_3::encode_denial(&rejection.to_string(), needs_approval).as_bytes(),
+    );
     let padded = (response.len() - 1).next_multiple_of(RESPONSE_ALIGNMENT) + 1;
     response.resize(padded, b' ');
     response.into()
