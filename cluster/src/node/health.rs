@@ -227,6 +227,8 @@ fn health_of(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
             | ServeError::NotLeader(_)
             | ServeError::Rejected(_)
             | ServeError::Forbidden(_)
+            | ServeError::NeedsApproval(_)
+            | ServeError::AwaitingApproval { .. }
             | ServeError::Unavailable(_)),
         ) => error.to_string(),
     };
