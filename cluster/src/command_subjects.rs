@@ -433,23 +433,22 @@ impl<'a> CommandAuthoriser<'a> {
             ..EventAttributes::default()
         };
         if !self.uses_current_rules() {
-            let all = check_openings().map(|opening| touched_by(&opening, opening_balance(&opening)));
+            let all = openings().map(|opening| touched_by(&opening, opening_balance(&opening)));
             self.admit(Operation::CreateAccounts, all)?;
-            let limited = check_openings().filter(|opening| !opening.limit.is_zero());
+            let limited = openings().filter(|opening| !opening.limit.is_zero());
             return self.check_limits(limited.map(|opening| touched_by(&opening, opening_balance(&opening))));
         }
-        self.admit(Operation::CreateAccounts, check_openings().map(|opening| touched_by(&opening, 0)))?;
-        if check_openings().any(|opening| opening.has_balance()) {
+        self.admit(Operation::CreateAccounts, openings().map(|opening| touched_by(&opening, 0)))?;
+        if openings().any(|opening| opening.has_balance()) {
             // An opening balance counts as a payment from its contra account.
             let mut sums = self.sums(SumKind::Paid);
-            let paid = check_openings().map(|opening| {
+            let paid = openings().map(|opening| {
                 let is_linked = opening.account.flags.contains(AccountFlags::LINKED);
                 sums.add(opening.account.ledger.get(), opening_balance(&opening), is_linked)
             });
             self.admit(Operation::CreateTransfers, paid)?;
         }
-        let limited =
-            check_openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
+        let limited = openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
         self.check_limits(limited.map(|opening| touched_by(&opening, opening.limit.get())))
     }
 

@@ -118,7 +118,7 @@ pub trait StateMachine: Any + Send {
     ) -> io::Result<MachineResponse>;
     /// Returns the work that entries caused beyond their length since the last call, in equivalent bytes of
     /// ordinary entries. A restart would repeat that work.
-    fn take_extra_bytes(&mut self) -> u64 {
+    fn take_replay_cost_bytes(&mut self) -> u64 {
         0
     }
     /// Returns whether the state is safe to read. It is after a disk error, but not after an apply was
@@ -320,7 +320,7 @@ impl Worker {
         metrics::histogram!("fen_apply_seconds").record(started.elapsed().as_secs_f64());
         match applied {
             Ok(reply) => {
-                self.replay.add(self.machine.take_extra_bytes());
+                self.replay.add(self.machine.take_replay_cost_bytes());
                 if let Some(responder) = responder {
                     responder.send(reply);
                 }

@@ -1,9 +1,10 @@
 //! Determines whether the cluster can currently make progress, from this node's point of view, by having each
 //! group commit something.
 //!
-//! That one question is behind `/readyz` (`readiness.rs`), the figures that alerts ask for, and `fen cluster status`. What a node has heard of a leader
-//! says little: a leader may have lost its majority a moment ago, or wait for room on a disk. So a shard commits an entry that only lets
-//! time pass, and the directory confirms its leader with a majority. Asked by many, it is done once a second.
+//! This check backs `/readyz` (`readiness.rs`), the alerting metrics and `fen cluster status`. Knowing a
+//! leader is not enough: it may have just lost its quorum, or be waiting for disk space. So a shard commits
+//! an entry that only advances time, and the directory confirms its leader with a quorum. The check runs at
+//! most once a second, however many callers there are.
 
 use super::memory::memory_bytes;
 use crate::certificates::write_private;

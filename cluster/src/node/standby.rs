@@ -2,8 +2,8 @@
 //! primary site when the standby takes over.
 //!
 //! ```text
-//! <archive>/<cluster>/fence      which site takes the cluster's place: from then on its nodes serve nobody
-//! <archive>/<cluster>/stopped    up to which log time that cluster has done anything, once it serves nobody
+//! <archive>/<cluster>/fence      the site that replaces the cluster, whose nodes then stop serving
+//! <archive>/<cluster>/stopped    the log time of that cluster's last activity, once it has stopped serving
 //! <archive>/<cluster>/standbys/  each standby's progress, see `progress.rs`
 //! ```
 //! | module | purpose |

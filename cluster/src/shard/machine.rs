@@ -493,7 +493,7 @@ impl StateMachine for ShardMachine {
         Ok(MachineResponse(packed.freeze()))
     }
 
-    fn take_extra_bytes(&mut self) -> u64 {
+    fn take_replay_cost_bytes(&mut self) -> u64 {
         self.books.shard_mut().take_day_end_bytes()
     }
 

@@ -399,7 +399,7 @@ impl ShardLedger {
             ];
             (account.id.get(), balances)
         };
-        let parts = bank_accounts(book.accounts()).map(|(_, account)| apply_split_command(account));
+        let parts = bank_accounts(book.accounts()).map(|(_, account)| part(account));
         let mut excluded_balances: Vec<ExcludedBalances> =
             parts.filter(|(_, balances)| *balances != [0; 4]).collect();
         excluded_balances.sort_unstable();

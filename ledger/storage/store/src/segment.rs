@@ -3,10 +3,10 @@
 //! ```text
 //! header      magic, format, number                                    16 bytes
 //! blocks      256 records each: a head of packed columns, then rows     256 of them
-//! accounts    who the touched accounts are, 256 a page, by slot
-//! touches     opening balances, the segment before, which blocks have entries; 256 a page
-//! directory   ends of the pieces, stamps of the blocks, zone, sums by ledger and code
-//! trailer     where the directory is, number, format, magic            32 bytes
+//! accounts    the accounts referenced, ordered by slot, 256 per page
+//! touches     opening balances, the previous segment, the blocks with entries; 256 per page
+//! directory   section end offsets, block timestamps, zone, sums by ledger and code
+//! trailer     the directory's offset, number, format, magic            32 bytes
 //! ```
 //!
 //! Reading one record takes one block and two account pages. Reading an account's history takes one account

@@ -88,7 +88,7 @@ pub(super) struct ExcerptReport {
 }
 
 impl ExcerptReport {
-    pub(super) fn read(excerpt: &Excerpt, digest: Digest) -> Self {
+    pub(super) fn from_excerpt(excerpt: &Excerpt, digest: Digest) -> Self {
         let records: Vec<Transfer> = excerpt.records.iter().map(transfer_of).collect();
         let requested_by = caller_in(records.iter().rev().copied());
         let last = records.last().copied().unwrap_or_default();
@@ -139,7 +139,7 @@ impl ExcerptReport {
             .requested_by
             .as_deref()
             .map(|name| format!("requested by {}\n", format_requester(Some(name))));
-        let mut describe = format!(
+        let mut description = format!(
             "{}\n{}\nThis is record {} of the signed history: the first {history}.\n\n",
             order["op"].as_str().unwrap_or("an order").replace('_', " "),
             requested_by.unwrap_or_default(),
@@ -155,10 +155,10 @@ impl ExcerptReport {
             let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             let minor = text.parse().ok().filter(|_| ["amount", "price"].contains(&name.as_str()));
             let value = minor.map_or(text, money);
-            writeln!(describe, "  {:20}  {value}", name.replace('_', " "))
+            writeln!(description, "  {:20}  {value}", name.replace('_', " "))
                 .expect("writing to a string cannot fail");
         }
-        describe
+        description
     }
 
     /// Formats the excerpt as text. `history` describes the signed history.

@@ -37,7 +37,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let (excerpt, digest) =
             Excerpt::check(&text, &key).map_err(|error| rejected(&arguments.file, &error))?;
         arguments.require_digest(&key, &[&digest])?;
-        let (history, report) = (describe_history(&digest), ExcerptReport::read(&excerpt, digest));
+        let (history, report) = (describe_history(&digest), ExcerptReport::from_excerpt(&excerpt, digest));
         if json {
             super::print_json(&report.json())?;
         } else {

@@ -28,7 +28,7 @@ const STANDARD_RATES: i32 = i32::MIN;
 
 /// Deposits whose balances are aggregated.
 #[derive(Default)]
-pub(crate) struct Group {
+pub(crate) struct AccrualGroup {
     pub(crate) shares: Shares,
     pub(crate) earned: Accrued,
     /// Every deposit that has been in the group, if the group ends with the introductory period.
@@ -38,7 +38,7 @@ pub(crate) struct Group {
 /// Aggregated interest accruals. See the module documentation.
 #[derive(Default)]
 pub(crate) struct Accruals {
-    pub(crate) groups: BTreeMap<AccrualKey, Group>,
+    pub(crate) groups: BTreeMap<AccrualKey, AccrualGroup>,
     /// The amounts posted to the general ledger for each group: payable, and receivable as a negative amount.
     pub(crate) posted: BTreeMap<u32, (i128, i128)>,
     /// The totals include all days before this one.

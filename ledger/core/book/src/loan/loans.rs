@@ -382,15 +382,15 @@ impl Loans {
         product: &Product,
         as_of: Day,
     ) -> Result<LoanEvaluation, LoanStatus> {
-        let evaluate = Self::evaluate_with(loan, product, &loan.events, as_of, self.behaviour)?;
+        let evaluation = Self::evaluate_with(loan, product, &loan.events, as_of, self.behaviour)?;
         let cap = loan.contract.subsidy.and_then(|subsidy| subsidy.borrower_max);
         let available = cap.map(|cap| self.subsidy_available(loan, cap));
-        match available.filter(|available_max| evaluate.subsidy_held > *available_max) {
+        match available.filter(|available_max| evaluation.subsidy_held > *available_max) {
             Some(available_max) if loan.contract.behaviour >= Behaviour::FIFTH => {
                 loan.contract.subsidy_room = available_max;
                 Self::evaluate_with(loan, product, &loan.events, as_of, self.behaviour)
             }
-            Some(_) | None => Ok(evaluate),
+            Some(_) | None => Ok(evaluation),
         }
     }
 
@@ -462,23 +462,23 @@ impl Loans {
         &mut self,
         slot: LoanSlot,
         mut loan: Loan,
-        evaluate: &LoanEvaluation,
+        evaluation: &LoanEvaluation,
         as_of: Day,
         accounts: &Accounts,
     ) {
-        let change = evaluate.position.since(&loan.posted);
-        self.update_accruals(loan.product_id, &loan.unbilled, &evaluate.unbilled);
+        let change = evaluation.position.since(&loan.posted);
+        self.update_accruals(loan.product_id, &loan.unbilled, &evaluation.unbilled);
         let before = *self.register.record(slot);
         let record = self.register.records.get_mut(to_usize(slot));
-        record.set_wakes_on(evaluate.wakes_on);
-        if let Some(compact) = &evaluate.compact {
+        record.set_wakes_on(evaluation.wakes_on);
+        if let Some(compact) = &evaluation.compact {
             record.set_compact(compact);
             self.register.remove_folded(slot);
         } else {
-            let delta = evaluate.subsidy_held - loan.subsidy_held;
-            record.set_folded(evaluate.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
-            (loan.posted, loan.behaviour) = (evaluate.position, self.behaviour);
-            (loan.unbilled, loan.subsidy_held) = (evaluate.unbilled.clone(), evaluate.subsidy_held);
+            let delta = evaluation.subsidy_held - loan.subsidy_held;
+            record.set_folded(evaluation.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
+            (loan.posted, loan.behaviour) = (evaluation.position, self.behaviour);
+            (loan.unbilled, loan.subsidy_held) = (evaluation.unbilled.clone(), evaluation.subsidy_held);
             let (product_id, account_id) = (loan.product_id, loan.account_id);
             self.register.insert_folded(slot, loan);
             self.hold_subsidy(product_id, account_id, delta);

@@ -134,8 +134,8 @@ impl LoanLifecycle<'_> {
     }
 
     /// Extends or shortens the loan to `periods` instalments or, for a bullet loan with its single
-    /// instalment, to that many periods. Under earlier behaviour versions, a bullet loan gets additional
-    /// instalments instead.
+    /// instalment, to that many periods. Under earlier behaviour versions, further instalments are added
+    /// after the bullet instead.
     pub(super) fn change_periods(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
         if self.terms.amortisation == Amortisation::Bullet && self.contract.behaviour >= Behaviour::FIFTH {
             return self.change_term(periods, on);

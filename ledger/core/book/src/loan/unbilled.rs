@@ -87,7 +87,7 @@ impl Unbilled {
     }
 }
 
-/// The aggregate of the loans with the same rate and clock.
+/// The aggregate of the loans with the same rate and the same way of counting days as ticks.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct AccrualLine {
     /// The sum of the accruing balances.

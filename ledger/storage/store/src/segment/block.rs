@@ -1,8 +1,8 @@
 //! A block: 256 records of a segment in columnar form.
 //!
 //! ```text
-//! head    the columns that pack, and which do not         ids, references of clients and the like are often noise
-//! rows    of those that do not: row after row, in groups of 32, each a piece of its own
+//! head    the packed columns, and which columns are incompressible (often ids and client references)
+//! rows    the incompressible columns, row by row, in separately readable groups of 32
 //! ```
 //!
 //! Looking up an account's entries thus reads the head and then only the group of each entry: two kilobytes

@@ -180,8 +180,8 @@ impl Book {
         *timestamp = posted.expect("only the bank posts to control accounts or uses its reserved ids");
     }
 
-    /// Rolls loans forward to `day`, up to the given budget. Collects what was due the day before, then bills
-    /// and ages.
+    /// Rolls at most `budget` loans forward to `day`. Collects what was due the day before, then bills and
+    /// ages.
     fn roll_batch(
         &mut self,
         day: Day,
