@@ -2,7 +2,7 @@
 //! numbers.
 //!
 //! A chart is a TOML or CSV file. **Everything maps to exactly one chart account.** A duplicate mapping is an
-//! error in the file. A missing one is found by checking the file against the ledger ([`Chart::missing`]). A
+//! error in the file. A missing one is found by checking the file against the ledger ([`Chart::unmapped_sources`]). A
 //! role with explicit `products` takes precedence over the same role without them, which covers all other
 //! products.
 

@@ -6,7 +6,7 @@
 //!
 //! | task | API |
 //! |---|---|
-//! | check that everything in the ledger is mapped exactly once | [`Chart::parse`], [`Chart::missing`] |
+//! | check that everything in the ledger is mapped exactly once | [`Chart::parse`], [`Chart::unmapped_sources`] |
 //! | export a day to the accounting system | [`journal::day`] |
 //! | balance sheet, income statement, and drill-down into an amount | [`statements`] |
 //! | year-end close | [`close`] |

@@ -79,7 +79,7 @@ def plant(folder: Path) -> None:
 def build(folder: Path) -> None:
     """The program, and the tests."""
     subprocess.run(["cargo", "build", "--locked", "--package", "fen"], cwd=folder, check=True)
-    for package, test in TESTS.values():
+    for package, test, _ in TESTS.values():
         subprocess.run(["cargo", "test", "--locked", "--package", package, "--test", test, "--no-run"], cwd=folder, check=True)
 
 
