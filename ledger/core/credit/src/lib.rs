@@ -6,7 +6,7 @@
 //! the hashes of the model, policy and features. These three inputs are enough to reproduce the decision.
 //!
 //! ```
-//! use fen_credit::{FeatureReader, Given, Model, Schema, Scorer, Scratch};
+//! use fen_credit::{FeatureInput, FeatureReader, Model, Schema, Scorer, Scratch};
 //!
 //! let card = br#"
 //! [scorecard]
@@ -20,12 +20,12 @@
 //! let scorer = Scorer::new(model, &schema).unwrap();
 //!
 //! let mut reader = FeatureReader::new(&schema);
-//! reader.put("months_employed", Given::Number("24"));
+//! reader.put("months_employed", FeatureInput::Number("24"));
 //! let features = reader.finish().unwrap();
 //! assert_eq!(scorer.score(&features, &mut Scratch::default()).to_string(), "335.5");
 //!
-//! reader.put("months", Given::Number("24"));
-//! assert_eq!(reader.finish().unwrap_err()[0].to_string(), "months: no model asks for this feature");
+//! reader.put("months", FeatureInput::Number("24"));
+//! assert_eq!(reader.finish().unwrap_err()[0].to_string(), "months: no model uses this feature");
 //! ```
 //!
 //! **Limits.** [`FEATURES_MAX`] features, [`TREES_MAX`] trees and [`FILE_BYTES_MAX`] bytes. Exceeding one

@@ -328,7 +328,7 @@ impl<'s> FeatureReader<'s> {
     }
 
     /// Adds one feature to the current set.
-    pub fn put(&mut self, name: &str, provided_count: FeatureInput) {
+    pub fn put(&mut self, name: &str, input: FeatureInput) {
         let expected = self.order.get(self.provided_count).copied();
         let index = match expected {
             Some(index) if self.schema.features[index].name == name => Some(index),
@@ -342,7 +342,7 @@ impl<'s> FeatureReader<'s> {
         if self.values[index].is_some() {
             return self.record_error(name, FeatureErrorKind::Duplicate);
         }
-        match self.schema.read(index, provided_count) {
+        match self.schema.read(index, input) {
             Ok(value) => self.values[index] = Some(value),
             Err(kind) => {
                 self.values[index] = Some(FeatureValue::MISSING);
