@@ -27,8 +27,15 @@ pub fn releases() -> Vec<PathBuf> {
 
 /// Returns the recorded entries that no longer exist.
 pub fn missing_entries<'a>(recorded: &'a str, current: &std::collections::BTreeSet<String>) -> Vec<&'a str> {
-    recorded
-        .lines()
-        .filter(|line| !line.starts_with('#') && !line.is_empty() && !current.contains(*line))
-        .collect()
+    let current: std::collections::BTreeSet<String> =
+        current.iter().map(|word| without_placeholder_names(word)).collect();
+    let entries = recorded.lines().filter(|line| !line.starts_with('#') && !line.is_empty());
+    entries.filter(|line| !current.contains(&without_placeholder_names(line))).collect()
+}
+
+/// Turns `/files/{id}` into `/files/{}`. The name in a placeholder is a Rust variable that no caller sees.
+fn without_placeholder_names(word: &str) -> String {
+    let mut parts = word.split('{');
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| text + "{" + part.find('}').map_or(part, |end| &part[end..]))
 }
