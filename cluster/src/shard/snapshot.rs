@@ -151,7 +151,7 @@ impl Snapshot {
             let path = segment.path().display();
             io::Error::new(
                 error.kind(),
-                format!("{path}: {error}; if it is on a separate disk, check that the disk is mounted"),
+                format!("{path}: {error}; if it is on a separate disk, check that it is available"),
             )
         };
         self.disk.open(segment.path()).map_err(with_path)?.read_at(chunk, offset)

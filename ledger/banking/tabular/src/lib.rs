@@ -13,14 +13,14 @@
 //! | read settings and other hand-written text | [`read_document`], [`from_toml`], [`confusable_hint`] |
 //!
 //! ```
-//! use fen_tabular::{AmountForm, Table, TableForm};
+//! use fen_tabular::{AmountFormat, Table, TableConfig};
 //!
 //! let file = "Statement of March;\n\nDate;Amount;Text\n2026-03-02;-1.234,50;rent\n";
-//! let form = TableForm { columns: vec!["date".into(), "amount".into()], ..TableForm::default() };
-//! let mut table = Table::open(file.as_bytes(), &form).unwrap();
+//! let config = TableConfig { columns: vec!["date".into(), "amount".into()], ..TableConfig::default() };
+//! let mut table = Table::open(file.as_bytes(), &config).unwrap();
 //! let amount = table.column("AMOUNT").unwrap().unwrap();
 //!
-//! let euros = AmountForm { decimal: Some(','), ..AmountForm::of(2) };
+//! let euros = AmountFormat { decimal: Some(','), ..AmountFormat::of(2) };
 //! let row = table.next_row().unwrap().unwrap();
 //! assert_eq!((row.line(), euros.read(row.cell(amount)).unwrap()), (4, -123_450));
 //! assert!(table.next_row().unwrap().is_none());
