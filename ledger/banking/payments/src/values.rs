@@ -39,8 +39,7 @@ pub fn decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
         value = value * 10 + u128::from(byte - b'0');
     }
     if extra_digits.bytes().any(|byte| byte != b'0') {
-        // Payment extracts store this text, and their bytes are pinned by `format::tests`.
-        return Err("has more decimals than its currency; nothing is rounded");
+        return Err("has more decimal places than its currency; amounts are never rounded");
     }
     let missing = usize::from(decimals) - fraction_digits;
     Ok(value * 10_u128.pow(u32::try_from(missing).unwrap_or(0)))

@@ -46,7 +46,7 @@ pub(super) const ERROR_TEMPLATES: [&str; 56] = [
     "neither a product nor an existing loan is specified",
     "product {} does not allow it: {}",
     "invalid amount '{}': it is not a number; write a number such as {}",
-    "the amount '{}' has more decimals than its currency; nothing is rounded",
+    "the amount '{}' has more decimal places than its currency; amounts are never rounded",
     "the amount '{}' is negative; swap the debit and credit accounts instead",
     "'{}' is not an ISO 4217 currency",
     "'{}' is not one of transfer, disburse, repay",

@@ -265,7 +265,7 @@ pub(super) const REMEDIES: Translations = &[
     ("neither a product nor an existing loan is specified", "没有写明产品，也没有已有的贷款"),
     ("product {} does not allow it: {}", "产品 {} 不允许：{}"),
     ("invalid amount '{}': it is not a number; write a number such as {}", "金额“{}”无效：不是数字，请按 {} 的格式填写"),
-    ("the amount '{}' has more decimals than its currency; nothing is rounded", "金额“{}”的小数位多于币种规定，不会舍入"),
+    ("the amount '{}' has more decimal places than its currency; amounts are never rounded", "金额“{}”的小数位多于币种规定，不会舍入"),
     ("the amount '{}' is negative; swap the debit and credit accounts instead", "金额“{}”为负数；请把两个账户对调"),
     ("'{}' is not an ISO 4217 currency", "“{}”不是 ISO 4217 币种代码"),
     ("'{}' is not one of transfer, disburse, repay", "“{}”应为 transfer、disburse 或 repay"),
