@@ -237,7 +237,7 @@ fn invalid_file_leaves_the_ledger_untouched() {
         ("9;05.01.2024;A;CZK;t;;1,00;\r\n", "account 'A' is in ledger 978"),
         ("9;05.01.2024;A;EUR;t;;1.00x;\r\n", "column \"Haben\": invalid amount '1.00x': it is not a number"),
         ("9;05.01.2024;A;EUR;t;;1,0051;\r\n", "nothing is rounded"),
-        ("9;05.01.2024;A;EUR;t;;1,005;\r\n", "the comma could be a thousands or a decimal separator"),
+        ("9;05.01.2024;A;EUR;t;;1,005;\r\n", "the comma may stand before thousands or before decimals"),
         ("9;05.01.2024;A;EUR;t;;1234.56;\r\n", "a thousands point must be followed by three digits"),
         ("9;05.01.2024;A;EUR;t;1,00;1,00;\r\n", "exactly one"),
         ("9;05.01.2024;;EUR;t;1,00;;\r\n", "no account is specified"),

@@ -105,7 +105,7 @@ fn ambiguous_values_are_rejected_with_a_reason() {
     };
     let ambiguous = "id,act,debit_account,credit_account,amount,currency\nP-1,transfer,1,2,2.000,EUR\n";
     assert!(
-        errors(ambiguous)[0].contains("could be a thousands or a decimal separator"),
+        errors(ambiguous)[0].contains("may stand before thousands or before decimals"),
         "{:?}",
         errors(ambiguous)
     );

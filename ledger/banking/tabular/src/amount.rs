@@ -146,7 +146,8 @@ pub enum AmountErrorKind {
     #[error("it has a misplaced decimal {0}")]
     MisplacedDecimalSeparator(SeparatorName),
     /// The separator could be either a thousands or a decimal separator.
-    #[error("the {0} could be a thousands or a decimal separator")]
+    // Payment extracts store this message and its help, and a compatibility test pins their bytes.
+    #[error("the {0} may stand before thousands or before decimals")]
     Ambiguous(SeparatorName),
     /// The amount has non-zero digits beyond the currency's decimal places.
     // This message and its help are stored in payment extracts, whose bytes `compat/formats.txt` pins.
@@ -170,8 +171,8 @@ impl AmountErrorKind {
                 "specify the decimal and thousands separators that the file actually uses"
             }
             Self::Ambiguous(_) => {
-                "specify both the decimal and thousands separators, or write the amount with as many \
-                 decimal places as the currency has"
+                "state both the decimal and the thousands sign, or write the amount with as many \
+                 decimals as the currency has"
             }
             Self::TooManyDecimals => "write the amount with as many decimals as the currency has",
             Self::TooLarge => "check the column",
