@@ -1,0 +1,1 @@
+//! The catalogue of user-facing messages and their translations.
