@@ -10,7 +10,8 @@ use fen_book::batches::BatchOrder;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{EVENTS_MAX, Reply};
 use fen_connection::{
-    Answer, Connection, ConnectionError, ExportResponse, PendingReply, Query, RemoteReply, TextNodes,
+    Answer, Connection, ConnectionError, ExportResponse, PendingReply, Query, RemoteReply, StoredProduct,
+    TextNodes,
 };
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -240,6 +241,10 @@ impl Connection for Network {
                 Answer::TrialBalance(self.block_on(client.general_ledger(as_of))?)
             }
             Query::Portfolio {} => Answer::Portfolio(self.block_on(client.portfolio())?),
+            Query::Products { ids } => {
+                let found = StoredProduct::parse_response(&self.execute_line(&StoredProduct::request(&ids))?);
+                Answer::Products(found.ok_or(ClientError::Garbled("malformed report"))?)
+            }
             Query::DayEnd {} => Answer::DayEnd(self.block_on(client.day_end_status())?),
             Query::BeginOfDay { .. } => Answer::BeginOfDay(None),
             Query::Digest {} => Answer::Digest(None),

@@ -9,9 +9,12 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::{self, sense, translate};
 use crate::ids::id;
 use crate::loan::{LoanResponse, format_price};
-use crate::order::{amount, send};
+use crate::order::{agree, amount};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
+use fen_book::agreement::command::AgreementAction;
+use fen_book::customer::{CustomerRecord, CustomerState};
+use fen_book::{Amount, LedgerCode};
 use fen_connection::{Connection, question};
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
 use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
@@ -19,8 +22,8 @@ use fen_json::reply::JsonResponse as _;
 use fen_json::responses::Minor;
 use fen_ledger::Account;
 use fen_terms::Currency;
-use fen_workflows::customer;
-use serde_json::{Map, Value, json};
+use fen_workflows::{customer, input};
+use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// Show a customer's name, accounts, deposits, loans and limits. Options change name, contacts, status and limits first.
@@ -97,15 +100,22 @@ struct Changes {
 }
 
 impl Changes {
-    /// Returns the specified limits, under their field names in `set_customer`.
-    fn limits(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let limits = [
-            ("day_max", &self.day_max),
-            ("year_max", &self.year_max),
-            ("balance_max", &self.balance_max),
-            ("owed_max", &self.owed_max),
-        ];
-        limits.into_iter().filter_map(|(name, text)| Some((name, text.as_deref()?)))
+    /// Returns the specified limits: per day, per year, on the balance and on debt.
+    fn limits(&self) -> [Option<&str>; 4] {
+        [&self.day_max, &self.year_max, &self.balance_max, &self.owed_max].map(Option::as_deref)
+    }
+
+    fn has_limits(&self) -> bool {
+        self.limits().iter().any(Option::is_some)
+    }
+
+    fn is_empty(&self) -> bool {
+        self.state.is_none()
+            && self.level.is_none()
+            && self.currency.is_none()
+            && self.shares_facts.is_none()
+            && self.reference.is_none()
+            && !self.has_limits()
     }
 
     /// Returns the record with the changes applied, or `None` if nothing changes.
@@ -113,44 +123,68 @@ impl Changes {
         &self,
         current: Option<&CustomerResponse>,
         accounts: &[Account],
-    ) -> Result<Option<Map<String, Value>>, Failure> {
-        let before = current.and_then(|current| json!(current).as_object().cloned()).unwrap_or_default();
-        let mut record = before.clone();
-        let specified = [
-            ("state", self.state.as_ref().map(|state| json!(state))),
-            ("level", self.level.map(|level| json!(level))),
-            ("shares_facts", self.shares_facts.map(|shares| json!(shares))),
-            ("reference", self.reference.map(|reference| json!(reference.to_string()))),
-        ];
-        record.extend(specified.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
+    ) -> Result<Option<CustomerRecord>, Failure> {
+        if self.is_empty() {
+            return Ok(None);
+        }
+        let before = to_record(current)?;
+        let mut record = CustomerRecord {
+            state: self.state.as_deref().map_or(Ok(before.state), parse_state)?,
+            level: self.level.unwrap_or(before.level),
+            shares_facts: self.shares_facts.unwrap_or(before.shares_facts),
+            reference: self.reference.unwrap_or(before.reference),
+            ..before
+        };
         if let Some(code) = &self.currency {
             let currency = Currency::from_code(&code.to_uppercase()).ok_or_else(|| {
                 Failure::usage(translate!("'{}' is not an ISO 4217 code such as CNY", code))
             })?;
-            record.insert("ledger".to_owned(), json!(currency.number()));
+            record.ledger = LedgerCode::new(currency.number());
         }
-        if self.limits().next().is_some() {
-            let ledger = record.get("ledger").and_then(Value::as_u64).filter(|ledger| *ledger > 0);
-            let account_ledger = accounts.first().map(|account| account.ledger.get());
-            let account_ledger = account_ledger.filter(|account_ledger| {
-                accounts.iter().all(|account| account.ledger.get() == *account_ledger)
-            });
-            let ledger =
-                ledger.and_then(|ledger| u32::try_from(ledger).ok()).or(account_ledger).ok_or_else(|| {
-                    Failure::usage("the customer's accounts are in several currencies")
-                        .help("specify the currency of the limits with --currency")
-                })?;
-            record.insert("ledger".to_owned(), json!(ledger));
-            for (name, text) in self.limits() {
-                if text == "none" {
-                    record.remove(name);
-                } else {
-                    record.insert(name.to_owned(), json!(amount(text, ledger)?.to_string()));
-                }
+        if self.has_limits() && record.ledger.is_zero() {
+            let ledger = accounts.first().map(|account| account.ledger);
+            let ledger = ledger.filter(|ledger| accounts.iter().all(|account| account.ledger == *ledger));
+            record.ledger = ledger.ok_or_else(|| {
+                Failure::usage("the customer's accounts are in several currencies")
+                    .help("specify the currency of the limits with --currency")
+            })?;
+        }
+        let limits =
+            [&mut record.day_max, &mut record.year_max, &mut record.balance_max, &mut record.owed_max];
+        for (limit, text) in limits.into_iter().zip(self.limits()) {
+            match text {
+                Some("none") => *limit = None,
+                Some(text) => *limit = Some(Amount::new(amount(text, record.ledger.get())?)),
+                None => {}
             }
         }
-        Ok((record != before).then_some(record))
+        Ok((current.is_none() || record != before).then_some(record))
     }
+}
+
+fn parse_state(name: &str) -> Result<CustomerState, Failure> {
+    CustomerState::from_name(name).ok_or_else(|| {
+        let known: Vec<&str> = CustomerState::ALL.iter().map(|state| state.name()).collect();
+        input::invalid("state", format!("must be one of {}", known.join(", "))).into()
+    })
+}
+
+/// Returns the stored record, or an active customer without limits if there is none.
+fn to_record(current: Option<&CustomerResponse>) -> Result<CustomerRecord, Failure> {
+    let limit = |field: fn(&CustomerResponse) -> Option<Minor<u128>>| {
+        current.and_then(field).map(|minor| Amount::new(minor.0))
+    };
+    Ok(CustomerRecord {
+        state: current.map_or(Ok(CustomerState::Active), |current| parse_state(&current.state))?,
+        level: current.map_or(0, |current| current.level),
+        ledger: LedgerCode::new(current.map_or(0, |current| current.ledger)),
+        day_max: limit(|current| current.day_max),
+        year_max: limit(|current| current.year_max),
+        balance_max: limit(|current| current.balance_max),
+        owed_max: limit(|current| current.owed_max),
+        shares_facts: current.is_some_and(|current| current.shares_facts),
+        reference: current.map_or(Ok(0), |current| id(&current.reference)).map_err(Failure::unreachable)?,
+    })
 }
 
 /// Returns the customer file of a ledger, which must already be open.
@@ -174,12 +208,10 @@ fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse>
 fn store_record(
     connection: &dyn Connection,
     accounts: &[Account],
-    mut record: Map<String, Value>,
+    record: &CustomerRecord,
 ) -> Result<(), Failure> {
-    record.retain(|name, _| !name.starts_with("paid_"));
     for account in accounts {
-        record.insert("account_id".to_owned(), json!(account.id.to_string()));
-        send(connection, &json!({"op": "set_customer", "events": [record]}))?;
+        agree(connection, account.id.get(), AgreementAction::SetCustomer(Box::new(record.clone())))?;
     }
     Ok(())
 }
@@ -216,7 +248,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                     .help("settle the balance first; `fen loan repay` repays a loan"));
             }
         }
-        store_record(connection.as_ref(), &accounts, record)?;
+        store_record(connection.as_ref(), &accounts, &record)?;
         rules = agreed(connection.as_ref(), &accounts)?;
     }
     let deposits =

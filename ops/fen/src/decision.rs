@@ -8,13 +8,13 @@ use crate::decide::for_each_line;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
 use crate::model::{ErrorJson, file_failure, to_line};
-use crate::order::{print_outcome, send};
+use crate::order::{agree, print_outcome};
 use clap::{Args, Subcommand};
+use fen_book::agreement::command::AgreementAction;
 use fen_credit::{Decider, Decision, FeatureReader, Request, Scratch, open_policy};
 use fen_workflows::credit::case::{Case, LineErrors, ParseContext, read};
 use fen_workflows::credit::record::{DecisionRecorder, StoredDecision};
 use serde::Serialize;
-use serde_json::json;
 use std::cell::RefCell;
 use std::path::PathBuf;
 
@@ -108,9 +108,8 @@ fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
 
 fn withdraw(arguments: &Withdraw, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let command = json!({"op": "withdraw_consent", "account_id": arguments.account.to_string(),
-        "consent": arguments.consent.to_string()});
-    let outcome = send(books.as_ref(), &command)?;
+    let action = AgreementAction::WithdrawConsent { consent: arguments.consent };
+    let outcome = agree(books.as_ref(), arguments.account, action)?;
     print_outcome(&outcome, &[], "The consent is withdrawn: decisions no longer use its records.", json)
 }
 

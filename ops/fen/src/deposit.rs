@@ -5,15 +5,22 @@ use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::translate;
 use crate::ids::id;
-use crate::order::{account, amount, money, next_step, print_outcome, send, to_json_line};
+use crate::order::{
+    CommandOutcome, account, agree, amount, money, next_step, print_outcome, require_success, to_json_line,
+};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
-use fen_book::{AccountId, TransferId};
+use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::deposit::sweep;
+use fen_book::{AccountId, Amount, TransferId};
 use fen_connection::{Connection, question};
 use fen_json::agreement_reply::SweepView;
 use fen_json::agreements::product_from_file;
+use fen_json::product_values::read_deposit_product;
 use fen_json::responses::Minor;
-use serde_json::{Value, json};
+use fen_workflows::input;
+use fen_workflows::order::execute_agreement_command;
+use serde_json::Value;
 use std::path::PathBuf;
 
 /// Interest-bearing accounts: savings, current accounts, term deposits.
@@ -133,27 +140,21 @@ fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
     let connection = request.books.open()?;
     let name = print::id(request.account);
     let ids = [("account_id", request.account)];
-    let mut event = json!({"account_id": request.account.to_string()});
     let Some(to) = request.to else {
-        let outcome = send(connection.as_ref(), &json!({"op": "end_sweep", "events": [event]}))?;
+        let outcome = agree(connection.as_ref(), request.account, AgreementAction::EndSweep)?;
         return print_outcome(&outcome, &ids, &translate!("Account {} is no longer swept.", name), json);
     };
-    event["to"] = json!(to.to_string());
     let ledger = account(connection.as_ref(), request.account)?.ledger.get();
-    let mut message_parts = Vec::new();
-    for (field, text) in [("ceiling", &request.ceiling), ("floor", &request.floor)] {
-        if let Some(text) = text {
-            let minor = amount(text, ledger)?;
-            event[field] = json!(minor.to_string());
-            let (sum, to) = (money(ledger, minor), print::id(to));
-            message_parts.push(if field == "ceiling" {
-                translate!("the balance above {} is moved to account {}", sum, to)
-            } else {
-                translate!("a balance below {} is topped up from account {}", sum, to)
-            });
-        }
-    }
-    let outcome = send(connection.as_ref(), &json!({"op": "set_sweep", "events": [event]}))?;
+    let parse = |text: Option<&str>| text.map(|text| amount(text, ledger).map(Amount::new)).transpose();
+    let (ceiling, floor) = (parse(request.ceiling.as_deref())?, parse(request.floor.as_deref())?);
+    let action = AgreementAction::SetSweep(sweep::Sweep { to: AccountId::new(to), ceiling, floor });
+    let outcome = agree(connection.as_ref(), request.account, action)?;
+    let (sum, to) = (|amount: Amount| money(ledger, amount.get()), print::id(to));
+    let message_parts = [
+        ceiling.map(|ceiling| translate!("the balance above {} is moved to account {}", sum(ceiling), to)),
+        floor.map(|floor| translate!("a balance below {} is topped up from account {}", sum(floor), to)),
+    ];
+    let message_parts: Vec<String> = message_parts.into_iter().flatten().collect();
     let message_parts =
         translate!("At the end of each day, for account {}: {}.", name, message_parts.join(translate(", ")));
     print_outcome(&outcome, &ids, &message_parts, json)
@@ -164,15 +165,19 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         Action::Product { files, books } => put_products(files, books, json),
         Action::Open { account, product, renew, on, books } => {
-            let mut event = json!({"account_id": account.to_string(), "product_id": product.to_string(), "renews": renew});
             let connection = books.open()?;
             let is_first_day = connection.day_end_status()?.business_date.is_none();
-            if let Some(on) = on {
-                event["effective_on"] = json!(on);
-            } else if is_first_day {
-                event["effective_on"] = json!(fen_json::report::date(calendar::today()));
-            }
-            let outcome = send(connection.as_ref(), &json!({"op": "open_deposit", "events": [event]}))?;
+            let on = on.as_deref().map(|text| input::day("effective_on", text)).transpose()?;
+            let order = AgreementOrder {
+                account_id: AccountId::new(*account),
+                effective_on: if on.is_none() && is_first_day {
+                    calendar::today()
+                } else {
+                    input::effective_on(on)?
+                },
+                act: AgreementAction::OpenDeposit { product_id: *product, renews: *renew },
+            };
+            let outcome = require_success(execute_agreement_command(connection.as_ref(), order)?)?;
             let name = print::id(*account);
             let next = next_step("to view it", &format!("deposit show {name}"), books);
             print_outcome(
@@ -184,8 +189,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         Action::Close { account, books } => {
             let connection = books.open()?;
-            let event = json!({"account_id": account.to_string()});
-            let outcome = send(connection.as_ref(), &json!({"op": "close_deposit", "events": [event]}))?;
+            let outcome = agree(connection.as_ref(), *account, AgreementAction::CloseDeposit)?;
             let name = print::id(*account);
             let next = next_step("to see what was posted", &format!("statement {name}"), books);
             print_outcome(
@@ -196,25 +200,20 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             )
         }
         Action::Value { account, transfer, on, books } => {
-            let mut event = json!({"account_id": account.to_string(), "transfer_id": transfer.to_string(),
-                "value_on": on.to_string()});
             let connection = books.open()?;
-            let id = (AccountId::new(*account), TransferId::new(*transfer));
+            let (account_id, transfer_id) = (AccountId::new(*account), TransferId::new(*transfer));
             // The exact correction to posted interest can only be calculated from the account's history.
-            if let Ok(correction) = fen_workflows::interest::correction(connection.as_ref(), id.0, id.1, *on)
-            {
-                event["interest"] = json!(correction.interest.to_string());
-                event["tax"] = json!(correction.tax.to_string());
-            }
-            let outcome = send(connection.as_ref(), &json!({"op": "value_transfer", "events": [event]}))?;
+            let correction =
+                fen_workflows::interest::correction(connection.as_ref(), account_id, transfer_id, *on).ok();
+            let action = AgreementAction::ValueTransfer { transfer_id, value_on: *on, correction };
+            let outcome = agree(connection.as_ref(), *account, action)?;
             let message = translate!("{} now has the value date {}.", print::id(*transfer), on);
             print_outcome(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &message, json)
         }
         Action::Sweep(request) => sweep(request, json),
         Action::Reactivate { account, books } => {
-            let event = json!({"account_id": account.to_string()});
             let connection = books.open()?;
-            let outcome = send(connection.as_ref(), &json!({"op": "reactivate_deposit", "events": [event]}))?;
+            let outcome = agree(connection.as_ref(), *account, AgreementAction::Reactivate)?;
             let message = translate!("Account {} is active again.", print::id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
@@ -228,7 +227,8 @@ fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Resul
     let products: Vec<Value> = files.iter().map(read).collect::<Result<_, _>>()?;
     let connection = books.open_or_create()?;
     for (file, product) in files.iter().zip(products) {
-        let outcome = send(connection.as_ref(), &json!({"op": "put_deposit_product", "events": [product]}))?;
+        let outcome = connection.put_deposit_product(read_deposit_product(&product)?)?;
+        let outcome = require_success(CommandOutcome::from(&outcome))?;
         print_outcome(&outcome, &[], &translate!("{} is active", file.display()), json)?;
     }
     Ok(Exit::Done)

@@ -107,6 +107,12 @@ impl From<ImportError> for Failure {
 }
 
 /// Converts the error of a command that produced no outcome.
+impl From<fen_json::FieldError> for Failure {
+    fn from(error: fen_json::FieldError) -> Self {
+        OrderError::from(error).into()
+    }
+}
+
 impl From<OrderError> for Failure {
     fn from(error: OrderError) -> Self {
         match error {

@@ -204,7 +204,7 @@ fn stdin_failure(error: std::io::Error) -> Failure {
 }
 
 /// Executes each line and writes its reply.
-pub(crate) fn execute_lines(
+fn execute_lines(
     location: &ExecLedger,
     input_mode: InputMode,
     input: &mut impl BufRead,
@@ -249,7 +249,8 @@ impl ExecLedger {
         self.books.is_missing()
     }
 
-    fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
+    /// Opens the ledger, which is in memory if none was specified.
+    pub(crate) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
         Ok(match &self.books.data {
             Some(directory) => Arc::new(open(directory)?),
             None if self.is_memory() => Arc::new(Ledger::in_memory(MEMORY_START)),

@@ -1,17 +1,18 @@
-//! Helpers for the simple commands: build a ledger command from user input, send it as `fen exec` does, and
-//! print its outcome.
+//! Helpers for the simple commands: build a ledger command from user input, send it, and print
+//! its outcome.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::{self, translate};
 use crate::print;
+use fen_book::agreement::command::AgreementAction;
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
 use fen_workflows::formatting;
 use fen_workflows::order::short_number;
 pub(crate) use fen_workflows::order::{CommandOutcome, new_id};
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// Remedies for the most common rejection statuses.
 pub(crate) const HELP: &[(&str, &str)] = &[
@@ -163,9 +164,13 @@ pub(crate) const HELP: &[(&str, &str)] = &[
     ),
 ];
 
-/// Sends a command and returns its first result, or a failure if it was rejected.
-pub(crate) fn send(connection: &dyn Connection, command: &Value) -> Result<CommandOutcome, Failure> {
-    execute(connection, command).and_then(require_success)
+/// Changes an account's agreements on the business date. Returns a failure if the command was rejected.
+pub(crate) fn agree(
+    connection: &dyn Connection,
+    account: u128,
+    action: AgreementAction,
+) -> Result<CommandOutcome, Failure> {
+    require_success(fen_workflows::order::agree(connection, account, None, action)?)
 }
 
 /// Returns a successful outcome unchanged, and converts a rejection to a failure with a remedy.
@@ -181,11 +186,6 @@ pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome,
         Some((_, help)) => failure.help(*help),
         None => failure,
     })
-}
-
-/// Sends a command and returns its first result, whether or not it succeeded.
-pub(crate) fn execute(connection: &dyn Connection, command: &Value) -> Result<CommandOutcome, Failure> {
-    Ok(fen_workflows::order::execute(connection, command)?)
 }
 
 /// Serializes a value as one line of JSON.

@@ -1,16 +1,20 @@
 //! `fen product`: validates loan products written in TOML and stores them in the ledger.
 //!
-//! A file has the same fields as `put_product` in `fen exec` and takes the same code path, so the semantics
+//! A file has the same fields as `put_product` in `fen exec` and is read by the same code, so the semantics
 //! are identical.
 
 mod show;
 
-use crate::exec::{ExecLedger, InputMode, execute_lines};
+use crate::exec::ExecLedger;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::translate;
 use clap::{Args, Subcommand};
 use fen_book::loan::product_status::ProductStatus;
+use fen_connection::{Connection, ConnectionError};
+use fen_json::FieldError;
 use fen_json::product_reply::{Term, TermSource, parse_product, terms};
+use fen_json::product_values::read_product;
+use fen_ledger::LedgerError;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -48,23 +52,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return show::run(show, json);
     }
     let products: Vec<Value> = arguments.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
-    let lines: Vec<String> = products
-        .iter()
-        .map(|product| json!({"op": "put_product", "events": [product]}).to_string())
-        .collect();
-    let mut replies = Vec::new();
-    execute_lines(
-        &arguments.place,
-        InputMode::Interactive,
-        &mut (lines.join("\n") + "\n").as_bytes(),
-        &mut replies,
-    )?;
+    let connection = arguments.place.open()?;
     let mut rejected = None;
-    for ((file, product), reply) in
-        arguments.files.iter().zip(&products).zip(String::from_utf8_lossy(&replies).lines())
-    {
+    for (file, product) in arguments.files.iter().zip(&products) {
         let warning = warning(product);
-        match status(file, reply) {
+        match put(connection.as_ref(), file, product)? {
             Ok(status) if json => {
                 let mut output = json!({"file": file, "id": product["id"], "status": status.name()});
                 if let Some(warning) = warning {
@@ -138,32 +130,36 @@ fn dates_as_text(value: Value) -> Value {
     }
 }
 
-/// Returns the status for a file, or the reason why it was rejected.
-fn status(file: &Path, reply: &str) -> Result<ProductStatus, Failure> {
-    let name = file.display();
-    let reply: Value = serde_json::from_str(reply).map_err(|error| {
-        Failure::unreachable(translate!("{}: cannot parse the response: {}", name, error))
-    })?;
-    if let Some(error) = reply.get("error") {
-        let text = |field: &str| error[field].as_str().unwrap_or_default().to_owned();
-        let field = text("field").replace("events[0].", "");
-        return Err(if field.is_empty() {
-            Failure::rejected(format!("{name}: {}", text("reason")))
-        } else {
-            Failure::rejected(format!("{name}: {field}: {}", text("reason")))
-                .help("`fen exec --help` names every field of put_product")
-        });
-    }
-    let status_name = reply["results"][0]["status"].as_str().unwrap_or_default();
-    match ProductStatus::from_name(status_name) {
-        Some(status @ (ProductStatus::Created | ProductStatus::Exists)) => Ok(status),
-        Some(status) => Err(Failure::rejected(format!("{name}: {status_name}")).help(status.help())),
-        None => Err(Failure::unreachable(translate!(
-            "{}: the response status {} is unknown to this version of fen",
-            name,
-            format_args!("{status_name:?}")
-        ))),
-    }
+/// Stores a file's product. The inner error rejects this file only; the outer one ends the command.
+fn put(
+    connection: &dyn Connection,
+    file: &Path,
+    fields: &Value,
+) -> Result<Result<ProductStatus, Failure>, Failure> {
+    let rejected = |reason: &str| Failure::rejected(format!("{}: {reason}", file.display()));
+    let product = match read_product(fields) {
+        Ok(product) => product,
+        Err(FieldError { field, reason }) if field.is_empty() => return Ok(Err(rejected(&reason))),
+        Err(FieldError { field, reason }) => {
+            let failure = rejected(&format!("{field}: {reason}"));
+            return Ok(Err(failure.help("`fen exec --help` names every field of put_product")));
+        }
+    };
+    Ok(match connection.put_product(product).map(|outcome| outcome.status) {
+        Ok(status @ (ProductStatus::Created | ProductStatus::Exists)) => Ok(status),
+        Ok(status) => Err(rejected(status.name()).help(status.help())),
+        // The command had no effect, and the ledger is still running.
+        Err(
+            error @ (ConnectionError::Rejected(_)
+            | ConnectionError::Ledger(
+                LedgerError::ClockAtItsEnd
+                | LedgerError::DiskFull(_)
+                | LedgerError::TooLarge { .. }
+                | LedgerError::Unreadable(_),
+            )),
+        ) => Err(rejected(&error.to_string())),
+        Err(error) => return Err(error.into()),
+    })
 }
 
 fn describe_outcome(file: &Path, status: ProductStatus, location: &ExecLedger) -> String {

@@ -5,15 +5,18 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::{self, translate};
 use crate::ids::{day, id};
-use crate::order::{account, amount, money, new_id, new_number, next_step, print_outcome, send};
+use crate::order::{account, agree, amount, money, new_id, new_number, next_step, print_outcome};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
-use fen_book::AccountId;
+use fen_book::agreement::command::AgreementAction;
+use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::{AccountId, Amount};
 use fen_connection::{Connection, question};
 use fen_json::receivables::ReceivableResponse;
 use fen_json::responses::Minor;
 use fen_terms::{Day, Percent};
-use serde_json::{Value, json};
+use fen_workflows::input;
+use serde_json::json;
 
 /// Receivables: confirm what a buyer owes a supplier, transfer it, sell it, track it.
 #[derive(Args, Debug)]
@@ -152,17 +155,17 @@ fn confirm(options: &Confirm, json: bool) -> Result<Exit, Failure> {
         Some(id) => id,
         None => new_number(|id| Ok(look_up(connection.as_ref(), id)?.is_some()))?,
     };
-    let mut event = json!({
-        "id": id.to_string(), "debtor_account_id": debtor.to_string(), "supplier_account_id": supplier.to_string(),
-        "amount": amount.to_string(), "due_on": due.to_string(),
-    });
-    if let Some(rate) = options.penalty_rate {
-        event["penalty_rate"] = json!(rate.to_string());
-    }
-    if let Some(product) = options.overdue_product {
-        event["overdue_product_id"] = json!(product.to_string());
-    }
-    let outcome = send(connection.as_ref(), &json!({"op": "confirm_receivable", "events": [event]}))?;
+    let act = ReceivableAction::Confirm {
+        supplier: AccountId::new(*supplier),
+        amount: Amount::new(amount),
+        due_on: *due,
+        is_elsewhere: false,
+        late: LateTerms {
+            penalty_rate: options.penalty_rate.map_or(Ok(0), input::penalty_rate)?,
+            product_id: options.overdue_product.unwrap_or(0),
+        },
+    };
+    let outcome = agree(connection.as_ref(), *debtor, on_receivable(id, act))?;
     let name = print::id(id);
     let message = translate!(
         "Receivable {}: {} owes {} to {}, due on {}.\n{}",
@@ -187,12 +190,21 @@ fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<R
     })
 }
 
-/// Builds the event fields that assignment and sale have in common.
-fn event(part: &ReceivablePart, id: u128, amount: u128) -> Value {
-    json!({
-        "id": id.to_string(), "receivable_id": part.receivable.to_string(), "from_account_id": part.from.to_string(),
-        "to_account_id": part.to.to_string(), "amount": amount.to_string(), "recourse": part.recourse,
-    })
+/// Builds an action on a receivable.
+pub(crate) fn on_receivable(receivable_id: u128, act: ReceivableAction) -> AgreementAction {
+    AgreementAction::Receivable(ReceivableOrder { receivable_id, act })
+}
+
+/// Builds the assignment of a part, which is also the basis of a sale.
+fn assignment(part: &ReceivablePart, id: u128, amount: u128) -> Passing {
+    Passing {
+        id,
+        from: AccountId::new(part.from),
+        to: AccountId::new(part.to),
+        amount: Amount::new(amount),
+        with_recourse: part.recourse,
+        is_elsewhere: false,
+    }
 }
 
 fn pass(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
@@ -200,8 +212,8 @@ fn pass(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
     let ledger = require_receivable(connection.as_ref(), part.receivable)?.ledger;
     let amount = amount(&part.amount, ledger)?;
     let id = part.id.unwrap_or_else(new_id);
-    let command = json!({"op": "pass_receivable", "events": [event(part, id, amount)]});
-    let outcome = send(connection.as_ref(), &command)?;
+    let act = ReceivableAction::Pass(assignment(part, id, amount));
+    let outcome = agree(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
     let message = translate!(
         "{} holds {} of receivable {} now.",
         print::id(part.to),
@@ -223,9 +235,8 @@ fn sell(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
         (None, None) => amount,
     };
     let id = part.id.unwrap_or_else(new_id);
-    let mut event = event(part, id, amount);
-    event["price"] = json!(price.to_string());
-    let outcome = send(connection.as_ref(), &json!({"op": "sell_receivable", "events": [event]}))?;
+    let act = ReceivableAction::Sell { passing: assignment(part, id, amount), price: Amount::new(price) };
+    let outcome = agree(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
     let message = translate!(
         "{} paid {} to {} for {} of receivable {}.",
         print::id(part.to),

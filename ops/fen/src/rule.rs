@@ -5,14 +5,16 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::{sense, translate};
 use crate::ids::{day, id};
-use crate::order::{account, amount, money, next_step, print_outcome, send};
+use crate::order::{account, agree, amount, money, next_step, print_outcome};
 use crate::print;
 use clap::{Args, Subcommand};
-use fen_book::AccountId;
+use fen_book::agreement::command::AgreementAction;
+use fen_book::purpose::rule::SpendingRule;
+use fen_book::{AccountId, Amount, Code};
 use fen_connection::{Connection, question};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_terms::Day;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 /// Spending rules: limit whom an account may pay, when and how much.
 #[derive(Args, Debug)]
@@ -134,8 +136,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         RuleCommand::Set(request) => set(request, json),
         RuleCommand::End(AccountArguments { account, books }) => {
             let connection = books.open()?;
-            let event = json!({"account_id": account.to_string()});
-            let outcome = send(connection.as_ref(), &json!({"op": "end_rule", "events": [event]}))?;
+            let outcome = agree(connection.as_ref(), *account, AgreementAction::EndRule)?;
             let message = translate!("Removed the spending rule of account {}.", print::id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
@@ -145,40 +146,33 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-/// Formats ids as JSON strings, or returns `None` if there are none.
-fn id_strings(ids: &[u128]) -> Option<Vec<String>> {
-    (!ids.is_empty()).then(|| ids.iter().map(ToString::to_string).collect())
-}
-
-/// Removes the null fields from a JSON object.
-fn without_nulls(mut fields: Value) -> Value {
-    if let Some(fields) = fields.as_object_mut() {
-        fields.retain(|_, value| !value.is_null());
-    }
-    fields
+fn account_ids(ids: &[u128]) -> Vec<AccountId> {
+    ids.iter().copied().map(AccountId::new).collect()
 }
 
 fn set(request: &Set, json: bool) -> Result<Exit, Failure> {
     let AccountArguments { account: id, books } = &request.one;
     let connection = books.open()?;
     let ledger = account(connection.as_ref(), *id)?.ledger.get();
-    let parse_limit = |text: &Option<String>| {
-        text.as_ref().map(|text| amount(text, ledger).map(|amount| amount.to_string())).transpose()
+    let parse_limit =
+        |text: &Option<String>| text.as_ref().map(|text| amount(text, ledger).map(Amount::new)).transpose();
+    let rule = SpendingRule {
+        payees: account_ids(&request.payees),
+        payee_codes: request.payee_codes.iter().copied().map(Code::new).collect(),
+        from: request.from,
+        until: request.until,
+        payment_max: parse_limit(&request.payment_max)?,
+        day_max: parse_limit(&request.day_max)?,
+        total_max: parse_limit(&request.total_max)?,
+        payments_max: request.payments_max,
+        rest_to: request.rest_to.map(AccountId::new),
     };
-    let rule = json!({
-        "payees": id_strings(&request.payees), "payee_codes": (!request.payee_codes.is_empty()).then_some(&request.payee_codes),
-        "from": request.from.map(|day| day.to_string()), "until": request.until.map(|day| day.to_string()),
-        "payment_max": parse_limit(&request.payment_max)?, "day_max": parse_limit(&request.day_max)?, "total_max": parse_limit(&request.total_max)?,
-        "payments_max": request.payments_max, "rest_to": request.rest_to.map(|id| id.to_string()),
-    });
-    let mut event = without_nulls(rule);
-    if event.as_object().is_none_or(Map::is_empty) {
+    if rule == SpendingRule::default() {
         return Err(Failure::usage("the rule has no conditions").help(
             "specify allowed payees, dates or amounts; use `fen rule end` to remove all restrictions",
         ));
     }
-    event["account_id"] = json!(id.to_string());
-    let outcome = send(connection.as_ref(), &json!({"op": "set_rule", "events": [event]}))?;
+    let outcome = agree(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
     let name = print::id(*id);
     let next = next_step("to view it", &format!("rule show {name}"), books);
     let message = translate!("The spending rule now applies to account {}.\n{}", name, next);
@@ -195,11 +189,14 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
     let ledger = account(connection.as_ref(), target.account)?.ledger.get();
     let minor = text.as_ref().map(|text| amount(text, ledger)).transpose()?;
     let (name, formatted_amount) = (print::id(target.account), minor.map(|minor| money(ledger, minor)));
-    let minor = minor.map(|minor| minor.to_string());
-    let (op, event, message) = match &arguments.act {
+    let amount = minor.map(Amount::new);
+    let (action, message) = match &arguments.act {
         HoldCommand::Place { released_by, .. } => (
-            "hold",
-            json!({"amount": minor, "released_by": id_strings(released_by)}),
+            AgreementAction::Hold {
+                reference,
+                amount: amount.unwrap_or(Amount::MAX),
+                released_by: account_ids(released_by),
+            },
             translate!(
                 "{} in account {} is on hold.",
                 formatted_amount.unwrap_or_else(|| translate!("Everything")),
@@ -219,13 +216,11 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
                 ),
                 None => translate!("{}: released all funds{}.", held, exception),
             };
-            ("release", json!({"left": minor, "by": by.map(|by| by.to_string())}), message)
+            let left = amount.unwrap_or(Amount::ZERO);
+            (AgreementAction::Release { reference, left, by: by.map(AccountId::new) }, message)
         }
     };
-    let mut event = without_nulls(event);
-    event["account_id"] = json!(target.account.to_string());
-    event["reference"] = json!(reference.to_string());
-    let outcome = send(connection.as_ref(), &json!({"op": op, "events": [event]}))?;
+    let outcome = agree(connection.as_ref(), target.account, action)?;
     let next = next_step("to list the holds", &format!("rule show {name}"), &target.books);
     print_outcome(&outcome, &[("account_id", target.account)], &format!("{message}\n{next}"), json)
 }

@@ -13,17 +13,19 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
-use fen_book::{Account, AccountId};
+use fen_book::agreement::command::AgreementAction;
+use fen_book::purpose::rule::SpendingRule;
+use fen_book::{Account, AccountId, Amount, Code};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::agreement_reply::DepositProductResponse;
 use fen_payments::rules::Rules;
+use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
 use fen_workflows::files;
 use fen_workflows::formatting::{balance, format_input, id, parse_id};
-use fen_workflows::order::{CommandOutcome, execute, short_number};
+use fen_workflows::order::{self, CommandOutcome, short_number};
 use maud::{Markup, html};
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The agreements on an account.
@@ -334,24 +336,20 @@ impl AgreementRequest {
     }
 
     /// Parses an id field. Returns `None` if it is empty.
-    fn id(&self, field: &str) -> Result<Option<String>, FormError> {
+    fn id(&self, field: &str) -> Result<Option<u128>, FormError> {
         let error = |_| FormError::of(field, MessageCatalog::current().staff.invalid_id);
         let text = self.text(field);
-        if text.is_empty() {
-            Ok(None)
-        } else {
-            show::read(text).map(|id| Some(id.to_string())).map_err(error)
-        }
+        if text.is_empty() { Ok(None) } else { show::read(text).map(Some).map_err(error) }
     }
 
-    fn amount(&self, field: &str, ledger: u32) -> Result<Option<String>, FormError> {
+    fn amount(&self, field: &str, ledger: u32) -> Result<Option<Amount>, FormError> {
         let text = self.text(field);
         let amount = (!text.is_empty()).then(|| forms::amount(text, field, ledger)).transpose()?;
-        Ok(amount.map(|minor| minor.to_string()))
+        Ok(amount.map(Amount::new))
     }
 
-    fn day(&self, field: &str) -> Result<Option<String>, FormError> {
-        Ok(forms::day(self.text(field), field)?.map(|day| day.to_string()))
+    fn day(&self, field: &str) -> Result<Option<Day>, FormError> {
+        forms::day(self.text(field), field)
     }
 
     fn integer<N: std::str::FromStr>(field: &str, text: &str) -> Result<N, FormError> {
@@ -363,17 +361,17 @@ impl AgreementRequest {
         self.text(field).split([',', ';', ' ']).filter(|part| !part.is_empty())
     }
 
-    /// Builds the command in the format that `fen exec` accepts.
-    fn to_command(&self, ledger: u32) -> Result<Value, FormError> {
+    /// Submits the command to the ledger.
+    fn submit(&self, connection: &dyn Connection, ledger: u32) -> Result<CommandOutcome, ActionError> {
         let strings = &MessageCatalog::current().staff;
-        let account = self.account.to_string();
-        let mut command = match self.kind {
-            AgreementForm::OpenDeposit => {
-                let product = self.id("product_id")?;
-                let product = product.ok_or_else(|| FormError::of("product_id", strings.invalid_id))?;
-                json!({"product_id": product, "renews": self.text("renews") == "yes"})
-            }
-            AgreementForm::CloseDeposit | AgreementForm::EndRule => json!({}),
+        let required_id = |field| self.id(field)?.ok_or_else(|| FormError::of(field, strings.invalid_id));
+        let action = match self.kind {
+            AgreementForm::OpenDeposit => AgreementAction::OpenDeposit {
+                product_id: required_id("product_id")?,
+                renews: self.text("renews") == "yes",
+            },
+            AgreementForm::CloseDeposit => AgreementAction::CloseDeposit,
+            AgreementForm::EndRule => AgreementAction::EndRule,
             AgreementForm::Limit => {
                 let limit = fen_workflows::formatting::grouped_amount(self.text("limit"), ledger);
                 let error = || {
@@ -381,60 +379,53 @@ impl AgreementRequest {
                         .err()
                         .unwrap_or_else(|| FormError::of("limit", strings.zero_amount))
                 };
-                let limit = limit.ok_or_else(error)?.to_string();
-                return Ok(
-                    json!({"op": self.kind.name(), "events": [{"account_id": account, "limit": limit}]}),
-                );
+                return Ok(order::set_limit(connection, self.account, limit.ok_or_else(error)?)?);
             }
-            AgreementForm::Rule => self.rule(ledger)?,
-            AgreementForm::Hold => {
-                let reference = self.id("reference")?.unwrap_or_else(|| short_number(self.form).to_string());
-                json!({"reference": reference, "amount": self.amount("amount", ledger)?})
-            }
-            AgreementForm::ReleaseHold => json!({"reference": self.id("reference")?}),
+            AgreementForm::Rule => AgreementAction::SetRule(Box::new(self.rule(ledger)?)),
+            AgreementForm::Hold => AgreementAction::Hold {
+                reference: self.id("reference")?.unwrap_or_else(|| short_number(self.form)),
+                amount: self.amount("amount", ledger)?.unwrap_or(Amount::MAX),
+                released_by: Vec::new(),
+            },
+            AgreementForm::ReleaseHold => AgreementAction::Release {
+                reference: required_id("reference")?,
+                left: Amount::ZERO,
+                by: None,
+            },
         };
-        command["op"] = json!(self.kind.name());
-        command["account_id"] = json!(account);
-        if let Some(on) = self.day("on")? {
-            command["effective_on"] = json!(on);
+        let mut on = self.day("on")?;
+        if on.is_none() && self.kind == AgreementForm::OpenDeposit {
+            on = initial_date(connection)?;
         }
-        // Omit unspecified fields.
-        if let Some(fields) = command.as_object_mut() {
-            fields.retain(|_, value| !value.is_null());
-        }
-        Ok(command)
+        Ok(order::agree(connection, self.account, on, action)?)
     }
 
-    fn rule(&self, ledger: u32) -> Result<Value, FormError> {
+    fn rule(&self, ledger: u32) -> Result<SpendingRule, FormError> {
         let strings = &MessageCatalog::current().staff;
-        let payee = |text: &str| show::read(text).map(|id| id.to_string());
-        let payees: Result<Vec<String>, _> = self.values("payees").map(payee).collect();
-        let codes = self.values("payee_codes").map(|code| Self::integer::<u16>("payee_codes", code));
+        let payee = |text: &str| show::read(text).map(AccountId::new);
+        let payees: Result<Vec<AccountId>, _> = self.values("payees").map(payee).collect();
+        let codes = self.values("payee_codes").map(|code| Self::integer("payee_codes", code).map(Code::new));
         let maximum = self.text("payments_max");
         let maximum =
             if maximum.is_empty() { None } else { Some(Self::integer::<u32>("payments_max", maximum)?) };
-        Ok(json!({
-            "payees": payees.map_err(|_| FormError::of("payees", strings.invalid_id))?,
-            "payee_codes": codes.collect::<Result<Vec<u16>, _>>()?,
-            "payment_max": self.amount("payment_max", ledger)?,
-            "day_max": self.amount("day_max", ledger)?,
-            "total_max": self.amount("total_max", ledger)?,
-            "payments_max": maximum,
-            "from": self.day("from")?,
-            "until": self.day("until")?,
-            "rest_to": self.id("rest_to")?,
-        }))
+        Ok(SpendingRule {
+            payees: payees.map_err(|_| FormError::of("payees", strings.invalid_id))?,
+            payee_codes: codes.collect::<Result<_, _>>()?,
+            payment_max: self.amount("payment_max", ledger)?,
+            day_max: self.amount("day_max", ledger)?,
+            total_max: self.amount("total_max", ledger)?,
+            payments_max: maximum,
+            from: self.day("from")?,
+            until: self.day("until")?,
+            rest_to: self.id("rest_to")?.map(AccountId::new),
+        })
     }
 
     fn send(&self, connection: &dyn Connection) -> Result<CommandOutcome, ActionError> {
         let strings = &MessageCatalog::current().staff;
         let found = connection.account(AccountId::new(self.account))?;
         let found = found.ok_or_else(|| FormError::of("", fill(strings.no_account, &[&id(self.account)])))?;
-        let mut command = self.to_command(found.ledger.get())?;
-        if self.kind == AgreementForm::OpenDeposit {
-            set_initial_date(connection, &mut command)?;
-        }
-        let outcome = execute(connection, &command)?;
+        let outcome = self.submit(connection, found.ledger.get())?;
         // Setting a limit returns `set` however often it is repeated.
         if outcome.status == "set" { Ok(outcome) } else { Ok(check_outcome(outcome)?) }
     }
@@ -455,12 +446,9 @@ async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Mar
     Ok(account.filter(has_money).map(warning).into_iter().collect())
 }
 
-/// Dates the command today if the bank has no business date yet.
-fn set_initial_date(connection: &dyn Connection, command: &mut Value) -> Result<(), ActionError> {
-    if command["effective_on"].is_null() && connection.day_end_status()?.business_date.is_none() {
-        command["effective_on"] = json!(files::now(&Rules::default()).0.to_string());
-    }
-    Ok(())
+/// Returns today's date if the bank has no business date yet.
+fn initial_date(connection: &dyn Connection) -> Result<Option<Day>, ConnectionError> {
+    Ok(connection.day_end_status()?.business_date.is_none().then(|| files::now(&Rules::default()).0))
 }
 
 /// Opens a deposit, so that the account earns interest from now on.
@@ -469,10 +457,9 @@ pub(super) fn open_deposit(
     account: u128,
     product: &str,
 ) -> Result<(), ActionError> {
-    let mut command = json!({"op": "open_deposit", "account_id": account.to_string(), "product_id": product,
-        "renews": false});
-    set_initial_date(connection, &mut command)?;
-    check_outcome(execute(connection, &command)?)?;
+    let product_id = fen_json::parse_id(product).map_err(|reason| FormError::of("product_id", reason))?;
+    let action = AgreementAction::OpenDeposit { product_id, renews: false };
+    check_outcome(order::agree(connection, account, initial_date(connection)?, action)?)?;
     Ok(())
 }
 

@@ -15,7 +15,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
-use fen_book::{Account, AccountId};
+use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::DetailField;
 use fen_terms::Currency;
@@ -23,9 +23,8 @@ use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
 use fen_workflows::formatting::{balance, id};
 use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{CommandOutcome, execute, short_number};
+use fen_workflows::order::{CommandOutcome, open_account, short_number};
 use maud::{Markup, html};
-use serde_json::json;
 
 /// A customer's accounts, and their loans with each loan's ledger.
 type CustomerAccounts = (Vec<Account>, Vec<(u32, LoanResponse)>);
@@ -158,12 +157,15 @@ impl AccountOpeningForm {
             }
         };
         loop {
-            let mut event = json!({"id": number.to_string(), "ledger": ledger, "code": 1,
-                "flags": ["debits_must_not_exceed_credits"], "user_data_128": self.form.to_string()});
-            if limit > 0 {
-                event["limit"] = json!(limit.to_string());
-            }
-            let outcome = execute(connection, &json!({"op": "create_accounts", "events": [event]}))?;
+            let account = Account {
+                id: AccountId::new(number),
+                ledger: LedgerCode::new(ledger),
+                code: Code::new(1),
+                flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
+                user_data_128: self.form,
+                ..Account::default()
+            };
+            let outcome = open_account(connection, account, (limit > 0).then_some(limit))?;
             if !outcome.status.starts_with("exists_with_different") {
                 let outcome = check_outcome(outcome)?;
                 if let Some((product, _)) = &self.product {

@@ -9,6 +9,7 @@ use crate::session::Session;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use fen_connection::{Connection, ConnectionError};
+use fen_json::FieldError;
 use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::formatting::{example, grouped_amount};
@@ -50,14 +51,16 @@ impl From<ConnectionError> for ActionError {
     }
 }
 
+impl From<FieldError> for ActionError {
+    fn from(error: FieldError) -> Self {
+        OrderError::from(error).into()
+    }
+}
+
 impl From<OrderError> for ActionError {
     fn from(error: OrderError) -> Self {
         match error {
-            OrderError::Field { field, reason } => {
-                // Some commands are wrapped in a list of one event.
-                let field = field.trim_start_matches("events[0].").to_owned();
-                Self::FormError(FormError { field, message: reason })
-            }
+            OrderError::Field { field, reason } => Self::FormError(FormError { field, message: reason }),
             OrderError::Books(error) => Self::Ledger(error),
             OrderError::InvalidResponse(message) => Self::Ledger(ConnectionError::Unreachable(message)),
         }

@@ -18,10 +18,9 @@ use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::formatting::{balance, id, parse_id};
 use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{execute, loan_number_for, short_number};
-use fen_workflows::{customer, files, first_day};
+use fen_workflows::order::{loan_event, loan_number_for, short_number};
+use fen_workflows::{customer, files, first_day, input};
 use maud::{Markup, html};
-use serde_json::{Value, json};
 
 /// The borrower's accounts as (id, label) pairs, and the products.
 type Choices<'a> = (&'a [(String, String)], &'a [Product]);
@@ -88,7 +87,9 @@ struct DisbursementRequest {
     account: u128,
     product: u128,
     amount: String,
-    terms: Value,
+    annual_rate: Option<String>,
+    daily_rate: Option<String>,
+    periods: Option<u16>,
     on: Option<Day>,
 }
 
@@ -99,14 +100,16 @@ impl DisbursementRequest {
         let periods = optional("periods").map(|periods| periods.parse::<u16>()).transpose();
         let periods = periods.map_err(|_| FormError::of("periods", strings.invalid_count))?;
         let on = forms::day(posted.text("on"), "on")?;
-        let rate = if posted.text("rate_per") == "day" { "daily_rate" } else { "annual_rate" };
+        let is_daily = posted.text("rate_per") == "day";
         Ok(Self {
             event: posted.id().unwrap_or_default(),
             account: forms::id(posted, "account")?,
             product: forms::id(posted, "product")?,
             amount: posted.text("amount").to_owned(),
             on,
-            terms: json!({rate: optional("rate"), "periods": periods, "effective_on": on.map(|day| day.to_string())}),
+            annual_rate: optional("rate").filter(|_| !is_daily),
+            daily_rate: optional("rate").filter(|_| is_daily),
+            periods,
         })
     }
 
@@ -125,17 +128,10 @@ impl DisbursementRequest {
             .ok_or_else(|| FormError::of("account", fill(strings.no_account, &[&id(self.account)])))?;
         let ledger = account.ledger.get();
         let minor = forms::amount(&self.amount, "amount", ledger)?;
-        let mut command = json!({"op": "disburse", "id": self.event.to_string(),
-            "product_id": self.product.to_string(), "account_id": self.account.to_string(),
-            "amount": minor.to_string()});
-        if let (Some(command), Some(terms)) = (command.as_object_mut(), self.terms.as_object()) {
-            command.extend(terms.clone());
-        }
+        let rate = input::rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
+        let action = input::disbursement(self.product, self.account, minor, rate, self.periods);
         let free_id = loan_number_for(connection, self.event)?;
-        let mut disburse = |loan: u128| {
-            command["loan_id"] = json!(loan.to_string());
-            execute(connection, &command)
-        };
+        let disburse = |loan: u128| loan_event(connection, self.event, loan, self.on, action.clone());
         let (mut loan, mut outcome) = (free_id, disburse(free_id)?);
         // If the form was submitted before, its loan already exists under one of the ids that were skipped.
         let mut skipped_ids = short_number(self.event)..free_id;

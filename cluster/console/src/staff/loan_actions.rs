@@ -13,15 +13,20 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
+use fen_book::Amount;
+use fen_book::loan::event::ChargeKind;
+use fen_book::loan::order::{LoanAction, Reschedule};
 use fen_connection::Connection;
+use fen_json::loans::business_date;
+use fen_terms::Day;
 use fen_terms::shown::money;
 use fen_workflows::formatting::id;
+use fen_workflows::input;
 use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{CommandOutcome, execute, execute_loan_command};
+use fen_workflows::order::{CommandOutcome, execute_loan_command, loan_event};
 use fen_workflows::payment::reverse_event;
 use fen_workflows::repayment::{Repayment, RepaymentAmount};
 use maud::{Markup, html};
-use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 /// The available actions.
@@ -230,12 +235,30 @@ impl LoanActionRequest {
         self.input.get(field).map_or("", String::as_str)
     }
 
-    fn day(&self, field: &str) -> Result<Option<String>, FormError> {
-        Ok(forms::day(self.text(field), field)?.map(|day| day.to_string()))
+    fn day(&self, field: &str) -> Result<Option<Day>, FormError> {
+        forms::day(self.text(field), field)
     }
 
-    fn amount(&self, ledger: u32) -> Result<String, FormError> {
-        Ok(forms::amount(self.text("amount"), "amount", ledger)?.to_string())
+    fn amount(&self, ledger: u32) -> Result<Amount, FormError> {
+        forms::amount(self.text("amount"), "amount", ledger).map(Amount::new)
+    }
+
+    fn charge_kind(&self) -> Result<ChargeKind, FormError> {
+        let kind = ChargeKind::ALL.into_iter().find(|kind| kind.name() == self.text("kind"));
+        kind.ok_or_else(|| FormError::of("kind", "must be fee or penalty"))
+    }
+
+    fn reschedule(&self) -> Result<Reschedule, ActionError> {
+        let optional = |field| Some(self.text(field)).filter(|text| !text.is_empty());
+        let periods = optional("periods").map(str::parse::<u16>).transpose();
+        let invalid_count = |_| FormError::of("periods", MessageCatalog::current().staff.invalid_count);
+        Ok(Reschedule {
+            periods: periods.map_err(invalid_count)?,
+            shift: input::shift(self.day("from_day")?, self.day("to_day")?)?,
+            rate: optional("rate").map(|rate| input::percent("rate", rate)).transpose()?,
+            first_due_on: self.day("first_due_on")?.map(business_date),
+            ..Reschedule::default()
+        })
     }
 
     /// Returns the paying account, or `None` to use the loan's own account.
@@ -262,51 +285,39 @@ impl LoanActionRequest {
         view: &LoanWithCurrency,
     ) -> Result<CommandOutcome, ActionError> {
         let (strings, ledger) = (&MessageCatalog::current().staff, view.ledger);
-        let (op, fields) = match self.kind {
+        let action = match self.kind {
             LoanForm::Repay => return Ok(self.repayment(ledger)?.send(connection, view.loan.payoff.0)?),
             LoanForm::Prepay => {
-                let payer = self.payer()?.map(|account| account.to_string());
-                ("prepay", json!({"amount": self.amount(ledger)?, "account_id": payer}))
+                LoanAction::Prepay { account_id: input::payer(self.payer()?), amount: self.amount(ledger)? }
             }
             LoanForm::Sell => {
                 let owner =
                     show::read(self.text("owner")).map_err(|_| FormError::of("owner", strings.invalid_id))?;
-                ("sell", json!({"owner": owner.to_string()}))
+                LoanAction::Sell { owner }
             }
             LoanForm::Recover => {
-                let payer = self.payer()?.map(|account| account.to_string());
-                ("recover", json!({"amount": self.amount(ledger)?, "account_id": payer}))
+                LoanAction::Recover { account_id: input::payer(self.payer()?), amount: self.amount(ledger)? }
             }
-            LoanForm::Refund => ("refund", json!({"amount": self.amount(ledger)?})),
+            LoanForm::Refund => {
+                LoanAction::Refund { account_id: input::payer(None), amount: self.amount(ledger)? }
+            }
             LoanForm::Charge => {
-                let due_on = self.day("due_on")?;
-                (
-                    "charge",
-                    json!({"kind": self.text("kind"), "amount": self.amount(ledger)?, "due_on": due_on}),
-                )
+                let (due_on, amount) = (self.day("due_on")?, self.amount(ledger)?);
+                input::charge(self.charge_kind()?, amount, due_on, self.day("on")?)
             }
-            LoanForm::Waive => ("waive", json!({"kind": self.text("kind"), "amount": self.amount(ledger)?})),
-            LoanForm::Reschedule => {
-                let optional = |field| Some(self.text(field)).filter(|text| !text.is_empty());
-                let periods = optional("periods").map(str::parse::<u16>).transpose();
-                let periods = periods.map_err(|_| FormError::of("periods", strings.invalid_count))?;
-                let fields = json!({"from": self.day("from_day")?, "to": self.day("to_day")?, "rate": optional("rate"),
-                    "periods": periods, "first_due_on": self.day("first_due_on")?});
-                ("reschedule", fields)
+            LoanForm::Waive => {
+                let amount = self.amount(ledger)?;
+                LoanAction::Waive { event_id: 0, forgive: Some((self.charge_kind()?, amount)) }
             }
-            LoanForm::WriteOff => ("write_off", json!({})),
+            LoanForm::Reschedule => LoanAction::Reschedule(self.reschedule()?),
+            LoanForm::WriteOff => LoanAction::WriteOff,
             LoanForm::Reverse => {
                 let event = fen_workflows::formatting::parse_id(self.text("event"));
                 let event = event.map_err(|_| FormError::of("", strings.invalid_id))?;
                 return Ok(execute_loan_command(connection, reverse_event(event).1)?);
             }
         };
-        let mut command: Map<String, Value> = fields.as_object().cloned().unwrap_or_default();
-        command.insert("op".to_owned(), json!(op));
-        command.insert("id".to_owned(), json!(self.form.to_string()));
-        command.insert("loan_id".to_owned(), json!(self.loan.to_string()));
-        command.insert("effective_on".to_owned(), json!(self.day("on")?));
-        Ok(execute(connection, &command.into())?)
+        Ok(loan_event(connection, self.form, self.loan, self.day("on")?, action)?)
     }
 
     /// Executes the action and returns a confirmation message.

@@ -10,10 +10,10 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use fen_access::role::Permission;
 use fen_book::BusinessDate;
+use fen_book::agreement::command::AgreementAction;
 use fen_terms::Day;
-use fen_workflows::order::execute;
+use fen_workflows::order::agree;
 use maud::{Markup, html};
-use serde_json::json;
 
 /// Returns the last day of the month before a business date.
 fn last_month(today: Option<BusinessDate>) -> Option<Day> {
@@ -43,10 +43,7 @@ pub(super) async fn close(posted: PostedForm) -> PageResult {
     let closed = match through {
         Ok(day) => {
             run_action(session, move |connection| {
-                Ok(check_outcome(execute(
-                    connection,
-                    &json!({"op": "close_period", "through": day.to_string()}),
-                )?)?)
+                Ok(check_outcome(agree(connection, 0, None, AgreementAction::ClosePeriod { through: day })?)?)
             })
             .await?
         }

@@ -59,12 +59,7 @@ fn all(connection: &dyn Connection) -> Result<Vec<Value>, ConnectionError> {
 }
 
 fn lookup(connection: &dyn Connection, ids: &[u128]) -> Result<Vec<Value>, ConnectionError> {
-    let ids: Vec<String> = ids.iter().map(u128::to_string).collect();
-    let reply = connection.execute_line(&json!({"op": "lookup_products", "ids": ids}).to_string())?;
-    let reply: Value =
-        serde_json::from_str(&reply).map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
-    let results = reply["results"].as_array().cloned().unwrap_or_default();
-    Ok(results.into_iter().filter(|product| !product.is_null()).collect())
+    Ok(connection.products(ids.to_vec())?.into_iter().flatten().map(|stored| stored.fields).collect())
 }
 
 fn text<'a>(product: &'a Value, name: &str) -> &'a str {

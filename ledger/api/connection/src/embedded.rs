@@ -1,5 +1,6 @@
 //! The `Connection` implementation for an embedded ledger.
 
+use crate::products::lookup_products;
 use crate::{Answer, Connection, ConnectionError, ExportResponse, LoanEventAmounts, PendingReply, Query};
 use fen_book::RecordNumber;
 use fen_json::command::ExecCommand;
@@ -46,6 +47,9 @@ impl Connection for Ledger {
                 None => Ledger::trial_balance(self)?,
             }),
             Query::Portfolio {} => Answer::Portfolio(Ledger::portfolio(self)?),
+            Query::Products { ids } => Answer::Products(
+                lookup_products(self, ids)?.into_iter().map(|found| found.map(Into::into)).collect(),
+            ),
             Query::DayEnd {} => Answer::DayEnd(Ledger::day_end_status(self)?),
             Query::BeginOfDay { date } => Answer::BeginOfDay(Some(self.begin_of(date)?)),
             Query::Digest {} => Answer::Digest(Some(Ledger::digest(self)?)),

@@ -11,11 +11,13 @@
 mod commands;
 mod embedded;
 mod lines;
+mod products;
 mod query;
 mod texts;
 
 pub use fen_json::report::{Report, question};
 pub use lines::execute_command;
+pub use products::StoredProduct;
 pub use query::{Answer, ExportResponse, LoanEventAmounts, Query};
 pub use texts::{TextNodes, TextsChunk};
 

@@ -1,13 +1,13 @@
 //! Executes lines of `fen exec` input on an embedded ledger.
 
+use crate::products::lookup_products;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
-use fen_book::loan::product::{Product, ProductId};
+use fen_book::loan::product::Product;
 use fen_book::{BusinessDate, Outcome, Reply, TIMESTAMP_MAX, Timestamp};
 use fen_json::command::ExecCommand;
 use fen_json::loans::LoanEvent;
-use fen_json::product_reply::ProductResponse;
 use fen_json::reply::reply;
 use fen_ledger::past::Past as _;
 use fen_ledger::{Body, Ledger, LedgerError};
@@ -68,21 +68,6 @@ fn execute_write(ledger: &Ledger, op: &str, body: Body) -> Result<String, Ledger
         Reply::Loans(LoanReply::DayEnd(step)) => reply(op, &[step]),
         Reply::Agreements(outcomes) => reply(op, &outcomes),
         Reply::Batch(_) | Reply::Done => reply::<Timestamp>(op, &[]),
-    })
-}
-
-/// Returns the current version of each product, or `None` for an unknown id.
-fn lookup_products(
-    ledger: &Ledger,
-    ids: Vec<ProductId>,
-) -> Result<Vec<Option<ProductResponse>>, LedgerError> {
-    ledger.look(move |book| {
-        let loans = book.loans();
-        let lookup = |id: &ProductId| {
-            let (product, version) = (loans.product(*id)?.clone(), loans.product_version(*id)?);
-            Some(ProductResponse { product, version })
-        };
-        ids.iter().map(lookup).collect()
     })
 }
 

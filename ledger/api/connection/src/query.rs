@@ -1,7 +1,9 @@
 //! All ledger queries and their response types.
 
+use crate::products::StoredProduct;
 use crate::{Connection, ConnectionError, response_mismatch};
 use fen_book::batches::{BatchEntry, Instructions, Which};
+use fen_book::loan::product::ProductId;
 use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Timestamp, Transfer, TransferId};
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::{Report, ReportAnswers, TypedReport, question};
@@ -78,6 +80,8 @@ queries! {
     TrialBalance trial_balance(as_of: Option<BusinessDate>) -> Vec<TrialBalanceLine>;
     /// The loan portfolio.
     Portfolio portfolio() -> Portfolio;
+    /// Returns the current version of each loan product, or `None` for an unknown id.
+    Products products(ids: Vec<ProductId>) -> Vec<Option<StoredProduct>>;
     /// The progress of day-end.
     DayEnd day_end_status() -> DayEndStatus;
     /// The first timestamp of a business date that has started, or `None` if each shard has its own.

@@ -27,6 +27,7 @@ pub mod loan_reply;
 pub mod loans;
 mod parse;
 pub mod product_reply;
+pub mod product_values;
 pub mod products;
 pub mod ranges;
 pub mod receivables;

@@ -3,7 +3,7 @@
 //! **Invariant.** Passing a product's response back to `put_product` yields the same product. The test below
 //! checks this for all examples.
 
-use crate::command::{ExecCommand, parse_command};
+use crate::product_values::read_product;
 use crate::products::rate_per;
 use crate::reply::JsonResponse;
 use fen_book::loan::allocation::Allocation;
@@ -24,11 +24,7 @@ pub fn parse_product(fields: &Value) -> Option<Product> {
     let fields =
         fields.as_object()?.iter().filter(|(name, _)| !response_only_fields.contains(&name.as_str()));
     let fields: Map<String, Value> = fields.map(|(name, value)| (name.clone(), value.clone())).collect();
-    let line = json!({"op": "put_product", "events": [fields]}).to_string();
-    let ExecCommand::PutProducts(products) = parse_command(&crate::parse(&line).ok()?).ok()? else {
-        return None;
-    };
-    products.into_iter().next()
+    read_product(&Value::Object(fields)).ok()
 }
 
 /// The source of a term's value.
@@ -63,8 +59,9 @@ pub struct ProductResponse {
     pub version: u32,
 }
 
-impl JsonResponse for ProductResponse {
-    fn write(&self, out: &mut String) {
+impl ProductResponse {
+    /// Returns the fields of the response.
+    pub fn fields(&self) -> Value {
         let terms = terms(&self.product);
         let names = |source: TermSource| -> Vec<&str> {
             terms.iter().filter(|term| term.source == source).map(|term| term.name).collect()
@@ -73,7 +70,13 @@ impl JsonResponse for ProductResponse {
         fields.insert("product_version".to_owned(), json!(self.version));
         fields.insert("defaults".to_owned(), json!(names(TermSource::Default)));
         fields.insert("left_to_loans".to_owned(), json!(names(TermSource::Loan)));
-        out.push_str(&Value::Object(fields).to_string());
+        Value::Object(fields)
+    }
+}
+
+impl JsonResponse for ProductResponse {
+    fn write(&self, out: &mut String) {
+        out.push_str(&self.fields().to_string());
     }
 }
 

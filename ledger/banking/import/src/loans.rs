@@ -13,15 +13,21 @@
 
 mod mapping;
 
-use crate::date::{date_text, read_date};
+use crate::date::read_date;
 use crate::error::ImportError;
 use crate::target::ImportTarget;
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::SpecifiedTerms;
+use fen_book::{Account, AccountId, Amount, Code, LedgerCode, Outcome, Transfer, TransferId};
+use fen_connection::question;
+use fen_json::loan_reply::{ComponentAmounts, InstalmentView};
+use fen_json::loans::business_date;
 use fen_tabular::{AmountFormat, IntegerFormat, Table, TableConfig, TableRow, plain_number};
-use fen_terms::Currency;
+use fen_terms::{Currency, Day, Percent, Rate};
 pub use mapping::is_loan_mapping;
 use mapping::{ColumnIndexes, LoanMapping};
-use serde_json::{Value, json};
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use uuid::Uuid;
@@ -39,10 +45,10 @@ struct Loan {
     key: String,
     id: u128,
     account: u128,
-    disbursed_on: String,
+    disbursed_on: Day,
     principal: i128,
     paid: i128,
-    terms: Vec<(&'static str, String)>,
+    terms: SpecifiedTerms,
 }
 
 /// The outcome of a loan import.
@@ -125,8 +131,9 @@ impl LoanImport {
 
     /// Imports the loans into the ledger.
     pub fn post(&self, books: &ImportTarget) -> Result<LoanImportSummary, ImportError> {
+        let as_of = read_day(&self.mapping.as_of, "%Y-%m-%d").map_err(ImportError::rejected)?;
         let mut migration =
-            LoanMigration { books, mapping: &self.mapping, summary: LoanImportSummary::default() };
+            LoanMigration { books, mapping: &self.mapping, as_of, summary: LoanImportSummary::default() };
         migration.ensure_business_date()?;
         for loans in self.loans.chunks(LOANS_MAX) {
             migration.import_batch(loans)?;
@@ -175,7 +182,7 @@ fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Re
         let parsed = form.read(row.cell(column)).map_err(|error| format!("{error}; {}", error.help()))?;
         if parsed < 0 { Err(format!("'{}' is negative", row.cell(column))) } else { Ok(parsed) }
     };
-    let day = |column: usize| read_date(row.cell(column), &mapping.date_format).map(date_text);
+    let day = |column: usize| read_day(row.cell(column), &mapping.date_format);
     let number = |column: usize| {
         let cell = row.cell(column);
         let digits = match plain_number(cell) {
@@ -185,23 +192,21 @@ fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Re
         let invalid = |_| format!("'{cell}' is not a valid integer, or is too large: use digits only");
         digits.parse::<u64>().map(u128::from).map_err(invalid)
     };
-    let mut terms = Vec::new();
+    let mut terms = SpecifiedTerms::default();
     if let Some(column) = columns.annual_rate {
         let cell = row.cell(column);
         let rate = cell.trim_end_matches('%').trim().replace(',', ".");
-        if rate.parse::<f64>().is_err() {
-            return Err(format!(
-                "'{cell}' is not a percentage rate such as 7.2: check that the row is complete"
-            ));
-        }
-        terms.push(("annual_rate", rate));
+        let percent = Percent::parse(&rate).ok_or_else(|| {
+            format!("'{cell}' is not a percentage rate such as 7.2: check that the row is complete")
+        })?;
+        terms.rate = Some(Rate::annual(percent));
     }
     if let Some(column) = columns.periods {
-        terms.push(("periods", number(column)?.to_string()));
+        let too_many =
+            |_| format!("'{}' is not a valid integer, or is too large: use digits only", row.cell(column));
+        terms.periods = Some(u16::try_from(number(column)?).map_err(too_many)?);
     }
-    if let Some(column) = columns.first_due_on {
-        terms.push(("first_due_on", day(column)?));
-    }
+    terms.first_due_on = columns.first_due_on.map(day).transpose()?;
     Ok(Loan {
         line: row.line(),
         key: row.cell(columns.id).to_owned(),
@@ -214,57 +219,66 @@ fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Re
     })
 }
 
+fn read_day(text: &str, format: &str) -> Result<Day, String> {
+    let day = i32::try_from(read_date(text, format)?).ok().and_then(Day::from_number);
+    day.ok_or_else(|| format!("'{text}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
+}
+
 /// A loan import in progress.
 struct LoanMigration<'a> {
     books: &'a ImportTarget,
     mapping: &'a LoanMapping,
+    /// The date on which the file's amounts were current.
+    as_of: Day,
     summary: LoanImportSummary,
 }
 
 impl LoanMigration<'_> {
     /// Derives the id of one of a loan's events.
-    fn event_id(&self, loan: &Loan, event_name: &str) -> String {
+    fn event_id(&self, loan: &Loan, event_name: &str) -> u128 {
         let name = format!("{event_name}\u{1f}{}", loan.id);
-        Uuid::new_v5(&self.mapping.namespace(), name.as_bytes()).as_u128().to_string()
+        Uuid::new_v5(&self.mapping.namespace(), name.as_bytes()).as_u128()
     }
 
-    fn contra(&self) -> String {
-        super::posting::contra_id(self.mapping.ledger, self.mapping.contra.number).to_string()
+    fn contra(&self) -> AccountId {
+        AccountId::new(super::posting::contra_id(self.mapping.ledger, self.mapping.contra.number))
     }
 
     /// Checks the business date. A ledger that has none starts on the day after the file's as-of date.
     fn ensure_business_date(&self) -> Result<(), ImportError> {
-        let as_of = &self.mapping.as_of;
+        let as_of = self.as_of;
         match self.books.business_date()? {
-            Some(today) if today <= *as_of => Err(ImportError::rejected(format!(
+            Some(today) if today <= as_of.to_string() => Err(ImportError::rejected(format!(
                 "the ledger's business date is {today}, but the loans are as of {as_of}"
             ))
             .help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}"))),
             Some(_) => Ok(()),
-            None => self.books.execute(&json!({"op": "day_end", "through": as_of})).map(|_| ()),
+            None => Ok(self.books.run_day_end(business_date(as_of)).map(drop)?),
         }
     }
 
     fn import_batch(&mut self, loans: &[Loan]) -> Result<(), ImportError> {
         let (mapping, contra) = (self.mapping, self.contra());
-        let account_event = |id: String, code: u16| json!({"id": id, "ledger": mapping.ledger, "code": code});
-        let mut accounts: Vec<Value> =
-            loans.iter().map(|loan| account_event(loan.account.to_string(), mapping.account_code)).collect();
-        accounts.push(account_event(contra.clone(), mapping.contra.code));
-        self.books.execute(&json!({"op": "create_accounts", "events": accounts}))?;
+        let ledger = LedgerCode::new(mapping.ledger);
+        let account = |id, code| Account { id, ledger, code: Code::new(code), ..Account::default() };
+        let mut accounts: Vec<Account> =
+            loans.iter().map(|loan| account(AccountId::new(loan.account), mapping.account_code)).collect();
+        accounts.push(account(contra, mapping.contra.code));
+        self.books.create_accounts(&accounts)?;
 
-        let disbursements = loans.iter().map(|loan| {
-            let mut event_id = json!({"id": self.event_id(loan, "paid out"), "loan_id": loan.id.to_string(),
-                "product_id": mapping.product.to_string(), "account_id": loan.account.to_string(),
-                "amount": loan.principal.to_string(), "effective_on": loan.disbursed_on});
-            for (name, value) in &loan.terms {
-                event_id[*name] =
-                    if *name == "periods" { json!(value.parse::<u64>().ok()) } else { json!(value) };
-            }
-            event_id
+        let disbursements = loans.iter().map(|loan| LoanOrder {
+            id: self.event_id(loan, "paid out"),
+            loan_id: loan.id,
+            effective_on: business_date(loan.disbursed_on),
+            act: LoanAction::Disburse(Box::new(Opening {
+                product_id: mapping.product.into(),
+                account_id: AccountId::new(loan.account),
+                amount: Amount::new(loan.principal.unsigned_abs()),
+                terms: loan.terms.clone(),
+                ..Opening::default()
+            })),
         });
-        let disbursements: Vec<Value> = disbursements.collect();
-        let statuses = statuses(&self.books.execute(&json!({"op": "disburse", "events": disbursements}))?);
+        let statuses = statuses(&self.books.apply_loan_events(&disbursements.collect::<Vec<_>>())?);
         let mut accepted = Vec::with_capacity(loans.len());
         for (loan, status) in loans.iter().zip(statuses) {
             match status.as_str() {
@@ -277,43 +291,52 @@ impl LoanMigration<'_> {
             }
             accepted.push(loan);
         }
-        self.absorb_principal(&accepted, &contra)?;
-        self.repay(&accepted, &contra)
+        if accepted.is_empty() {
+            return Ok(());
+        }
+        self.absorb_principal(&accepted, contra)?;
+        self.repay(&accepted, contra)
     }
 
     /// Moves the disbursed principal to the contra account, since the customer received it long ago.
-    fn absorb_principal(&mut self, loans: &[&Loan], contra: &str) -> Result<(), ImportError> {
-        let events = loans.iter().map(|loan| {
-            json!({"id": self.event_id(loan, "principal"), "debit_account_id": loan.account.to_string(),
-                "credit_account_id": contra, "amount": loan.principal.to_string(), "ledger": self.mapping.ledger,
-                "code": self.mapping.contra.code, "user_data_128": loan.id.to_string()})
+    fn absorb_principal(&mut self, loans: &[&Loan], contra: AccountId) -> Result<(), ImportError> {
+        let events = loans.iter().map(|loan| Transfer {
+            id: TransferId::new(self.event_id(loan, "principal")),
+            debit_account_id: AccountId::new(loan.account),
+            credit_account_id: contra,
+            amount: Amount::new(loan.principal.unsigned_abs()),
+            ledger: LedgerCode::new(self.mapping.ledger),
+            code: Code::new(self.mapping.contra.code),
+            user_data_128: loan.id,
+            ..Transfer::default()
         });
-        let events: Vec<Value> = events.collect();
-        let statuses = statuses(&self.books.execute(&json!({"op": "create_transfers", "events": events}))?);
+        let statuses = statuses(&self.books.create_transfers(&events.collect::<Vec<_>>())?);
         self.record_failures(loans.iter().copied().zip(statuses), "its principal could not be migrated");
         Ok(())
     }
 
     /// Posts the amounts already paid on their due dates, oldest first.
-    fn repay(&mut self, loans: &[&Loan], contra: &str) -> Result<(), ImportError> {
-        let ids: Vec<String> = loans.iter().map(|loan| loan.id.to_string()).collect();
-        let found = self.books.execute(&json!({"op": "lookup_loans", "ids": ids}))?;
+    fn repay(&mut self, loans: &[&Loan], contra: AccountId) -> Result<(), ImportError> {
+        let found = self.books.run_report(question::Loans(loans.iter().map(|loan| loan.id).collect()))?;
         let mut events = Vec::new();
         let mut payers = Vec::new();
-        for (loan, found) in loans.iter().zip(found["results"].as_array().into_iter().flatten()) {
-            let already_paid = paid_before(found);
-            for (number, (on, amount)) in
-                payments(found, loan.paid, &self.mapping.as_of).into_iter().enumerate()
-            {
-                events.push(
-                    json!({"id": self.event_id(loan, &format!("paid {already_paid} {number}")), "loan_id": loan.id.to_string(),
-                    "account_id": contra, "amount": amount.to_string(), "effective_on": on}),
-                );
+        for (loan, found) in loans.iter().zip(&found) {
+            let already_paid = found.as_ref().map_or(0, |found| found.paid.total().0 + found.overpaid.0);
+            let instalments = found.as_ref().map_or(&[][..], |found| &found.instalments);
+            let payments = payments(instalments, loan.paid, already_paid, self.as_of);
+            for (number, (on, minor)) in payments.into_iter().enumerate() {
+                let amount = Amount::new(minor.unsigned_abs());
+                events.push(LoanOrder {
+                    id: self.event_id(loan, &format!("paid {already_paid} {number}")),
+                    loan_id: loan.id,
+                    effective_on: business_date(on),
+                    act: LoanAction::Repay { account_id: contra, amount, in_advance: None },
+                });
                 payers.push(*loan);
             }
         }
         for (events, payers) in events.chunks(LOANS_MAX).zip(payers.chunks(LOANS_MAX)) {
-            let statuses = statuses(&self.books.execute(&json!({"op": "repay", "events": events}))?);
+            let statuses = statuses(&self.books.apply_loan_events(events)?);
             self.record_failures(payers.iter().copied().zip(statuses), "a repayment could not be migrated");
         }
         Ok(())
@@ -327,67 +350,69 @@ impl LoanMigration<'_> {
     }
 }
 
-/// Sums an object's components in minor units: principal, interest and fees, and optionally penalties.
-fn sum(parts: &Value, with_penalties: bool) -> i128 {
-    let parts = parts.as_object().into_iter().flatten();
-    let included = parts.filter(|(name, _)| with_penalties || name.as_str() != "penalties");
-    included.filter_map(|(_, part)| part.as_str()?.parse::<i128>().ok()).sum()
-}
-
-/// Returns the amount that the ledger already records as paid on a loan.
-fn paid_before(loan: &Value) -> i128 {
-    let overpaid = loan["overpaid"].as_str().and_then(|amount| amount.parse::<i128>().ok());
-    sum(&loan["paid"], true) + overpaid.unwrap_or_default()
-}
-
 /// Returns the repayments still to be posted, each on the due date that it covers. Any excess over what was
 /// due is dated on the file's as-of date. Penalties are excluded, because these payments were made on time.
-fn payments(loan: &Value, paid: i128, as_of: &str) -> Vec<(String, i128)> {
-    let mut remaining = paid - paid_before(loan);
-    let mut payments: Vec<(String, i128)> = Vec::new();
-    for row in loan["instalments"].as_array().into_iter().flatten() {
-        let due_on = row["due_on"].as_str().unwrap_or_default();
-        if remaining <= 0 || due_on > as_of {
-            break;
-        }
-        let part = (sum(&row["due"], false) - sum(&row["paid"], false)).min(remaining);
+fn payments(instalments: &[InstalmentView], paid: i128, already_paid: i128, as_of: Day) -> Vec<(Day, i128)> {
+    let without_penalties = |parts: &ComponentAmounts| parts.total().0 - parts.penalties.0;
+    let mut remaining = paid - already_paid;
+    let mut payments = Vec::new();
+    for row in instalments {
+        let due_on = Day::parse(&row.due_on).filter(|due_on| remaining > 0 && *due_on <= as_of);
+        let Some(due_on) = due_on else { break };
+        let part = (without_penalties(&row.due) - without_penalties(&row.paid)).min(remaining);
         if part > 0 {
-            payments.push((due_on.to_owned(), part));
+            payments.push((due_on, part));
             remaining -= part;
         }
     }
     if remaining > 0 {
-        payments.push((as_of.to_owned(), remaining));
+        payments.push((as_of, remaining));
     }
     payments
 }
 
-fn statuses(reply: &Value) -> Vec<String> {
-    let results = reply["results"].as_array().into_iter().flatten();
-    results.map(|result| result["status"].as_str().unwrap_or_default().to_owned()).collect()
+fn statuses<S: Display>(outcomes: &[Outcome<S>]) -> Vec<String> {
+    outcomes.iter().map(|outcome| outcome.status.to_string()).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_json::responses::Minor;
+
+    fn instalment(due_on: &str) -> InstalmentView {
+        let none = ComponentAmounts::default();
+        let due = ComponentAmounts { principal: Minor(100), interest: Minor(5), ..none };
+        InstalmentView {
+            n: 0,
+            kind: String::new(),
+            due_on: due_on.to_owned(),
+            due,
+            paid: none,
+            paid_early: none,
+            paid_late: none,
+            waived: none,
+            written_off: none,
+            subsidised: Minor(0),
+            outstanding: due,
+        }
+    }
 
     #[test]
     fn payments_cover_the_oldest_instalments_first() {
-        let row = |due_on: &str| json!({"due_on": due_on, "due": {"principal": "100", "interest": "5", "fees": "0"}});
-        let loan = json!({"instalments": [row("2026-01-01"), row("2026-02-01"), row("2026-03-01")]});
-        let paid = |amount| payments(&loan, amount, "2026-02-10");
-        let on = |day: &str, amount| (day.to_owned(), amount);
+        let mut rows = ["2026-01-01", "2026-02-01", "2026-03-01"].map(instalment);
+        let as_of = Day::parse("2026-02-10").unwrap();
+        let paid = |amount| payments(&rows, amount, 0, as_of);
+        let on = |day: &str, amount| (Day::parse(day).unwrap(), amount);
         assert_eq!(paid(0), []);
         assert_eq!(paid(150), [on("2026-01-01", 105), on("2026-02-01", 45)]);
         assert_eq!(paid(215), [on("2026-01-01", 105), on("2026-02-01", 105), on("2026-02-10", 5)]);
-        let mut partly_imported = loan.clone();
-        partly_imported["paid"] = json!({"principal": "100", "interest": "5", "penalties": "0"});
-        partly_imported["instalments"][0]["paid"] = partly_imported["paid"].clone();
+        rows[0].paid = rows[0].due;
         assert_eq!(
-            payments(&partly_imported, 150, "2026-02-10"),
+            payments(&rows, 150, 105, as_of),
             [on("2026-02-01", 45)],
             "an interrupted import resumes with the remainder"
         );
-        assert_eq!(payments(&partly_imported, 105, "2026-02-10"), [], "nothing is paid twice");
+        assert_eq!(payments(&rows, 105, 105, as_of), [], "nothing is paid twice");
     }
 }

@@ -8,9 +8,8 @@ use crate::error::ImportError;
 use crate::timestamps::BookedUntil;
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::{LimitChange, Reply, Timestamp};
-use fen_ledger::{AccountSearch, Body, Direction, Period, TransferSearch};
-use serde_json::Value;
+use fen_book::{LimitChange, Timestamp};
+use fen_ledger::{AccountSearch, Direction, Period, TransferSearch};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -52,23 +51,12 @@ impl ImportTarget {
         Ok(date.and_then(|date| u32::try_from(date.get()).ok()).map(date_text))
     }
 
-    /// Executes a `fen exec` command and returns the reply.
-    pub(crate) fn execute(&self, command: &Value) -> Result<Value, ImportError> {
-        let reply = self.execute_line(&command.to_string())?;
-        serde_json::from_str(&reply)
-            .map_err(|error| ImportError::unreachable(format!("cannot parse the response: {error}")))
-    }
-
     /// Changes account limits and returns the statuses.
     pub(crate) fn set_limits(&self, changes: &[LimitChange]) -> Result<Vec<String>, ImportError> {
         if changes.is_empty() {
             return Ok(Vec::new());
         }
-        let Reply::Limits(outcomes) = self.0.execute(Body::Limits(changes.to_vec()))? else {
-            return Err(ImportError::unreachable(
-                "the ledger returned an unexpected reply to a limits command",
-            ));
-        };
+        let outcomes = self.0.set_limits(changes)?;
         Ok(outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect())
     }
 
@@ -77,11 +65,7 @@ impl ImportTarget {
         &self,
         command: &AgreementCommand,
     ) -> Result<Vec<&'static str>, ImportError> {
-        let Reply::Agreements(outcomes) = self.0.execute(Body::Agreements(command.encode()))? else {
-            return Err(ImportError::unreachable(
-                "the ledger returned an unexpected reply to an agreements command",
-            ));
-        };
+        let outcomes = self.0.execute_agreement_command(command)?;
         Ok(outcomes.iter().map(|outcome| outcome.status.name()).collect())
     }
 

@@ -14,7 +14,6 @@ use fen_book::{
 };
 use fen_connection::question;
 use fen_json::loan_reply::LoanResponse;
-use fen_json::product_reply::parse_product;
 use fen_ledger::{Body, LoanCommand, LoanReply};
 use std::collections::HashSet;
 use std::fmt;
@@ -296,10 +295,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     }
 
     fn product(&self, id: u128) -> Result<Option<Product>, LedgerError> {
-        let line = serde_json::json!({"op": "lookup_products", "ids": [id.to_string()]}).to_string();
-        let response: Option<serde_json::Value> = serde_json::from_str(&self.0.execute_line(&line)?).ok();
-        // Nodes of earlier releases do not support this query.
-        Ok(response.and_then(|response| parse_product(response.get("results")?.get(0)?)))
+        Ok(self.0.products(vec![id])?.pop().flatten().and_then(|stored| stored.product))
     }
 
     fn collected(&self, loan: u128, events: &[u128]) -> Result<Collected, LedgerError> {

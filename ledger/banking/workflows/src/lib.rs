@@ -4,7 +4,8 @@
 //! | module | contents |
 //! |---|---|
 //! | [`formatting`] | formatting and parsing of amounts, ids and counts |
-//! | [`order`] | sending a command as `fen exec` does, and its outcome |
+//! | [`input`] | converting and validating a user's input for a command |
+//! | [`order`] | sending a single command, and its outcome |
 //! | [`payment`] | commands for payments and for creating, posting and voiding reservations |
 //! | [`repayment`] | loan repayments |
 //! | [`loan`] | parsing a loan from the output of `lookup_loans` |
@@ -27,6 +28,7 @@ pub mod day_end;
 pub mod files;
 pub mod first_day;
 pub mod formatting;
+pub mod input;
 pub mod interest;
 pub mod language;
 pub mod loan;

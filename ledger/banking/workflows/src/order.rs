@@ -1,11 +1,12 @@
-//! Builds a command from user input, sends it as `fen exec` does, and returns its outcome.
+//! Sends a single command on behalf of a user and returns its outcome.
 
-use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
-use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::order::LoanOrder;
-use fen_book::{Outcome, Reply, Transfer};
+use crate::input;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::{Account, AccountId, AccountOpening, Amount, LimitChange, Outcome, Transfer};
 use fen_connection::{Connection, ConnectionError};
-use fen_ledger::Body;
+use fen_json::FieldError;
+use fen_terms::Day;
 use serde_json::{Value, json};
 use std::fmt::Display;
 use thiserror::Error;
@@ -18,6 +19,13 @@ pub struct CommandOutcome {
     pub status: String,
     /// The full result, in machine-readable form.
     pub result: Value,
+}
+
+impl<S: Display> From<&Outcome<S>> for CommandOutcome {
+    fn from(outcome: &Outcome<S>) -> Self {
+        let status = outcome.status.to_string();
+        Self { result: json!({"timestamp": outcome.timestamp.get(), "status": status}), status }
+    }
 }
 
 impl CommandOutcome {
@@ -52,62 +60,92 @@ pub enum OrderError {
     InvalidResponse(String),
 }
 
-/// Sends a command and returns its first result, whatever the status.
+impl From<FieldError> for OrderError {
+    fn from(FieldError { field, reason }: FieldError) -> Self {
+        Self::Field { field, reason }
+    }
+}
+
+/// Posts transfers and returns the first one's outcome, whatever the status.
 ///
 /// # Errors
 /// Returns an error if there is no outcome. A retry with the same ids is idempotent.
-pub fn execute(books: &dyn Connection, order: &Value) -> Result<CommandOutcome, OrderError> {
-    let line = order.to_string();
-    let field_error = |field, reason| OrderError::Field { field, reason };
-    // Validated here, so that an invalid field gives the same error for local and remote ledgers.
-    let json = fen_json::parse(&line).map_err(|error| field_error(String::new(), error.to_string()))?;
-    let order =
-        fen_json::command::parse_command(&json).map_err(|error| field_error(error.field, error.reason))?;
-    let reply = books.execute_parsed(&line, order)?;
-    let reply: Value =
-        serde_json::from_str(&reply).map_err(|error| OrderError::InvalidResponse(error.to_string()))?;
-    if let Some(error) = reply.get("error") {
-        let text = |field: &str| error[field].as_str().unwrap_or_default().to_owned();
-        return Err(OrderError::Field { field: text("field"), reason: text("reason") });
-    }
-    let result = reply["results"][0].clone();
-    let status = result["status"].as_str().unwrap_or_default().to_owned();
-    Ok(CommandOutcome { status, result })
-}
-
-/// Posts transfers and returns the first one's result. The transfers are sent directly, without JSON
-/// encoding.
-///
-/// # Errors
-/// Same as [`execute`].
 pub fn pay(books: &dyn Connection, transfers: &[Transfer]) -> Result<CommandOutcome, OrderError> {
     first_outcome(&books.create_transfers(transfers)?)
 }
 
-/// Sends a loan event directly and returns its result.
+/// Opens an account, with an overdraft limit in minor units if one is specified.
 ///
 /// # Errors
-/// Same as [`execute`].
-pub fn execute_loan_command(books: &dyn Connection, order: LoanOrder) -> Result<CommandOutcome, OrderError> {
-    match books.execute_loan_command(&LoanCommand::Orders(vec![order]))? {
-        LoanReply::Orders(outcomes) => first_outcome(&outcomes),
-        LoanReply::Product(_) | LoanReply::DayEnd(_) => Err(unexpected_response()),
-    }
+/// Same as [`pay`].
+pub fn open_account(
+    books: &dyn Connection,
+    account: Account,
+    limit: Option<u128>,
+) -> Result<CommandOutcome, OrderError> {
+    let Some(limit) = limit else { return first_outcome(&books.create_accounts(&[account])?) };
+    let opening = AccountOpening { account, limit: Amount::new(limit), ..AccountOpening::default() };
+    let Outcome { timestamp, status } =
+        books.open_accounts(&[opening])?.pop().ok_or_else(unexpected_response)?;
+    Ok(CommandOutcome::from(&Outcome { timestamp, status: status.account }))
 }
 
-/// Sends an account agreement command directly and returns its result.
+/// Sets an account's overdraft limit, in minor units.
 ///
 /// # Errors
-/// Same as [`execute`].
+/// Same as [`pay`].
+pub fn set_limit(books: &dyn Connection, account: u128, limit: u128) -> Result<CommandOutcome, OrderError> {
+    let change = LimitChange { account_id: AccountId::new(account), limit: Amount::new(limit) };
+    first_outcome(&books.set_limits(&[change])?)
+}
+
+/// Sends a loan event.
+///
+/// # Errors
+/// Same as [`pay`].
+pub fn execute_loan_command(books: &dyn Connection, order: LoanOrder) -> Result<CommandOutcome, OrderError> {
+    first_outcome(&books.apply_loan_events(&[order])?)
+}
+
+/// Sends the loan event `id`, effective on a date or else on the business date.
+///
+/// # Errors
+/// Same as [`pay`].
+pub fn loan_event(
+    books: &dyn Connection,
+    id: u128,
+    loan_id: u128,
+    on: Option<Day>,
+    act: LoanAction,
+) -> Result<CommandOutcome, OrderError> {
+    execute_loan_command(books, LoanOrder { id, loan_id, effective_on: input::effective_on(on)?, act })
+}
+
+/// Validates and sends an account agreement command.
+///
+/// # Errors
+/// Same as [`pay`].
 pub fn execute_agreement_command(
     books: &dyn Connection,
     order: AgreementOrder,
 ) -> Result<CommandOutcome, OrderError> {
-    let command = AgreementCommand::Orders(vec![order]).encode();
-    let Reply::Agreements(outcomes) = books.execute(Body::Agreements(command))? else {
-        return Err(unexpected_response());
-    };
-    first_outcome(&outcomes)
+    input::check_agreement(&order.act)?;
+    first_outcome(&books.execute_agreement_command(&AgreementCommand::Orders(vec![order]))?)
+}
+
+/// Changes an account's agreements, effective on a date or else on the business date. The account is 0 for
+/// the bank's own actions, and for an assignment of a receivable, whose debtor the ledger looks up.
+///
+/// # Errors
+/// Same as [`pay`].
+pub fn agree(
+    books: &dyn Connection,
+    account: u128,
+    on: Option<Day>,
+    act: AgreementAction,
+) -> Result<CommandOutcome, OrderError> {
+    let (account_id, effective_on) = (AccountId::new(account), input::effective_on(on)?);
+    execute_agreement_command(books, AgreementOrder { account_id, effective_on, act })
 }
 
 fn unexpected_response() -> OrderError {
@@ -115,9 +153,7 @@ fn unexpected_response() -> OrderError {
 }
 
 fn first_outcome<S: Display>(outcomes: &[Outcome<S>]) -> Result<CommandOutcome, OrderError> {
-    let Outcome { timestamp, status } = outcomes.first().ok_or_else(unexpected_response)?;
-    let status = status.to_string();
-    Ok(CommandOutcome { result: json!({"timestamp": timestamp.get(), "status": status}), status })
+    outcomes.first().map(CommandOutcome::from).ok_or_else(unexpected_response)
 }
 
 /// Generates a unique, time-ordered id for callers that do not supply one.

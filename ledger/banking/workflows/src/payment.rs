@@ -218,7 +218,6 @@ pub fn reverse_event(event: u128) -> (u128, LoanOrder) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::order::execute;
     use fen_accounting::late;
     use fen_book::deposit::{CHARGES_CODE, SWEEP_CODE};
     use fen_book::loan::codes::DAY_END_CODE;
@@ -250,7 +249,10 @@ mod tests {
     fn backdated_entry_is_reversible_after_period_close() {
         let ledger = Ledger::in_memory(Timestamp::new(1_000));
         let books: &dyn Connection = &ledger;
-        let run = |order: Value| assert!(execute(books, &order).unwrap().is_done(), "{order}");
+        let run = |order: Value| {
+            let reply = books.execute_line(&order.to_string()).unwrap();
+            assert!(reply.contains(r#""status":"created""#), "{order}: {reply}");
+        };
         let account = |id| json!({"id": id, "ledger": 156, "code": 1});
         run(json!({"op": "create_accounts", "events": [account(1)]}));
         run(json!({"op": "create_accounts", "events": [account(2)]}));

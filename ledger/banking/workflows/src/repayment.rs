@@ -3,10 +3,12 @@
 //! **Invariant.** A retry with the same id is idempotent, even if the first attempt settled the loan and
 //! nothing is owed any more.
 
-use crate::order::{CommandOutcome, OrderError, execute};
+use crate::input::payer;
+use crate::order::{CommandOutcome, OrderError, loan_event};
+use fen_book::Amount;
+use fen_book::loan::order::{DUE, LoanAction};
 use fen_connection::Connection;
 use fen_terms::Day;
-use serde_json::{Value, json};
 
 /// The amount to repay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,20 +41,24 @@ impl Repayment {
     /// loan, with no interest for future days.
     ///
     /// # Errors
-    /// Same as [`execute`].
+    /// Same as [`loan_event`].
     pub fn send(&self, books: &dyn Connection, payoff: i128) -> Result<CommandOutcome, OrderError> {
         let payoff = u128::try_from(payoff).unwrap_or(0);
-        let (settles, amount) = match self.sum {
-            RepaymentAmount::Due => return execute(books, &self.command("repay", "due")),
+        let account_id = payer(self.from);
+        let send = |action| loan_event(books, self.id, self.loan, self.on, action);
+        let repay = |amount| LoanAction::Repay { account_id, amount, in_advance: None };
+        let (settles, minor) = match self.sum {
+            RepaymentAmount::Due => return send(repay(DUE)),
             RepaymentAmount::All => (true, self.previously_repaid(books)?.unwrap_or(payoff)),
             RepaymentAmount::Minor(minor) => (payoff > 0 && minor >= payoff, minor),
         };
-        let (first, other) = if settles { ("prepay", "repay") } else { ("repay", "prepay") };
-        let amount = amount.to_string();
-        let outcome = execute(books, &self.command(first, &amount))?;
+        let amount = Amount::new(minor);
+        let prepay = LoanAction::Prepay { account_id, amount };
+        let (first, other) = if settles { (prepay, repay(amount)) } else { (repay(amount), prepay) };
+        let outcome = send(first)?;
         if outcome.status == "exists_with_different_op" {
             // A retry sees the loan as the first attempt left it, and so picks the other operation.
-            return execute(books, &self.command(other, &amount));
+            return send(other);
         }
         Ok(outcome)
     }
@@ -60,11 +66,5 @@ impl Repayment {
     /// Returns the amount of this repayment if it has already been executed.
     fn previously_repaid(&self, books: &dyn Connection) -> Result<Option<u128>, OrderError> {
         Ok(books.moved(self.loan, vec![self.id])?.amounts.first().copied().flatten())
-    }
-
-    fn command(&self, op: &str, amount: &str) -> Value {
-        json!({"op": op, "id": self.id.to_string(), "loan_id": self.loan.to_string(), "amount": amount,
-            "account_id": self.from.map(|account| account.to_string()),
-            "effective_on": self.on.map(|day| day.to_string())})
     }
 }

@@ -3,10 +3,10 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
-use crate::order::{account, amount, execute, money, next_step, print_outcome, require_success};
+use crate::order::{account, amount, money, next_step, print_outcome, require_success};
 use crate::print;
 use clap::Args;
-use serde_json::json;
+use fen_workflows::order::set_limit;
 
 /// Set how far an account may be overdrawn.
 #[derive(Args, Debug)]
@@ -31,8 +31,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let ledger = account(connection.as_ref(), arguments.account)?.ledger.get();
     let minor_units = amount(&arguments.amount, ledger)?;
-    let event = json!({"account_id": arguments.account.to_string(), "limit": minor_units.to_string()});
-    let outcome = execute(connection.as_ref(), &json!({"op": "set_limits", "events": [event]}))?;
+    let outcome = set_limit(connection.as_ref(), arguments.account, minor_units)?;
     let outcome = if outcome.status == "set" { outcome } else { require_success(outcome)? };
     let name = print::id(arguments.account);
     let message = translate!(

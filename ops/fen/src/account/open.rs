@@ -3,12 +3,12 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::id;
-use crate::order::{amount, money, new_number, next_step, print_outcome, send};
+use crate::order::{amount, money, new_number, next_step, print_outcome, require_success};
 use crate::print;
 use clap::Args;
-use fen_book::AccountId;
+use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
 use fen_terms::Currency;
-use serde_json::json;
+use fen_workflows::order::open_account;
 
 /// Open an account. Customers' accounts cannot be overdrawn unless --overdraft allows it.
 #[derive(Args, Debug)]
@@ -63,14 +63,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Some(id) => id,
         None => new_number(|id| Ok(connection.account(AccountId::new(id))?.is_some()))?,
     };
-    let flags: &[&str] = if arguments.bank { &[] } else { &["debits_must_not_exceed_credits"] };
-    let mut event = json!({"id": id.to_string(), "ledger": ledger, "code": arguments.code, "flags": flags});
+    let account = Account {
+        id: AccountId::new(id),
+        ledger: LedgerCode::new(ledger),
+        code: Code::new(arguments.code),
+        flags: if arguments.bank { AccountFlags::NONE } else { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS },
+        ..Account::default()
+    };
     let mut limit = String::new();
     if let Some(overdraft) = overdraft {
-        event["limit"] = json!(overdraft.to_string());
         limit = translate!(", may be overdrawn by {}", money(ledger, overdraft));
     }
-    let outcome = send(connection.as_ref(), &json!({"op": "create_accounts", "events": [event]}))?;
+    let outcome = require_success(open_account(connection.as_ref(), account, overdraft)?)?;
     let name = print::id(id);
     if outcome.is_duplicate() && overdraft.is_some() {
         // The limit may have been changed since the account was opened.

@@ -7,10 +7,14 @@ use crate::connect::{failure, runtime};
 use crate::exit::Failure;
 use crate::print::{self, count};
 use crate::verify::found_in_cluster;
-use fen_api::Client;
+use fen_api::{Client, Network};
+use fen_book::loan::order::LoanOrder;
 use fen_book::{AccountFlags, AccountId, CreateTransferStatus, TransferId};
 use fen_cluster::local::{Hosts, Layout, LocalCluster, open_consoles};
-use serde_json::{Value, json};
+use fen_connection::{Connection, question};
+use fen_json::loans::business_date;
+use fen_json::product_values::read_product;
+use fen_workflows::input;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -24,9 +28,16 @@ const BATCH: u128 = 100;
 const BATCHES_PER_PHASE: u64 = if cfg!(debug_assertions) { 20 } else { 100 };
 const LOANS: u128 = 200;
 /// A one-year microloan with twelve monthly instalments, collected from the borrower's account.
-const PRODUCT: &str = r#"{"op":"put_product","id":"1","ledger":156,"annual_rate":"12","periods":12,
-    "period":{"unit":"month","every":1},"amortisation":"equal_instalment","auto_debit":true,
-    "provisioning":{"normal":"1","special_mention":"2","substandard":"25","doubtful":"50","loss":"100"}}"#;
+const PRODUCT: &str = r#"
+id = 1
+ledger = 156
+annual_rate = "12"
+periods = 12
+period = { unit = "month", every = 1 }
+amortisation = "equal_instalment"
+auto_debit = true
+provisioning = { normal = "1", special_mention = "2", substandard = "25", doubtful = "50", loss = "100" }
+"#;
 const DAYS: [&str; 3] = ["2026-04-02", "2026-05-02", "2026-06-02"];
 
 /// The results of the cluster demo.
@@ -71,7 +82,9 @@ pub(super) fn run(directory: &Path, is_kept: bool) -> Result<(ClusterDemo, Local
         client.create_accounts(&opened).await.map_err(failure)?;
         let (acknowledged, gap_ms) = kill_the_leader(&mut cluster, &client).await?;
         let (lost, duplicated) = count_lost_and_duplicated(&client, &acknowledged).await?;
-        let portfolio = lend(&client).await?;
+        let network = Network::on(tokio::runtime::Handle::current(), client.clone());
+        let lending = tokio::task::spawn_blocking(move || lend(&network));
+        let portfolio = lending.await.map_err(|error| fault(&error))??;
         let started = Instant::now();
         let (audit, digest) = found_in_cluster(&client).await?;
         let finding = crate::verify::VerifyReport {
@@ -174,60 +187,55 @@ async fn count_lost_and_duplicated(
     Ok((lost, paid.abs_diff(acknowledged.len() as u64 - lost)))
 }
 
-fn borrower(number: u128) -> String {
-    ((1_000 + number) << 64 | 1).to_string()
+fn borrower(number: u128) -> AccountId {
+    AccountId::new((1_000 + number) << 64 | 1)
 }
 
-async fn execute(client: &Client, command: &Value) -> Result<Vec<Value>, Failure> {
-    let reply = client.execute(&command.to_string()).await.map_err(failure)?;
-    let reply: Value = serde_json::from_str(&reply)
-        .map_err(|error| Failure::unreachable(format!("the cluster's response is not JSON: {error}")))?;
-    let results = reply["results"].as_array().cloned().unwrap_or_default();
+fn expect_done<'a>(statuses: impl IntoIterator<Item = &'a str>) -> Result<(), Failure> {
     // The client retries after a timeout, so work that was already done returns a duplicate status.
     let is_done = |status: &&str| ["created", "exists", "day_already_closed"].contains(status);
-    let rejected =
-        results.iter().filter_map(|result| result["status"].as_str()).find(|status| !is_done(status));
-    match rejected {
+    match statuses.into_iter().find(|status| !is_done(status)) {
         Some(status) => Err(Failure::rejected(format!(
             "the tour expected status created, but the cluster returned {status}"
         ))),
-        None => Ok(results),
+        None => Ok(()),
     }
 }
 
 /// Disburses 200 microloans in one batch and collects them at three day-ends. Every tenth borrower has spent
 /// the whole loan.
-async fn lend(client: &Client) -> Result<Portfolio, Failure> {
-    let product: Value = serde_json::from_str(PRODUCT)
-        .map_err(|error| Failure::rejected(format!("the tour's product is not JSON: {error}")))?;
-    execute(client, &product).await?;
-    let for_all_loans = |event: &dyn Fn(u128) -> Value| (0..LOANS).map(event).collect::<Vec<_>>();
-    let open = |number| json!({"id": borrower(number), "ledger": 156, "code": 1, "flags": ["debits_must_not_exceed_credits"]});
-    execute(client, &json!({"op": "create_accounts", "events": for_all_loans(&open)})).await?;
-    let disburse = |number: u128| {
-        json!({"id": (1_u128 << 100 | number).to_string(), "loan_id": (7_000_000 + number).to_string(),
-            "product_id": "1", "account_id": borrower(number), "amount": "120000", "effective_on": "2026-03-02"})
+fn lend(cluster: &dyn Connection) -> Result<Portfolio, Failure> {
+    let product = fen_tabular::from_toml(PRODUCT).map_err(Failure::rejected)?;
+    expect_done([cluster.put_product(read_product(&product)?)?.status.name()])?;
+    let open = |number| account(borrower(number), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+    let accounts: Vec<_> = (0..LOANS).map(open).collect();
+    expect_done(cluster.create_accounts(&accounts)?.iter().map(|outcome| outcome.status.name()))?;
+    let effective_on = business_date(input::day("effective_on", "2026-03-02")?);
+    let disburse = |number: u128| LoanOrder {
+        id: 1 << 100 | number,
+        loan_id: 7_000_000 + number,
+        effective_on,
+        act: input::disbursement(1, borrower(number).get(), 120_000, None, None),
     };
-    execute(client, &json!({"op": "disburse", "events": for_all_loans(&disburse)})).await?;
-    let spend: Vec<Value> = (0..LOANS)
-        .step_by(10)
-        .map(|number| {
-            json!({"id": (2_u128 << 100 | number).to_string(), "debit_account_id": borrower(number),
-                "credit_account_id": PAYEE.to_string(), "amount": "120000", "ledger": 156, "code": 1})
-        })
-        .collect();
-    execute(client, &json!({"op": "create_transfers", "events": spend})).await?;
+    let disbursements: Vec<_> = (0..LOANS).map(disburse).collect();
+    expect_done(cluster.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()))?;
+    let spend = |number| payment(2 << 100 | number, borrower(number), PAYEE, 120_000);
+    let payments: Vec<_> = (0..LOANS).step_by(10).map(spend).collect();
+    expect_done(cluster.create_transfers(&payments)?.iter().map(|outcome| outcome.status.name()))?;
     for day in DAYS {
-        execute(client, &json!({"op": "day_end", "through": day})).await?;
+        expect_done([cluster
+            .run_day_end(business_date(input::day("through", day)?))?
+            .outcome
+            .status
+            .name()])?;
     }
-    let ids: Vec<String> = (0..LOANS).map(|number| (7_000_000 + number).to_string()).collect();
-    let loans = execute(client, &json!({"op": "lookup_loans", "ids": ids})).await?;
-    let minor = |value: &Value| value.as_str().and_then(|text| text.parse::<u128>().ok()).unwrap_or(0);
-    Ok(loans.iter().fold(Portfolio::default(), |sum, loan| Portfolio {
+    let loans =
+        cluster.run_report(question::Loans(disbursements.iter().map(|event| event.loan_id).collect()))?;
+    Ok(loans.iter().flatten().fold(Portfolio::default(), |sum, loan| Portfolio {
         loans: sum.loans + 1,
-        past_due: sum.past_due + usize::from(loan["days_past_due"].as_u64().unwrap_or(0) > 0),
-        principal: sum.principal + minor(&loan["balances"]["principal"]),
-        paid: sum.paid + minor(&loan["paid"]["principal"]) + minor(&loan["paid"]["interest"]),
+        past_due: sum.past_due + usize::from(loan.days_past_due > 0),
+        principal: sum.principal + loan.balances.principal.0.unsigned_abs(),
+        paid: sum.paid + (loan.paid.principal.0 + loan.paid.interest.0).unsigned_abs(),
     }))
 }
 

@@ -1,25 +1,32 @@
 //! Demonstrates earmarked funds, an assigned receivable and a model-based credit decision, using the same
 //! commands as `fen exec` and `fen decide`.
 
-use super::bank_day::{CASH, CNY};
+use super::bank_day::{self, CASH, CNY, payment};
 use super::heading;
 use crate::decide;
 use crate::exit::Failure;
-use crate::order::{account, send};
+use crate::order::{CommandOutcome, account, agree, require_success};
 use crate::print;
+use crate::receivable::on_receivable;
+use fen_book::agreement::command::AgreementAction;
+use fen_book::purpose::rule::SpendingRule;
+use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction};
+use fen_book::{AccountFlags, AccountId, Amount};
 use fen_connection::{Connection, question};
-use serde_json::json;
+use fen_json::loans::business_date;
+use fen_terms::Day;
+use fen_workflows::{input, order};
 use std::path::Path;
 use std::sync::Arc;
 
-const CITY: &str = "80001";
-const FUND: &str = "80002";
-const STAFF: &str = "80003";
-const SHOP: &str = "80004";
-const BUYER: &str = "81001";
-const SEATS: &str = "81002";
-const STEEL: &str = "81003";
-const RECEIVABLE: &str = "82001";
+const CITY: AccountId = AccountId::new(80_001);
+const FUND: AccountId = AccountId::new(80_002);
+const STAFF: AccountId = AccountId::new(80_003);
+const SHOP: AccountId = AccountId::new(80_004);
+const BUYER: AccountId = AccountId::new(81_001);
+const SEATS: AccountId = AccountId::new(81_002);
+const STEEL: AccountId = AccountId::new(81_003);
+const RECEIVABLE: u128 = 82_001;
 
 /// The credit policy and its scorecard, from the project's examples.
 const POLICY: [(&str, &str); 2] = [
@@ -32,21 +39,28 @@ const CASE: &str = r#"{"id": "A-17", "amount": "5000000", "features":
 /// Runs all three scenarios and returns their text. `dir` receives the policy files.
 pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> {
     let connection = books.as_ref();
-    let accounts = [CITY, FUND, STAFF, SHOP, BUYER, SEATS, STEEL]
-        .map(|id| json!({"id": id, "ledger": CNY, "code": 1, "flags": ["debits_must_not_exceed_credits"]}));
-    for account in accounts {
-        send(connection, &json!({"op": "create_accounts", "events": [account]}))?;
+    for id in [CITY, FUND, STAFF, SHOP, BUYER, SEATS, STEEL] {
+        let account = bank_day::account(id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+        require_success(order::open_account(connection, account, None)?)?;
     }
-    send(connection, &json!({"op": "day_end", "through": "2026-05-31"}))?;
+    close_days(connection, input::day("through", "2026-05-31")?)?;
     Ok(earmarked_funds(connection)? + &found(connection)? + &decision(books, dir)?)
 }
 
 /// Posts a payment and returns its status.
-fn pay(connection: &dyn Connection, id: &str, from: &str, to: &str, fen: u64) -> Result<String, Failure> {
-    let payment = json!({"op": "create_transfers", "events": [{
-        "id": id, "debit_account_id": from, "credit_account_id": to, "amount": fen.to_string(), "ledger": CNY, "code": 1,
-    }]});
-    Ok(crate::order::execute(connection, &payment)?.status)
+fn pay(
+    connection: &dyn Connection,
+    id: u128,
+    from: AccountId,
+    to: AccountId,
+    fen: u128,
+) -> Result<String, Failure> {
+    Ok(order::pay(connection, &[payment(id, from, to, fen)])?.status)
+}
+
+fn close_days(connection: &dyn Connection, through: Day) -> Result<(), Failure> {
+    let reply = connection.run_day_end(business_date(through))?;
+    require_success(CommandOutcome::from(&reply.outcome)).map(drop)
 }
 
 fn expect_status(actual: &str, expected: &str) -> Result<(), Failure> {
@@ -57,19 +71,21 @@ fn expect_status(actual: &str, expected: &str) -> Result<(), Failure> {
 }
 
 fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
-    let cash = CASH.get().to_string();
-    expect_status(&pay(connection, "80101", &cash, CITY, 50_000_000)?, "created")?;
-    send(
-        connection,
-        &json!({
-            "op": "set_rule", "account_id": FUND, "payees": [STAFF], "day_max": "20000000", "until": "2026-12-31", "rest_to": CITY,
-        }),
-    )?;
-    expect_status(&pay(connection, "80102", CITY, FUND, 50_000_000)?, "created")?;
-    expect_status(&pay(connection, "80103", FUND, STAFF, 15_000_000)?, "created")?;
-    expect_status(&pay(connection, "80104", FUND, SHOP, 100_000)?, "payee_not_allowed")?;
-    expect_status(&pay(connection, "80105", FUND, STAFF, 15_000_000)?, "exceeds_day_max")?;
-    send(connection, &json!({"op": "day_end", "through": "2026-12-31"}))?;
+    expect_status(&pay(connection, 80_101, CASH, CITY, 50_000_000)?, "created")?;
+    let year_end = input::day("until", "2026-12-31")?;
+    let rule = SpendingRule {
+        payees: vec![STAFF],
+        day_max: Some(Amount::new(20_000_000)),
+        until: Some(year_end),
+        rest_to: Some(CITY),
+        ..SpendingRule::default()
+    };
+    agree(connection, FUND.get(), AgreementAction::SetRule(Box::new(rule)))?;
+    expect_status(&pay(connection, 80_102, CITY, FUND, 50_000_000)?, "created")?;
+    expect_status(&pay(connection, 80_103, FUND, STAFF, 15_000_000)?, "created")?;
+    expect_status(&pay(connection, 80_104, FUND, SHOP, 100_000)?, "payee_not_allowed")?;
+    expect_status(&pay(connection, 80_105, FUND, STAFF, 15_000_000)?, "exceeds_day_max")?;
+    close_days(connection, year_end)?;
     Ok(format!(
         "{}A city gives a firm 500,000.00, for wages only and at most 200,000.00 a day. Wages of \
          150,000.00 are paid. A payment\nto a shop is rejected (`payee_not_allowed`), and so are \
@@ -80,40 +96,31 @@ fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
     ))
 }
 
-fn balance(connection: &dyn Connection, id: &str) -> Result<String, Failure> {
-    let account = account(connection, id.parse().unwrap_or_default())?;
+fn balance(connection: &dyn Connection, id: AccountId) -> Result<String, Failure> {
+    let account = account(connection, id.get())?;
     let net_balance = account.credits_posted.saturating_sub(account.debits_posted);
     Ok(print::unsigned_money(CNY, net_balance.get()))
 }
 
 fn found(connection: &dyn Connection) -> Result<String, Failure> {
-    let cash = CASH.get().to_string();
-    send(
-        connection,
-        &json!({"op": "confirm_receivable", "events": [{
-            "id": RECEIVABLE, "debtor_account_id": BUYER, "supplier_account_id": SEATS, "amount": "100000000", "due_on": "2027-03-31",
-        }]}),
-    )?;
-    send(
-        connection,
-        &json!({"op": "pass_receivable", "events": [{
-            "id": "82002", "receivable_id": RECEIVABLE, "from_account_id": SEATS, "to_account_id": STEEL, "amount": "40000000",
-        }]}),
-    )?;
-    send(
-        connection,
-        &json!({"op": "sell_receivable", "events": [{
-            "id": "82003", "receivable_id": RECEIVABLE, "from_account_id": STEEL, "to_account_id": cash, "amount": "40000000",
-            "price": "39640000",
-        }]}),
-    )?;
+    let due_on = input::day("due_on", "2027-03-31")?;
+    let confirm = ReceivableAction::Confirm {
+        supplier: SEATS,
+        amount: Amount::new(100_000_000),
+        due_on,
+        is_elsewhere: false,
+        late: LateTerms::default(),
+    };
+    agree(connection, BUYER.get(), on_receivable(RECEIVABLE, confirm))?;
+    let amount = Amount::new(40_000_000);
+    let part = |id, from, to| Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false };
+    agree(connection, 0, on_receivable(RECEIVABLE, ReceivableAction::Pass(part(82_002, SEATS, STEEL))))?;
+    let sell = ReceivableAction::Sell { passing: part(82_003, STEEL, CASH), price: Amount::new(39_640_000) };
+    agree(connection, 0, on_receivable(RECEIVABLE, sell))?;
     let proceeds = balance(connection, STEEL)?;
-    expect_status(&pay(connection, "82004", &cash, BUYER, 100_000_000)?, "created")?;
-    send(connection, &json!({"op": "day_end", "through": "2027-03-31"}))?;
-    let found = connection
-        .run_report(question::Receivables(vec![RECEIVABLE.parse().unwrap_or_default()]))?
-        .pop()
-        .flatten();
+    expect_status(&pay(connection, 82_004, CASH, BUYER, 100_000_000)?, "created")?;
+    close_days(connection, due_on)?;
+    let found = connection.run_report(question::Receivables(vec![RECEIVABLE]))?.pop().flatten();
     expect_status(&found.map(|found| found.outstanding.to_string()).unwrap_or_default(), "0")?;
     Ok(format!(
         "{}A carmaker owes its seat supplier 1,000,000.00 by the end of March, and confirms it. The \

@@ -3,14 +3,14 @@
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::{day, id};
-use crate::order::{self, print_outcome, send};
+use crate::order::{self, print_outcome, require_success};
 use crate::print;
 use clap::Args;
 use fen_accounting::days::ensure_closed;
 use fen_accounting::late;
 use fen_book::{AccountId, TransferId};
 use fen_terms::Day;
-use serde_json::json;
+use fen_workflows::order::pay;
 
 /// Book a late entry that counts on a closed day, such as an audit adjustment.
 #[derive(Args, Debug)]
@@ -52,10 +52,7 @@ pub(super) fn adjust(arguments: &Adjust, json: bool) -> Result<Exit, Failure> {
     let id = arguments.id.unwrap_or_else(order::new_id);
     let accounts = (AccountId::new(*debit), AccountId::new(*credit));
     let entry = late::entry(TransferId::new(id), accounts, (amount, ledger), *date);
-    let event = json!({"id": id.to_string(), "debit_account_id": debit.to_string(), "credit_account_id": credit.to_string(),
-        "amount": amount.to_string(), "ledger": ledger, "code": entry.code.get(), "user_data_32": entry.user_data_32,
-        "user_data_128": entry.user_data_128.to_string()});
-    let outcome = send(books.as_ref(), &json!({"op": "create_transfers", "events": [event]}))?;
+    let outcome = require_success(pay(books.as_ref(), &[entry])?)?;
     let message = translate!(
         "Debited {} and credited {} {}, effective {}.\n  entry {}",
         print::id(*debit),

@@ -94,6 +94,12 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
         };
     }
     let notes = notes(&omissions, period, &chart_arguments.arguments());
+    let forgotten: Vec<String> = omissions.iter().map(ToString::to_string).collect();
+    if *preview && json {
+        let plan = json!({"from": first.to_string(), "to": last.to_string(), "forgotten": forgotten, "preview": true});
+        print_stdout(&format!("{plan}\n"))?;
+        return Ok(Exit::Done);
+    }
     if *preview {
         print_stdout(&translate!(
             "Value dates up to {} would no longer be accepted; nothing is posted.\n{}",
@@ -104,8 +110,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
     }
     let mut outcome = period::close(books.as_ref(), last)?;
     if let Some(fields) = outcome.result.as_object_mut() {
-        let omissions: Vec<String> = omissions.iter().map(ToString::to_string).collect();
-        fields.insert("forgotten".to_owned(), json!(omissions));
+        fields.insert("forgotten".to_owned(), json!(forgotten));
     }
     let message = translate!(
         "Closed {} to {}: value dates up to {} are no longer accepted.\n{}",

@@ -2,12 +2,12 @@
 
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
-use crate::order::{CommandOutcome, print_outcome, send};
+use crate::order::{CommandOutcome, agree, print_outcome};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
+use fen_book::agreement::command::AgreementAction;
 use fen_connection::Connection;
 use fen_terms::Day;
-use serde_json::json;
 
 /// A month, a quarter or a year.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,7 +70,7 @@ impl ReportPeriod {
 
 /// Closes all value dates through the given day.
 pub(super) fn close(connection: &dyn Connection, through: Day) -> Result<CommandOutcome, Failure> {
-    send(connection, &json!({"op": "close_period", "through": through.to_string()}))
+    agree(connection, 0, AgreementAction::ClosePeriod { through })
 }
 
 /// Reopen a closed month, quarter or year, and all later ones, to backdated entries.
@@ -97,7 +97,7 @@ pub(super) fn reopen(arguments: &Reopen, json: bool) -> Result<Exit, Failure> {
     let year_start_month = if needs_chart { arguments.charted.read()?.year_begins } else { 1 };
     let (first, _) = arguments.period.days(year_start_month)?;
     let connection = arguments.charted.books.open()?;
-    let outcome = send(connection.as_ref(), &json!({"op": "reopen_period", "from": first.to_string()}))?;
+    let outcome = agree(connection.as_ref(), 0, AgreementAction::ReopenPeriod { from: first })?;
     print_outcome(&outcome, &[], &translate!("Value dates from {} onwards are accepted again.", first), json)
 }
 

@@ -7,8 +7,11 @@ use crate::i18n::translate;
 use crate::ids::{day, id};
 use crate::print;
 use clap::{Args, ValueEnum};
+use fen_book::loan::event::ChargeKind;
+use fen_book::loan::order::{self, LoanAction};
+use fen_json::loans::business_date;
 use fen_terms::Day;
-use serde_json::json;
+use fen_workflows::input;
 
 /// Repay a loan early: as the product says, its instalments stay, fall away or get smaller.
 #[derive(Args, Debug)]
@@ -37,10 +40,10 @@ enum LoanChargeKind {
 }
 
 impl LoanChargeKind {
-    const fn name(self) -> &'static str {
+    const fn to_kind(self) -> ChargeKind {
         match self {
-            Self::Fee => "fee",
-            Self::Penalty => "penalty",
+            Self::Fee => ChargeKind::Fee,
+            Self::Penalty => ChargeKind::Penalty,
         }
     }
 }
@@ -140,50 +143,54 @@ pub(crate) struct Sell {
 /// Runs `fen loan prepay`.
 pub(crate) fn prepay(arguments: &Prepay, json: bool) -> Result<Exit, Failure> {
     let Prepay { sum, from, event } = arguments;
-    let fields = json!({"op": "prepay", "account_id": from.map(|account| account.to_string())});
-    sum.send(event, fields, |sum, loan| translate!("Repaid {} of loan {} early", sum, loan), json)
+    let action = |amount| LoanAction::Prepay { account_id: input::payer(*from), amount };
+    sum.send(event, action, |sum, loan| translate!("Repaid {} of loan {} early", sum, loan), json)
 }
 
 /// Runs `fen loan charge`.
 pub(crate) fn charge(arguments: &Charge, json: bool) -> Result<Exit, Failure> {
     let Charge { sum, kind, due_on, event } = arguments;
-    let kind = kind.name();
-    let fields = json!({"op": "charge", "kind": kind, "due_on": due_on.map(|day| day.to_string())});
+    let kind = kind.to_kind();
+    let action = |amount| input::charge(kind, amount, *due_on, event.on);
     sum.send(
         event,
-        fields,
-        |sum, loan| translate!("Charged a {} of {} on loan {}", translate(kind), sum, loan),
+        action,
+        |sum, loan| translate!("Charged a {} of {} on loan {}", translate(kind.name()), sum, loan),
         json,
     )
 }
 
 /// Runs `fen loan waive`.
 pub(crate) fn waive(arguments: &Waive, json: bool) -> Result<Exit, Failure> {
-    let kind = arguments.kind.name();
-    let fields = json!({"op": "waive", "kind": kind});
+    let kind = arguments.kind.to_kind();
+    let action = |amount| LoanAction::Waive { event_id: 0, forgive: Some((kind, amount)) };
     let message =
-        |sum: &str, loan: &str| translate!("Waived a {} of {} on loan {}", translate(kind), sum, loan);
-    arguments.sum.send(&arguments.event, fields, message, json)
+        |sum: &str, loan: &str| translate!("Waived a {} of {} on loan {}", translate(kind.name()), sum, loan);
+    arguments.sum.send(&arguments.event, action, message, json)
 }
 
 /// Runs `fen loan reschedule`.
 pub(crate) fn reschedule(arguments: &Reschedule, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
     fetch_loan(connection.as_ref(), arguments.loan)?;
-    let date = |day: Option<Day>| day.map(|day| day.to_string());
-    let fields = json!({"op": "reschedule", "from": date(arguments.due), "to": date(arguments.to),
-        "rate": arguments.rate, "periods": arguments.periods, "first_due_on": date(arguments.first_due_on),
-        "reamortise": Some(arguments.spread_overdue).filter(|spreads| *spreads)});
+    let action = LoanAction::Reschedule(order::Reschedule {
+        shift: input::shift(arguments.due, arguments.to)?,
+        rate: arguments.rate.as_deref().map(|rate| input::percent("rate", rate)).transpose()?,
+        periods: arguments.periods,
+        first_due_on: arguments.first_due_on.map(business_date),
+        period: None,
+        is_reamortisation: arguments.spread_overdue,
+    });
     let name = print::id(arguments.loan);
     let message = translate!("Rescheduled loan {}: `fen loan {}` lists its instalments", name, name);
-    send_event(connection.as_ref(), (arguments.loan, &arguments.event), fields, &message, json)
+    send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }
 
 /// Runs `fen loan sell`.
 pub(crate) fn sell(arguments: &Sell, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
     fetch_loan(connection.as_ref(), arguments.loan)?;
-    let fields = json!({"op": "sell", "owner": arguments.buyer.to_string()});
+    let action = LoanAction::Sell { owner: arguments.buyer };
     let message = translate!("Sold loan {} to {}", print::id(arguments.loan), print::id(arguments.buyer));
-    send_event(connection.as_ref(), (arguments.loan, &arguments.event), fields, &message, json)
+    send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }

@@ -5,15 +5,16 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::i18n::translate;
 use crate::ids::{day, id};
-use crate::order::{
-    account, amount, money, new_id, new_number, next_step, print_outcome, require_success, send,
-};
+use crate::order::{account, amount, money, new_id, new_number, next_step, print_outcome, require_success};
 use crate::print;
 use clap::Args;
+use fen_book::Amount;
+use fen_book::loan::order::LoanAction;
 use fen_connection::Connection;
 use fen_terms::Day;
+use fen_workflows::input;
+use fen_workflows::order::loan_event;
 use fen_workflows::repayment::{Repayment, RepaymentAmount};
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// Disburse a loan, or a further draw on one.
@@ -134,21 +135,20 @@ pub(super) struct LoanAmount {
 }
 
 impl LoanAmount {
-    /// Sends a loan event with this amount and these fields. `message` builds the confirmation message from
+    /// Sends a loan event that `action` builds from this amount. `message` builds the confirmation message from
     /// the amount and the loan id.
     pub(super) fn send(
         &self,
         options: &LoanEventOptions,
-        mut fields: Value,
+        action: impl FnOnce(Amount) -> LoanAction,
         message: impl FnOnce(&str, &str) -> String,
         json: bool,
     ) -> Result<Exit, Failure> {
         let connection = options.open()?;
         let ledger = ledger_of(connection.as_ref(), &fetch_loan(connection.as_ref(), self.loan)?)?;
         let minor = amount(&self.amount, ledger)?;
-        fields["amount"] = json!(minor.to_string());
         let message = message(&money(ledger, minor), &print::id(self.loan));
-        send_event(connection.as_ref(), (self.loan, options), fields, &message, json)
+        send_event(connection.as_ref(), (self.loan, options), action(Amount::new(minor)), &message, json)
     }
 }
 
@@ -157,7 +157,7 @@ impl LoanAmount {
 pub(super) struct LoanEventOptions {
     /// The value date [default: the business date].
     #[arg(long, value_name = "DATE", value_parser = day)]
-    on: Option<Day>,
+    pub(super) on: Option<Day>,
     /// An id for this event, which makes it safe to repeat [default: a new one, which is printed].
     #[arg(long, value_name = "ID", value_parser = id)]
     id: Option<u128>,
@@ -213,11 +213,9 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
         None => new_number(|loan| Ok(connection.loan(loan)?.is_some()))?,
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
-    let command = json!({"op": "disburse", "id": event.to_string(), "loan_id": loan.to_string(),
-        "product_id": arguments.product.to_string(), "account_id": arguments.account.to_string(),
-        "amount": minor.to_string(), "annual_rate": arguments.annual_rate, "daily_rate": arguments.daily_rate,
-        "periods": arguments.periods, "effective_on": arguments.event.on.map(|day| day.to_string())});
-    let outcome = send(connection, &command)?;
+    let rate = input::rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
+    let action = input::disbursement(arguments.product, arguments.account, minor, rate, arguments.periods);
+    let outcome = require_success(loan_event(connection, event, loan, arguments.event.on, action)?)?;
     let price = super::format_price(&fetch_loan(connection, loan)?).unwrap_or_default();
     let name = print::id(loan);
     let message = translate!(
@@ -299,9 +297,8 @@ pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failur
     let before = fetch_loan(connection, arguments.loan)?;
     let ledger = ledger_of(connection, &before)?;
     let event = arguments.event.id.unwrap_or_else(new_id);
-    let command = json!({"op": "write_off", "id": event.to_string(), "loan_id": arguments.loan.to_string(),
-        "effective_on": arguments.event.on.map(|day| day.to_string())});
-    let outcome = send(connection, &command)?;
+    let outcome = loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff)?;
+    let outcome = require_success(outcome)?;
     let after = fetch_loan(connection, arguments.loan)?;
     let written_off = after.given_up.unwrap_or_default();
     let message = translate!(
@@ -319,8 +316,8 @@ pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failur
 /// Runs `fen loan recover`.
 pub(crate) fn recover(arguments: &Recover, json: bool) -> Result<Exit, Failure> {
     let Recover { sum, from, event } = arguments;
-    let fields = json!({"op": "recover", "account_id": from.map(|account| account.to_string())});
-    sum.send(event, fields, |sum, loan| translate!("Recovered {} on loan {}", sum, loan), json)
+    let action = |amount| LoanAction::Recover { account_id: input::payer(*from), amount };
+    sum.send(event, action, |sum, loan| translate!("Recovered {} on loan {}", sum, loan), json)
 }
 
 /// Runs `fen loan refund`.
@@ -340,23 +337,20 @@ pub(crate) fn refund(arguments: &Refund, json: bool) -> Result<Exit, Failure> {
         )));
     }
     let message = translate!("Refunded {} of loan {} to {}", money(ledger, minor), name, loan.account_id);
-    let fields = json!({"op": "refund", "amount": minor.to_string()});
-    send_event(connection.as_ref(), (arguments.loan, &arguments.event), fields, &message, json)
+    let action = LoanAction::Refund { account_id: input::payer(None), amount: Amount::new(minor) };
+    send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }
 
-/// Sends a loan event with these fields and prints a confirmation.
+/// Sends a loan event and prints a confirmation.
 pub(super) fn send_event(
     connection: &dyn Connection,
     (loan, options): (u128, &LoanEventOptions),
-    mut fields: Value,
+    action: LoanAction,
     message: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
     let event = options.id.unwrap_or_else(new_id);
-    fields["id"] = json!(event.to_string());
-    fields["loan_id"] = json!(loan.to_string());
-    fields["effective_on"] = json!(options.on.map(|day| day.to_string()));
-    let outcome = send(connection, &fields)?;
+    let outcome = require_success(loan_event(connection, event, loan, options.on, action)?)?;
     let name = print::id(event);
     let reverse_hint = next_step("to reverse it", &format!("reverse {name}"), &options.books);
     print_outcome(

@@ -4,11 +4,10 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n::translate;
 use crate::ids::id;
-use crate::order::execute;
 use clap::Args;
 use fen_book::loan::product::Product;
-use fen_json::product_reply::{Term, TermSource, parse_product, terms};
-use serde_json::{Value, json};
+use fen_json::product_reply::{Term, TermSource, terms};
+use serde_json::Value;
 use std::fmt::Write as _;
 
 /// Show a loan product's terms: stated, by default, or left to each loan.
@@ -30,18 +29,16 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let id = arguments.product;
-    let found =
-        execute(connection.as_ref(), &json!({"op": "lookup_products", "ids": [id.to_string()]}))?.result;
-    if found.is_null() {
+    let Some(found) = connection.products(vec![id])?.pop().flatten() else {
         return Err(Failure::rejected(translate!("product {} does not exist", id))
             .help("`fen portfolio` lists the products in force"));
-    }
+    };
     if json {
-        print_stdout(&(found.to_string() + "\n"))?;
+        print_stdout(&(found.fields.to_string() + "\n"))?;
         return Ok(Exit::Done);
     }
-    let version = found["product_version"].clone();
-    let product = parse_product(&found).ok_or_else(|| {
+    let version = &found.fields["product_version"];
+    let product = found.product.ok_or_else(|| {
         Failure::unreachable("the product has terms that this version of fen does not support")
             .help("--json prints it as it came")
     })?;
@@ -104,6 +101,8 @@ fn toml(value: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_json::product_reply::parse_product;
+    use serde_json::json;
 
     #[test]
     fn output_round_trips_as_a_product_file() {

@@ -1,0 +1,54 @@
+//! Loan products as a ledger returns them.
+
+use fen_book::loan::product::{Product, ProductId};
+use fen_json::product_reply::{ProductResponse, parse_product};
+use fen_ledger::past::Past as _;
+use fen_ledger::{Ledger, LedgerError};
+use serde_json::{Value, json};
+
+/// The current version of a loan product.
+#[derive(Clone, PartialEq, Debug)]
+pub struct StoredProduct {
+    /// The product, or `None` if a cluster returned terms that this release does not support.
+    pub product: Option<Product>,
+    /// Its version and terms, with the field names of `lookup_products`.
+    pub fields: Value,
+}
+
+impl StoredProduct {
+    /// Returns the request that looks up products on a cluster, which serves this query only as a line.
+    pub fn request(ids: &[ProductId]) -> String {
+        let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
+        json!({"op": "lookup_products", "ids": ids}).to_string()
+    }
+
+    /// Parses a cluster's response to [`Self::request`]. Returns `None` if it is malformed.
+    pub fn parse_response(line: &str) -> Option<Vec<Option<Self>>> {
+        let response: Value = serde_json::from_str(line).ok()?;
+        let stored = |fields: &Value| {
+            (!fields.is_null()).then(|| Self { product: parse_product(fields), fields: fields.clone() })
+        };
+        Some(response.get("results")?.as_array()?.iter().map(stored).collect())
+    }
+}
+
+impl From<ProductResponse> for StoredProduct {
+    fn from(response: ProductResponse) -> Self {
+        Self { fields: response.fields(), product: Some(response.product) }
+    }
+}
+
+/// Returns the current version of each product, or `None` for an unknown id.
+pub(crate) fn lookup_products(
+    ledger: &Ledger,
+    ids: Vec<ProductId>,
+) -> Result<Vec<Option<ProductResponse>>, LedgerError> {
+    ledger.look(move |book| {
+        let loans = book.loans();
+        let lookup = |id: &ProductId| {
+            let (product, version) = (loans.product(*id)?.clone(), loans.product_version(*id)?);
+            Some(ProductResponse { product, version })
+        };
+        ids.iter().map(lookup).collect()
+    })
+}

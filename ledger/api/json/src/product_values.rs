@@ -1,0 +1,52 @@
+//! Reads products from values that another parser has produced, such as the contents of a TOML file.
+
+use crate::agreements::deposit_products;
+use crate::products::products;
+use crate::{FieldError, Json, Path};
+use fen_book::deposit::product::DepositProduct;
+use fen_book::loan::product::Product;
+use serde_json::Value;
+
+/// Reads a loan product from the fields of `put_product`.
+pub fn read_product(fields: &Value) -> Result<Product, FieldError> {
+    read_one(fields, |json| products(json, &[]))
+}
+
+/// Reads a deposit product from the fields of `put_deposit_product`.
+pub fn read_deposit_product(fields: &Value) -> Result<DepositProduct, FieldError> {
+    read_one(fields, |json| deposit_products(json, &[]))
+}
+
+fn read_one<T>(
+    value: &Value,
+    read: impl FnOnce(&Json) -> Result<Vec<T>, FieldError>,
+) -> Result<T, FieldError> {
+    // `Json` borrows the digits of its numbers, which `Value` does not store.
+    let mut numbers = Vec::new();
+    collect_numbers(value, &mut numbers);
+    let product = read(&borrow(value, &mut numbers.iter()))?.pop();
+    product.ok_or_else(|| Path::Root.error("must be an object"))
+}
+
+/// Appends the digits of every number, in the order in which [`borrow`] visits them.
+fn collect_numbers(value: &Value, numbers: &mut Vec<String>) {
+    match value {
+        Value::Number(number) => numbers.push(number.to_string()),
+        Value::Array(values) => values.iter().for_each(|value| collect_numbers(value, numbers)),
+        Value::Object(fields) => fields.values().for_each(|value| collect_numbers(value, numbers)),
+        Value::Null | Value::Bool(_) | Value::String(_) => {}
+    }
+}
+
+fn borrow<'a>(value: &'a Value, numbers: &mut std::slice::Iter<'a, String>) -> Json<'a> {
+    match value {
+        Value::Null => Json::Null,
+        Value::Bool(flag) => Json::Boolean(*flag),
+        Value::Number(_) => Json::Number(numbers.next().expect("every number was collected")),
+        Value::String(text) => Json::Text(text.into()),
+        Value::Array(values) => Json::List(values.iter().map(|value| borrow(value, numbers)).collect()),
+        Value::Object(fields) => {
+            Json::Object(fields.iter().map(|(name, value)| (name.into(), borrow(value, numbers))).collect())
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! Converts what a user entered to the values of a command, and validates them.
+//!
+//! **Invariant.** A value is rejected exactly if `fen exec` rejects it, with the same field name and reason.
+//! The tests compare the two.
+
+use fen_book::agreement::command::AgreementAction;
+use fen_book::loan::event::ChargeKind;
+use fen_book::loan::order::{LoanAction, Opening};
+use fen_book::loan::product::SpecifiedTerms;
+use fen_book::purpose::register::PARTIES_MAX;
+use fen_book::purpose::rule::PAYEES_MAX;
+use fen_book::{AccountId, Amount, BusinessDate};
+use fen_json::loans::business_date;
+use fen_json::{FieldError, Json, Path, terms};
+use fen_terms::{Day, Percent, Rate};
+
+/// Returns the error for a field.
+pub fn invalid(field: &str, reason: impl Into<String>) -> FieldError {
+    Path::Root.field(field).error(reason)
+}
+
+/// Parses a date.
+///
+/// # Errors
+/// Returns an error if the text is not a supported date.
+pub fn day(field: &str, text: &str) -> Result<Day, FieldError> {
+    terms::day(&Json::Text(text.into()), &Path::Root.field(field))
+}
+
+/// Parses a percentage.
+///
+/// # Errors
+/// Returns an error if the text is not a percentage from 0 to 10,000.
+pub fn percent(field: &str, text: &str) -> Result<Percent, FieldError> {
+    terms::percent(&Json::Text(text.into()), &Path::Root.field(field))
+}
+
+/// Parses an annual or a daily interest rate. The annual rate takes precedence.
+///
+/// # Errors
+/// Same as [`percent`].
+pub fn rate(annual: Option<&str>, daily: Option<&str>) -> Result<Option<Rate>, FieldError> {
+    let annual = annual.map(|text| percent("annual_rate", text).map(Rate::annual));
+    annual.or_else(|| daily.map(|text| percent("daily_rate", text).map(Rate::daily))).transpose()
+}
+
+/// Converts an annual penalty rate to millionths.
+///
+/// # Errors
+/// Returns an error if the rate has more than four decimal places.
+pub fn penalty_rate(rate: Percent) -> Result<u32, FieldError> {
+    let (millionths, denominator) = (u128::from(rate.numerator()) * 10_000, u128::from(rate.denominator()));
+    let exact = millionths.checked_div(denominator).filter(|quotient| quotient * denominator == millionths);
+    exact.and_then(|quotient| u32::try_from(quotient).ok()).ok_or_else(|| {
+        let reason = format!("{rate} is too precise: a penalty rate has at most four decimal places");
+        invalid("penalty_rate", reason)
+    })
+}
+
+/// Converts an effective date. Without one, the ledger uses its business date.
+///
+/// # Errors
+/// Returns an error for a date before the first business date. 1970-01-01 would mean "no date".
+pub fn effective_on(on: Option<Day>) -> Result<BusinessDate, FieldError> {
+    match on {
+        Some(day) if day.number() <= 0 => {
+            Err(invalid("effective_on", format!("{day} is before 1970-01-02: check the year")))
+        }
+        Some(day) => Ok(business_date(day)),
+        None => Ok(BusinessDate::default()),
+    }
+}
+
+/// Converts the paying account. Without one, the ledger uses the loan's own account.
+pub fn payer(account: Option<u128>) -> AccountId {
+    account.map(AccountId::new).unwrap_or_default()
+}
+
+/// Builds a disbursement of `minor` units. The product supplies the terms that are `None`.
+pub fn disbursement(
+    product_id: u128,
+    account: u128,
+    minor: u128,
+    rate: Option<Rate>,
+    periods: Option<u16>,
+) -> LoanAction {
+    LoanAction::Disburse(Box::new(Opening {
+        product_id,
+        account_id: AccountId::new(account),
+        amount: Amount::new(minor),
+        terms: SpecifiedTerms { rate, periods, ..SpecifiedTerms::default() },
+        ..Opening::default()
+    }))
+}
+
+/// Builds a charge. Without a due date it is due on its effective date, `on`.
+pub fn charge(kind: ChargeKind, amount: Amount, due_on: Option<Day>, on: Option<Day>) -> LoanAction {
+    LoanAction::Charge { kind, amount, due_on: due_on.or(on).map(business_date).unwrap_or_default() }
+}
+
+/// Pairs the old and the new date of a due date that moves.
+///
+/// # Errors
+/// Returns an error if only one of them is specified.
+pub fn shift(from: Option<Day>, to: Option<Day>) -> Result<Option<(BusinessDate, BusinessDate)>, FieldError> {
+    match (from, to) {
+        (Some(from), Some(to)) => Ok(Some((business_date(from), business_date(to)))),
+        (None, None) => Ok(None),
+        (Some(_), None) => Err(invalid("to", "is missing")),
+        (None, Some(_)) => Err(invalid("from", "is missing")),
+    }
+}
+
+/// Checks the constraints that an action's type does not express.
+pub(crate) fn check_agreement(action: &AgreementAction) -> Result<(), FieldError> {
+    if let AgreementAction::Hold { amount, released_by, .. } = action {
+        if *amount == Amount::ZERO {
+            return Err(invalid("amount", "must be greater than 0"));
+        }
+        check_length("released_by", released_by.len(), PARTIES_MAX)?;
+    }
+    if let AgreementAction::SetRule(rule) = action {
+        check_length("payees", rule.payees.len(), PAYEES_MAX)?;
+        check_length("payee_codes", rule.payee_codes.len(), PAYEES_MAX)?;
+    }
+    if let AgreementAction::SetCustomer(record) = action {
+        let limits = [record.day_max, record.year_max, record.balance_max, record.owed_max];
+        if record.ledger.is_zero() && limits.iter().any(Option::is_some) {
+            return Err(invalid("ledger", "is missing; limits need a currency, such as 156 for CNY"));
+        }
+    }
+    Ok(())
+}
+
+fn check_length(field: &str, count: usize, count_max: usize) -> Result<(), FieldError> {
+    if count > count_max {
+        return Err(invalid(field, format!("{count} elements; at most {count_max} are allowed")));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::Code;
+    use fen_book::loan::order::{LoanOrder, Reschedule};
+    use fen_book::purpose::rule::SpendingRule;
+    use fen_book::receivables::order::ReceivableAction;
+    use fen_json::command::{ExecCommand, parse_command};
+    use serde_json::{Value, json};
+
+    fn exec(line: &Value) -> Result<ExecCommand, FieldError> {
+        parse_command(&fen_json::parse(&line.to_string()).unwrap())
+    }
+
+    fn exec_agreement(line: &Value) -> Result<AgreementAction, FieldError> {
+        let ExecCommand::Agreements(_, mut orders) = exec(line)? else { panic!("{line}") };
+        Ok(orders.remove(0).act)
+    }
+
+    fn exec_loan_event(line: &Value) -> Result<LoanOrder, FieldError> {
+        let ExecCommand::Loans(_, mut events) = exec(line)? else { panic!("{line}") };
+        Ok(events.remove(0).into_command())
+    }
+
+    #[test]
+    fn holds_and_rules_are_validated_as_in_exec() {
+        let checked = |action: AgreementAction| check_agreement(&action).map(|()| action);
+        for (minor, parties) in [(0, 0), (1, PARTIES_MAX), (1, PARTIES_MAX + 1)] {
+            let line = json!({"op": "hold", "account_id": 1, "reference": 5, "amount": minor.to_string(),
+                "released_by": vec![7; parties]});
+            let released_by = vec![AccountId::new(7); parties];
+            let hold = AgreementAction::Hold { reference: 5, amount: Amount::new(minor), released_by };
+            assert_eq!(checked(hold), exec_agreement(&line));
+        }
+        for (payees, codes) in [(PAYEES_MAX, PAYEES_MAX), (PAYEES_MAX + 1, 0), (0, PAYEES_MAX + 1)] {
+            let line = json!({"op": "set_rule", "account_id": 1, "payees": vec![7; payees],
+                "payee_codes": vec![8; codes]});
+            let (payees, payee_codes) = (vec![AccountId::new(7); payees], vec![Code::new(8); codes]);
+            let rule = SpendingRule { payees, payee_codes, ..SpendingRule::default() };
+            assert_eq!(checked(AgreementAction::SetRule(Box::new(rule))), exec_agreement(&line));
+        }
+    }
+
+    #[test]
+    fn penalty_rates_are_converted_as_in_exec() {
+        for text in ["0", "18.25", "0.0001", "0.00001", "10000"] {
+            let line = json!({"op": "confirm_receivable", "id": 1, "debtor_account_id": 2, "amount": 4,
+                "supplier_account_id": 3, "due_on": "2026-06-30", "penalty_rate": text});
+            let expected = exec_agreement(&line).map(|action| {
+                let AgreementAction::Receivable(order) = action else { panic!("{line}") };
+                let ReceivableAction::Confirm { late, .. } = order.act else { panic!("{line}") };
+                late.penalty_rate
+            });
+            assert_eq!(penalty_rate(Percent::parse(text).unwrap()), expected);
+        }
+    }
+
+    #[test]
+    fn dates_of_loan_events_are_converted_as_in_exec() {
+        let dates = [None, Some("1969-12-31"), Some("1970-01-01"), Some("1970-01-02"), Some("2026-03-02")];
+        for (first, second) in dates.into_iter().flat_map(|first| dates.map(|second| (first, second))) {
+            let [first_day, second_day] = [first, second].map(|text| text.and_then(Day::parse));
+            let line =
+                json!({"op": "charge", "kind": "fee", "amount": 9, "due_on": first, "effective_on": second});
+            let action = charge(ChargeKind::Fee, Amount::new(9), first_day, second_day);
+            assert_eq!(
+                effective_on(second_day).map(|on| (on, action)),
+                exec_loan_event(&line).map(|order| (order.effective_on, order.act))
+            );
+            let line = json!({"op": "reschedule", "from": first, "to": second});
+            let moved = |shift| LoanAction::Reschedule(Reschedule { shift, ..Reschedule::default() });
+            assert_eq!(
+                shift(first_day, second_day).map(moved),
+                exec_loan_event(&line).map(|order| order.act)
+            );
+        }
+    }
+
+    #[test]
+    fn disbursements_are_built_as_in_exec() {
+        for (annual, daily) in [(None, None), (Some("7.2"), None), (None, Some("0.05")), (Some("x"), None)] {
+            let line = json!({"op": "disburse", "product_id": 1, "account_id": 2, "amount": 3, "periods": 4,
+                "annual_rate": annual, "daily_rate": daily});
+            let action = rate(annual, daily).map(|rate| disbursement(1, 2, 3, rate, Some(4)));
+            assert_eq!(action, exec_loan_event(&line).map(|order| order.act));
+        }
+    }
+}
