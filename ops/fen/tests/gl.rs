@@ -168,8 +168,11 @@ fn closing_a_month_warns_of_a_missing_revaluation() {
     bank.gl(&["exchange", "1001", "1003", "700.00", "--rates", text(&rates)]);
     bank.run_ok(&["day-end", "run", "--through", "2027-01-31"]);
     let close = ["close", "2027-01", "--rates", text(&rates)];
-    let closed = bank.gl(&close);
     let warning = "the position in USD was not revalued on 2027-01-31: a loss of 20.00 is missing";
+    let preview = bank.gl_json(&[&close[..], &["--preview"]].concat());
+    assert_eq!((&preview["preview"], &preview["to"]), (&Value::Bool(true), &Value::from("2027-01-31")));
+    assert!(preview["forgotten"].to_string().contains(warning), "{preview}");
+    let closed = bank.gl(&close);
     assert!(closed.contains("Closed 2027-01-01 to 2027-01-31") && closed.contains(warning), "{closed}");
     assert!(closed.contains("fen gl reopen 2027-01 "), "{closed}");
     bank.gl(&["reopen", "2027-01"]);
