@@ -10,7 +10,8 @@
 //!
 //! **Amounts that count towards limits.** All customer or bank money that a user moves: payments,
 //! reservations, posts of reservations made by any user, opening balances, repayments, loans and reversals. A
-//! linked chain counts as one amount. Before [`Behaviour::FIFTH`], a shard's log applies fewer rules.
+//! linked chain counts as one amount. Without [`Behaviour::authorises_all_money_movements`], a shard's log
+//! applies fewer rules.
 
 mod agreements;
 
@@ -350,7 +351,7 @@ impl MovedSums<'_> {
 
 impl<'a> CommandAuthoriser<'a> {
     fn uses_current_rules(&self) -> bool {
-        self.behaviour >= Behaviour::FIFTH
+        self.behaviour.authorises_all_money_movements()
     }
 
     fn admit(

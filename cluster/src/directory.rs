@@ -29,7 +29,6 @@ pub(crate) use machine::{
 };
 pub(crate) use node_removal::SINCE as LEAVING_SINCE;
 pub use site::{FollowedEntry, SiteChange, SiteFence, Standby, Takeover};
-pub(crate) use skipped::SINCE as PASSED_OVER_SINCE;
 pub use skipped::{Failure, SkippedCommand};
 
 use fen_access::Access;

@@ -22,9 +22,10 @@
 //! | 3 | deposits: products in the cluster directory, and commands for them. Cross-shard payments that the ledger ordered for receivables carry a flag (`fen_cluster`'s `cluster/src/shard/cross_shard_transfer/steps.rs`) |
 //! | 4 | corrected ledger rules for closed savings accounts, for decisions based on shared facts, and for holds that remain when a spending rule ends; loans are disbursed with their decisions. See `fen_book::behaviour` |
 //! | 5 | corrected ledger rules; see `fen_book::behaviour`. Nodes that support this version do not report a commit to followers before the entries are on their own disk (`fen_raft`'s `cluster/raft/src/peer_logs.rs`). The cluster directory's log checks a user's submissions against their daily total (`fen_cluster`'s `cluster/src/directory/daily_limits.rs`) |
+//! | 6 | the rules marked `SIXTH` in the tables of `fen_book::behaviour` |
 //!
 //! Any change to the effect of a log entry, any new command and any new kind of cluster directory change must
-//! add a row here, check the ledger's version where the old and new behaviour diverge, and propose nothing
+//! add a named rule there, check it where the old and new behaviour diverge, and propose nothing
 //! that the active version does not support.
 
 use crate::known_peers::{Incarnation, KnownPeers, Peers};
@@ -47,7 +48,7 @@ pub struct Release {
 
 impl Release {
     /// The current release.
-    pub const CURRENT: Self = Self { protocol_min: 3, protocol: 5, behaviour: 5 };
+    pub const CURRENT: Self = Self { protocol_min: 3, protocol: 5, behaviour: 6 };
 
     /// The versions that the next release will advertise, for rolling upgrade tests.
     pub const NEXT: Self = Self {

@@ -150,7 +150,7 @@ pub enum DirectoryChange {
         version: u32,
     },
     /// Records that a command failed on one replica of a shard. Available from
-    /// `skipped::SINCE`.
+    /// `Behaviour::skips_failed_commands`.
     CommandFailed {
         /// The shard.
         group: u32,

@@ -72,7 +72,7 @@ impl Directory {
         registry: &Batches,
     ) -> Result<(), Rejection> {
         let operation = file_operation(command);
-        if self.behaviour < Behaviour::FIFTH.get() {
+        if !Behaviour::new(self.behaviour).authorises_file_commands_by_operation() {
             let legacy_operation = if matches!(command, BatchOrder::Begin { .. }) {
                 Operation::ReportFile
             } else if operation == Operation::EnterStanding {

@@ -110,7 +110,8 @@ impl Directory {
         now: u64,
     ) -> Result<Option<SubmittedFile>, Rejection> {
         let requesters = Requesters::parse(by);
-        let is_enforced = self.access.mode() == Mode::Closed && self.behaviour >= Behaviour::FIFTH.get();
+        let is_enforced =
+            self.access.mode() == Mode::Closed && Behaviour::new(self.behaviour).enforces_daily_limits();
         let Some(principal) = requesters.requester.filter(|_| is_enforced) else { return Ok(None) };
         let permissions =
             self.access.holders().get(&principal).filter(|permissions| permissions.has_daily_limit());

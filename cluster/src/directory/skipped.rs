@@ -12,13 +12,10 @@
 use super::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::shard::skipped::{FailedCommand, digest};
-use fen_book::Behaviour;
 use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The first behaviour version in which every node can read these changes.
-pub(crate) const SINCE: u16 = Behaviour::FIFTH.get();
 /// The maximum number of failures without a quorum that are remembered.
 const FAILURES_MAX: usize = 256;
 

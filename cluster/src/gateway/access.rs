@@ -284,7 +284,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<(), ServeError> {
         // Nodes of an earlier release do not support reasons.
-        if self.context.router.directory().behaviour >= Behaviour::FIFTH.get() {
+        if Behaviour::new(self.context.router.directory().behaviour).records_proposal_reasons() {
             proposal.reason = caller.map_or_else(String::new, |caller| caller.reason.clone());
         }
         self.change_access(AccessChange::Propose(proposal.clone()), call).await?;
@@ -376,7 +376,8 @@ impl Gateway {
             }
             Asked::Reason { id, reason } => {
                 self.authorize_current(Operation::ReadProposals)?;
-                self.directory_supporting(Behaviour::FIFTH, call).await?;
+                self.directory_supporting(Behaviour::since(Behaviour::records_proposal_reasons), call)
+                    .await?;
                 let by = require_principal(Operation::ReadProposals)?;
                 self.change_access(AccessChange::Reason { id, by, reason }, call).await?;
                 Ok(AccessReply::Done { text: format!("the reason is recorded with proposal {id}") })
@@ -455,7 +456,7 @@ impl Gateway {
             && (scope.per_day.is_some() || *role == Role::Relay)
         {
             // A node of an earlier release would ignore the daily limit or not know the role.
-            self.directory_supporting(Behaviour::FIFTH, call).await?;
+            self.directory_supporting(Behaviour::since(Behaviour::supports_extended_grants), call).await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
         let is_enforced =

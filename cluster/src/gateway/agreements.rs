@@ -70,7 +70,11 @@ impl Gateway {
         product: &DepositProduct,
         call: &Call,
     ) -> Result<wire::Result, ServeError> {
-        let required = if product.terms.has_later_fields() { Behaviour::FIFTH } else { Behaviour::THIRD };
+        let required = if product.terms.has_later_fields() {
+            Behaviour::since(Behaviour::supports_extended_deposit_terms)
+        } else {
+            Behaviour::THIRD
+        };
         let directory = self.directory_supporting(required, call).await?;
         if let Some(status) = product.first_contradiction() {
             return Ok(result_of(status));

@@ -189,7 +189,9 @@ impl Gateway {
             .collect();
         if open.is_empty()
             || directory.shards.len() < 2
-            || !self.is_behaviour_active(Behaviour::FIFTH, call).await?
+            || !self
+                .is_behaviour_active(Behaviour::since(Behaviour::shows_payer_ids_of_reservations), call)
+                .await?
         {
             return Ok(());
         }

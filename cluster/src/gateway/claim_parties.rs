@@ -113,7 +113,11 @@ impl Gateway {
             })
         });
         let remote_holders: BTreeSet<AccountId> = remote_holders.collect();
-        if remote_holders.is_empty() || !self.is_behaviour_active(Behaviour::FIFTH, call).await? {
+        if remote_holders.is_empty()
+            || !self
+                .is_behaviour_active(Behaviour::since(Behaviour::checks_remote_receivable_holders), call)
+                .await?
+        {
             return Ok(rejections);
         }
         let parties = self.parties(remote_holders.into_iter().collect(), call).await?;

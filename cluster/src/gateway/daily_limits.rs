@@ -112,7 +112,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<(Result<(), Rejection>, Option<DailyAllowance>), ServeError> {
         let mut facts = GatewayFacts::of(directory);
-        let has_daily_limits = directory.behaviour >= Behaviour::FIFTH.get();
+        let has_daily_limits = Behaviour::new(directory.behaviour).enforces_daily_limits();
         let has_limit = has_daily_limits
             && directory.access.holders().get(principal).is_some_and(EffectivePermissions::has_daily_limit);
         let first = directory.shards.first().map(|shard| GroupId(shard.group));

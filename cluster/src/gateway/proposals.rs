@@ -279,7 +279,7 @@ impl Gateway {
             outcome => outcome?,
         };
         // Nodes of earlier releases cannot record a proposal as rejected.
-        let supports_rejection = directory.behaviour >= Behaviour::FIFTH.get();
+        let supports_rejection = Behaviour::new(directory.behaviour).records_rejected_proposals();
         let rejected = (!outcome.is_done && supports_rejection).then(|| outcome.text.clone());
         self.change_access(AccessChange::Finish { id, refused: rejected }, call).await?;
         let audit_outcome = if outcome.is_done { "answered" } else { "refused" };

@@ -284,7 +284,11 @@ impl Gateway {
         let events = command_subjects::records::<Transfer>(records).enumerate().filter(is_new);
         let reversals: Vec<(usize, TransferId, TransferId)> =
             events.filter_map(|(index, event)| Some((index, event.id, takes_back(&event)?))).collect();
-        if reversals.is_empty() || !self.is_behaviour_active(Behaviour::FIFTH, call).await? {
+        if reversals.is_empty()
+            || !self
+                .is_behaviour_active(Behaviour::since(Behaviour::reverses_sales_across_shards), call)
+                .await?
+        {
             return Ok(indexes);
         }
         let ids: Vec<TransferId> =

@@ -4,9 +4,10 @@
 //! See `shard/passed_over.rs` for the consequences. Until every node supports these cluster directory
 //! changes, a replica that fails stays halted.
 
-use crate::directory::{DirectoryChange, PASSED_OVER_SINCE};
+use crate::directory::DirectoryChange;
 use crate::node::NodeContext;
 use crate::shard::skipped::FailedCommand;
+use fen_book::Behaviour;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +43,9 @@ pub(crate) async fn watch(context: Arc<NodeContext>) {
         known_count = Some(skipped_count);
         let mut all_reported = true;
         for (group, failed) in router.failures().failed() {
-            if reported.get(&group) == Some(&failed) || directory.behaviour < PASSED_OVER_SINCE {
+            if reported.get(&group) == Some(&failed)
+                || !Behaviour::new(directory.behaviour).skips_failed_commands()
+            {
                 continue;
             }
             let change = DirectoryChange::CommandFailed {

@@ -378,7 +378,7 @@ impl ShardLedger {
 
     /// Marks the transfers of the next command that are legs of reversals.
     fn mark_reversals<'a>(&mut self, parts: impl Iterator<Item = (TransferId, &'a Transfer)>) {
-        if self.behaviour() < Behaviour::FIFTH.get() {
+        if !self.shard.book().behaviour().marks_cross_shard_reversals() {
             return;
         }
         let is_immediate = |requested: &Transfer| !requested.flags.contains(TransferFlags::PENDING);
@@ -450,7 +450,7 @@ impl ShardLedger {
 
     /// Returns an id that no pending transfer has, as a substitute for one that must not be found.
     fn unused_pending_id(&self, hidden: TransferId) -> TransferId {
-        let has_sentinel = self.shard.book().behaviour() >= Behaviour::FIFTH;
+        let has_sentinel = self.shard.book().behaviour().hides_internal_reservations();
         if has_sentinel { NO_TRANSFER } else { step_id(hidden, Step::Settle) }
     }
 
@@ -462,7 +462,7 @@ impl ShardLedger {
     /// resolves it; clients may not.
     fn is_payee_leg(&self, reservation: TransferId) -> bool {
         let open = self.shard.book().pendings().get(reservation);
-        self.behaviour() >= Behaviour::FIFTH.get()
+        self.shard.book().behaviour().hides_internal_reservations()
             && open.is_some_and(|open| is_clearing(open.transfer.debit_account_id))
     }
 

@@ -45,7 +45,8 @@ impl Router {
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
         let directory = self.directory();
-        let needs_check = directory.shards.len() > 1 && directory.behaviour >= Behaviour::FIFTH.get();
+        let needs_check = directory.shards.len() > 1
+            && Behaviour::new(directory.behaviour).keeps_ids_unique_across_shards();
         let mut ids = if needs_check { new_ids::created_by(&command) } else { Vec::new() };
         if ids.is_empty() {
             return proposer.submit(command).await;

@@ -43,10 +43,6 @@ use std::io;
 /// First behaviour version in which shards authorise commands.
 pub(crate) const AUTHORIZATION_SINCE: u16 = 3;
 
-/// First behaviour version in which everything that moves money counts towards limits; see
-/// [`crate::command_subjects`].
-const FULL_COUNTING_SINCE: u16 = Behaviour::FIFTH.get();
-
 pub(crate) const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// The first byte of the response to a command that was rejected as a whole; a message follows. No other
@@ -264,7 +260,10 @@ impl ShardLedger {
     /// limits that it would set.
     pub(super) fn usage_of(&self, number: u16, body: &[u8]) -> CommandUsage {
         let mut usage_of = CommandUsage::default();
-        if self.caller.name.is_empty() || !self.grants.is_closed() || self.behaviour() < FULL_COUNTING_SINCE {
+        if self.caller.name.is_empty()
+            || !self.grants.is_closed()
+            || !self.shard.book().behaviour().authorises_all_money_movements()
+        {
             return usage_of;
         }
         let has_daily_limit = self.grants.accountable_person(&self.parsed_caller.1).is_some();
@@ -344,7 +343,7 @@ impl ShardLedger {
     /// Returns whether every event of a command was applied before. A retry then gets the original response,
     /// regardless of the current daily totals.
     fn is_duplicate(&self, number: u16, body: &[u8]) -> io::Result<bool> {
-        if self.behaviour() < FULL_COUNTING_SINCE {
+        if !self.shard.book().behaviour().authorises_all_money_movements() {
             return Ok(false);
         }
         match number {

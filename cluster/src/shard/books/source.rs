@@ -12,14 +12,10 @@ use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
 use fen_book::purpose::RemotePayee;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::{
-    AccountId, Amount, Behaviour, Command, CreateTransferStatus as Status, Outcome, Transfer, TransferFlags,
-    TransferId,
+    AccountId, Amount, Command, CreateTransferStatus as Status, Outcome, Transfer, TransferFlags, TransferId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-
-/// The first behaviour version in which a cross-shard payment has a single record on each side.
-const ONE_RECORD_SINCE: u16 = Behaviour::FIFTH.get();
 
 /// Number of payments prefetched before they are decided. Large enough for the memory accesses to overlap.
 const LOOK_AHEAD: usize = 32;
@@ -190,7 +186,9 @@ impl ShardLedger {
     /// Returns why a cross-shard reservation cannot be posted: it has closed an account, which then accepts
     /// only its void.
     fn closed_account_status(&self, end: &Transfer) -> Option<Status> {
-        if self.behaviour() < ONE_RECORD_SINCE || !end.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
+        if !self.shard.book().behaviour().posts_one_record_per_side()
+            || !end.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
+        {
             return None;
         }
         let open =
@@ -209,8 +207,8 @@ impl ShardLedger {
         requested: &Transfer,
         target: u32,
     ) -> io::Result<(SourceStep, Option<Transfer>)> {
-        let has_one_record =
-            self.behaviour() >= ONE_RECORD_SINCE && !requested.flags.contains(TransferFlags::PENDING);
+        let has_one_record = self.shard.book().behaviour().posts_one_record_per_side()
+            && !requested.flags.contains(TransferFlags::PENDING);
         // The id dates from when payer and payee were on one shard, so the book returns the result.
         if !has_one_record && self.slot_ownership.is_some() && self.exists_as_local(requested.id)? {
             return Ok((SourceStep::Plain, Some(steps::plain(requested))));

@@ -19,8 +19,8 @@ use fen_book::home::{Home, Slots, home};
 use fen_book::purpose::PaymentStep;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Behaviour, Command, CreateTransferStatus as Status, EVENTS_MAX,
-    Side, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, AccountId, Amount, Command, CreateTransferStatus as Status, EVENTS_MAX, Side,
+    TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
 use std::io;
@@ -145,7 +145,7 @@ impl ShardLedger {
             ..Transfer::default()
         };
         let mut releases: Vec<Transfer> = between.iter().map(release).collect();
-        if self.shard.book().behaviour() >= Behaviour::FIFTH {
+        if self.shard.book().behaviour().avoids_step_id_collisions() {
             for release in &mut releases {
                 release.id = self.free_id(release.id, Step::Release)?;
             }
@@ -212,7 +212,7 @@ impl ShardLedger {
         events: &[Transfer],
         counted_times: &BTreeMap<TransferId, Timestamp>,
     ) -> io::Result<Vec<Status>> {
-        if self.behaviour() < Behaviour::FIFTH.get() {
+        if !self.shard.book().behaviour().preserves_spending_across_splits() {
             return self.post_in_chunks(proposal, events);
         }
         let mut statuses = Vec::with_capacity(events.len());

@@ -8,8 +8,8 @@ use fen_api::replies;
 use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
 use fen_book::purpose::PaymentStep;
 use fen_book::{
-    AccountId, Amount, Behaviour, Command, CreateTransferStatus as Status, Reply, Timestamp, Transfer,
-    TransferFlags, TransferId,
+    AccountId, Amount, Command, CreateTransferStatus as Status, Reply, Timestamp, Transfer, TransferFlags,
+    TransferId,
 };
 use std::collections::BTreeMap;
 use std::io;
@@ -156,7 +156,7 @@ impl ShardLedger {
             ..Transfer::default()
         };
         let ends: Vec<Transfer> = ends.iter().map(end).collect();
-        let outcomes = if self.shard.book().behaviour() >= Behaviour::FIFTH {
+        let outcomes = if self.shard.book().behaviour().avoids_step_id_collisions() {
             self.resolve_pending(proposal, Step::LegEnd, ends)?
         } else {
             self.post_transfers(proposal, &ends)?

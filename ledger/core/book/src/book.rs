@@ -105,12 +105,15 @@ impl Book {
         self.start_recording_callers(version);
         let previous = self.loans.behaviour;
         self.loans.behaviour = previous.max(version);
-        if previous < Behaviour::FIFTH && version >= Behaviour::FIFTH {
+        let activates = |rule: fn(Behaviour) -> bool| !rule(previous) && rule(version);
+        if activates(Behaviour::separates_funder_interest) {
             self.loans.schedule_funder_reallocation(&self.accounts);
-            if self.deposits.has_any() {
-                self.deposits.details.penalties_from = self.loans.business_date;
-                self.deposits.count_payments_by_month();
-            }
+        }
+        if activates(Behaviour::charges_early_withdrawal_penalty_once) && self.deposits.has_any() {
+            self.deposits.details.penalties_from = self.loans.business_date;
+        }
+        if activates(Behaviour::counts_free_payments_by_month) && self.deposits.has_any() {
+            self.deposits.count_payments_by_month();
         }
     }
 

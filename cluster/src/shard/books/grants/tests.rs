@@ -17,6 +17,9 @@ use std::path::Path;
 use std::sync::Arc;
 use zerocopy::IntoBytes;
 
+/// The first behaviour version in which everything that moves money counts towards limits.
+const FULL_COUNTING_SINCE: u16 = 5;
+
 const SECOND: u64 = 1_000_000_000;
 
 fn parse_principal(name: &str) -> Principal {

@@ -2,7 +2,6 @@
 
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus as Status;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::customer::{Customer, CustomerRecord, CustomerState, lent_to};
 use crate::home::{Home, home};
@@ -14,8 +13,8 @@ impl Book {
     pub(crate) fn set_customer(&mut self, account_id: AccountId, record: &CustomerRecord) -> Status {
         let slot = self.accounts.slot_of(account_id).filter(|_| home(account_id) != Home::Everywhere);
         let Some(slot) = slot else { return Status::AccountNotFound };
-        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
-        if is_version_5
+        let behaviour = self.behaviour();
+        if behaviour.checks_customer_closure()
             && record.state == CustomerState::Closed
             && let Some(status) = self.closure_blocker(account_id, slot)
         {
@@ -25,11 +24,11 @@ impl Book {
         let customers = &mut self.purposes.customers.by_number;
         let entry = customers.entry(customer(account_id)).or_insert_with(|| Customer::new(record));
         let is_new = entry.accounts.insert(slot);
-        if is_new && is_version_5 {
+        if is_new && behaviour.tracks_customer_record_changes() {
             entry.since.insert(slot, since);
         }
         let is_unchanged = !is_new && entry.record == *record;
-        if is_version_5 {
+        if behaviour.tracks_customer_record_changes() {
             entry.set_record(record);
         } else {
             entry.record = record.clone();

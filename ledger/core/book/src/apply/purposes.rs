@@ -41,7 +41,7 @@ impl Book {
             return Status::RuleContradictsItself;
         }
         let ledger = self.accounts.get(slot).ledger;
-        let resets_spending = self.behaviour() >= Behaviour::FIFTH;
+        let resets_spending = self.behaviour().resets_spending_with_new_rule();
         let accepts_remainder = |account| {
             // An account that moved to another shard in a split is paid there.
             let local_slot = self.accounts.slot_of(account);
@@ -259,7 +259,7 @@ impl Book {
             let (Some(to), true) = (to.filter(|_| remainder > 0), self.accounts.serves(account.id)) else {
                 continue;
             };
-            if self.behaviour() >= Behaviour::FIFTH && self.accounts.slot_of(to).is_none() {
+            if self.behaviour().pays_remainders_across_shards() && self.accounts.slot_of(to).is_none() {
                 let payment = RemainderPayment { from: slot, to, amount: Amount::new(remainder) };
                 self.purposes.remainders.insert(remainder_payment_id(account.id, starting_day), payment);
                 continue;

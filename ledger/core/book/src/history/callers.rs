@@ -48,8 +48,8 @@ impl Book {
             let distance = self.tail.next_number().get().saturating_sub(told.told_at.get());
             // If no caller was ever named, there is nothing to search for. Earlier behaviour versions never
             // repeated the record for an anonymous caller.
-            let is_anonymous =
-                current_caller.is_empty() && (told.told_at == since || self.behaviour() < Behaviour::FIFTH);
+            let is_anonymous = current_caller.is_empty()
+                && (told.told_at == since || !self.behaviour().repeats_anonymous_caller_records());
             if distance < CALLER_RECORD_INTERVAL || is_anonymous {
                 return;
             }

@@ -12,7 +12,6 @@ use super::product::ProductId;
 use super::register::{LoanSlot, to_usize};
 use super::unbilled::{Accruals, Unbilled};
 use crate::accounts::Accounts;
-use crate::behaviour::Behaviour;
 use fen_terms::Day;
 use num_traits::Zero;
 use std::collections::BTreeMap;
@@ -168,8 +167,9 @@ impl Loans {
             run.compact
         });
         // Newer behaviour versions wake the loan on the next day. See `share_anew`.
-        let is_repost_pending =
-            compact.is_none() && loan.behaviour < Behaviour::FIFTH && self.behaviour >= Behaviour::FIFTH;
+        let is_repost_pending = compact.is_none()
+            && !loan.behaviour.separates_funder_interest()
+            && self.behaviour.separates_funder_interest();
         let is_consistent = outlook.as_ref().is_ok_and(|outlook| {
             outlook.position == loan.posted
                 && (outlook.wakes_on == record.wakes_on() || is_repost_pending)

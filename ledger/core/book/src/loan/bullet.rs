@@ -10,7 +10,6 @@
 mod lifecycle;
 
 use super::contract::{Contract, InterestOn};
-use crate::behaviour::Behaviour;
 use fen_terms::{Amortisation, InterestMethod, Period, Share, Span};
 
 /// How a bullet loan's interest is calculated.
@@ -31,7 +30,7 @@ impl BulletInterest {
 }
 
 fn is_bullet_since_v5(contract: &Contract) -> bool {
-    contract.terms.amortisation == Amortisation::Bullet && contract.behaviour >= Behaviour::FIFTH
+    contract.terms.amortisation == Amortisation::Bullet && contract.behaviour.accrues_bullet_loans_daily()
 }
 
 fn supports_daily_accrual(contract: &Contract) -> bool {

@@ -339,7 +339,8 @@ impl<'a> LoanLifecycle<'a> {
 
     fn reprice_on_balance(&mut self, as_of: Day) {
         // Nothing is billed on a written-off loan. Before behaviour version 5, billing continued.
-        let is_written_off = self.written_off_on.is_some() && self.contract.behaviour >= Behaviour::FIFTH;
+        let is_written_off =
+            self.written_off_on.is_some() && self.contract.behaviour.stops_billing_after_write_off();
         if self.contract.interest_on == InterestOn::Balance && !self.is_settled_early && !is_written_off {
             self.reprice(0, Some(self.repricing_cutoff(as_of)));
         }

@@ -110,7 +110,8 @@ impl Loans {
     /// except that an external party's settlement account accepts immediately posted transfers.
     #[inline]
     pub(crate) fn is_closed_to_clients(&self, account: AccountId, is_reservation: bool) -> bool {
-        let is_settled = || self.behaviour >= Behaviour::FIFTH && counterparty_control(account).is_some();
+        let is_settled =
+            || self.behaviour.settles_counterparties_by_transfer() && counterparty_control(account).is_some();
         self.controls(account) && (is_reservation || !is_settled())
     }
 
@@ -386,7 +387,7 @@ impl Loans {
         let cap = loan.contract.subsidy.and_then(|subsidy| subsidy.borrower_max);
         let available = cap.map(|cap| self.subsidy_available(loan, cap));
         match available.filter(|available_max| evaluation.subsidy_held > *available_max) {
-            Some(available_max) if loan.contract.behaviour >= Behaviour::FIFTH => {
+            Some(available_max) if loan.contract.behaviour.reserves_only_scheduled_subsidy() => {
                 loan.contract.subsidy_room = available_max;
                 Self::evaluate_with(loan, product, &loan.events, as_of, self.behaviour)
             }

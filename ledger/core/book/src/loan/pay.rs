@@ -6,7 +6,6 @@ use super::lifecycle::{Effect, LoanLifecycle};
 use super::money::{Component, Money, Parts};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
-use crate::behaviour::Behaviour;
 use fen_terms::Day;
 
 /// The rows and components that one allocation pass pays.
@@ -41,7 +40,9 @@ impl LoanLifecycle<'_> {
         let open = self.outstanding();
         let interest_paid: Money = self.rows.iter().map(|row| row.paid.interest).sum();
         // The payoff amount is never below this bound, and is more expensive to compute.
-        if self.contract.behaviour < Behaviour::FIFTH || amount + interest_paid < open.principal {
+        if !self.contract.behaviour.settles_on_sufficient_repayment()
+            || amount + interest_paid < open.principal
+        {
             return false;
         }
         let owed = self.payoff(on) + self.overpaid;
@@ -220,7 +221,8 @@ impl LoanLifecycle<'_> {
         };
         if on < row.from {
             // A prepayment whose own day accrues interest has moved the period's start to tomorrow.
-            let is_moved = self.contract.behaviour >= Behaviour::FIFTH && self.current(on) == Some(index);
+            let is_moved =
+                self.contract.behaviour.prorates_moved_periods() && self.current(on) == Some(index);
             let before = if is_moved { row.interest_settled + row.interest_carried } else { Money::ZERO };
             return before + self.interest_left_by_previous(index, on);
         }
@@ -267,7 +269,7 @@ impl LoanLifecycle<'_> {
     /// Returns the interest that was paid on future instalments but has not accrued if the loan is settled on
     /// a date, by row key. Loans under earlier behaviour versions do not refund it.
     fn unearned_interest_by_row(&self, on: Day) -> Vec<(u32, Money)> {
-        if self.contract.behaviour < Behaviour::FIFTH || self.written_off_on.is_some() {
+        if !self.contract.behaviour.refunds_unearned_interest() || self.written_off_on.is_some() {
             return Vec::new();
         }
         let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
@@ -337,7 +339,7 @@ impl LoanLifecycle<'_> {
     /// balance.
     fn dues_reduce_interest(&self, on: Day) -> bool {
         let is_due = |row: &Row| row.age(on) != Age::InAdvance && row.outstanding().principal.is_positive();
-        self.contract.behaviour >= Behaviour::FIFTH
+        self.contract.behaviour.exempts_dues_on_settlement_day()
             && self.contract.interest_on == InterestOn::Balance
             && self.contract.settlement_day == SettlementDay::BearsInterest
             && self.rows.iter().any(is_due)
@@ -370,8 +372,8 @@ impl LoanLifecycle<'_> {
         let Some(row) = self.rows.get(index) else { return (None, Money::ZERO) };
         // Once an instalment is paid in advance, later instalments carry the interest for its remaining days.
         // Earlier behaviour versions charged that interest again.
-        let is_carried_forward =
-            self.contract.interest_on == InterestOn::Balance && self.contract.behaviour >= Behaviour::FIFTH;
+        let is_carried_forward = self.contract.interest_on == InterestOn::Balance
+            && self.contract.behaviour.bills_deferred_interest_once();
         let paid = if is_carried_forward { self.interest_paid_from(index) } else { row.paid.interest };
         (Some(index), (self.interest_to(index, on) - paid).or_zero())
     }
@@ -454,7 +456,8 @@ impl LoanLifecycle<'_> {
         }
         let charges_to_date = self.contract.settlement_day != SettlementDay::BearsToNextDueDay;
         // Loans under earlier behaviour versions continue to accrue fixed interest.
-        let is_fixed = self.is_interest_fixed() && self.contract.behaviour >= Behaviour::FIFTH;
+        let is_fixed =
+            self.is_interest_fixed() && self.contract.behaviour.stops_fixed_interest_at_settlement();
         if self.contract.interest_on == InterestOn::Balance && charges_to_date && !is_fixed {
             return self.pay(amount, on, InAdvance::NextInstalments, effect);
         }
@@ -500,7 +503,7 @@ impl LoanLifecycle<'_> {
         if !amount.is_positive() {
             return Ok(Money::ZERO);
         }
-        let keeps_accrued = self.contract.behaviour >= Behaviour::FIFTH;
+        let keeps_accrued = self.contract.behaviour.accrues_once_before_prepayment();
         // Interest carried over from an earlier instalment stays with this one.
         let carried = self.rows.get(current).map_or(Money::ZERO, |row| row.interest_carried);
         let period_accrued = (self.interest_to(current, on) - carried).or_zero();

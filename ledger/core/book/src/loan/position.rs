@@ -14,7 +14,6 @@ use super::money::{Money, Parts};
 use super::product::Product;
 use super::row::{Row, RowKind};
 use super::share::{self, split};
-use crate::behaviour::Behaviour;
 use fen_terms::Day;
 
 /// The credit classification of a loan.
@@ -60,7 +59,7 @@ pub fn watch_ends(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
     let months = i32::from(product.watch.unwrap_or_default().months);
     // A fully repaid loan is not on watch.
     let watched = state.watched.filter(|_| state.outstanding().principal.is_positive())?;
-    if state.posting_behaviour < Behaviour::FIFTH || months == 0 {
+    if !state.posting_behaviour.observes_from_first_new_repayment() || months == 0 {
         return watched.since.plus_months(months);
     }
     let is_future = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > watched.since;
@@ -81,13 +80,14 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
     compensate(&mut position, product);
     if product.funders.is_empty() {
         // The bank holds the entire loan.
-    } else if state.posting_behaviour >= Behaviour::FIFTH {
+    } else if state.posting_behaviour.separates_funder_interest() {
         share::share_with_funders(&mut position, state, product, as_of);
     } else {
         share_pro_rata_legacy(&mut position, state, product);
     }
     if let Some(sold) = &state.sold {
-        let accrued = if state.posting_behaviour >= Behaviour::FIFTH { sold.accrued } else { Money::ZERO };
+        let accrued =
+            if state.posting_behaviour.keeps_interest_before_sale() { sold.accrued } else { Money::ZERO };
         transfer_to_buyer(&mut position, state, (sold.earned, accrued), as_of);
     }
     apply_provision(&mut position, product, classify(state, product, as_of).class);
@@ -117,7 +117,7 @@ fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
         sum(|row| row.written_off) + written_off.principal + written_off.fees + written_off.penalties
             - deferred.1;
     // The buyer of a loan owes the borrower's full debt, so none of it is doubtful any more.
-    let is_paid_for = state.sold.is_some() && state.posting_behaviour >= Behaviour::FIFTH;
+    let is_paid_for = state.sold.is_some() && state.posting_behaviour.keeps_interest_before_sale();
     if classify(state, product, as_of).is_non_accrual && !is_paid_for {
         let (interest, penalties) = (position[Role::InterestReceivable], position[Role::PenaltyReceivable]);
         position[Role::InterestIncome] += interest;

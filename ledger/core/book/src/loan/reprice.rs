@@ -61,7 +61,7 @@ impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment that takes a share of a whole-term draw. An instalment due
     /// on that day does.
     fn first_instalment_for_draw(&self, on: Day) -> usize {
-        if self.contract.behaviour < Behaviour::FIFTH {
+        if !self.contract.behaviour.includes_draws_of_due_days() {
             return self.first_due_after(on);
         }
         self.instalments().filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on < on)).count()
@@ -140,8 +140,8 @@ impl LoanLifecycle<'_> {
         terms.principal = to_terms(terms.disbursements.iter().map(|draw| from_terms(draw.amount)).sum());
         terms.disbursed_on = self.schedule_start_date();
         let mut planned = schedule(&terms).map_err(LoanStatus::Terms)?.instalments;
-        let includes_due_day_draws =
-            self.terms.later_draws == LaterDraws::WholeTerm && self.contract.behaviour >= Behaviour::FIFTH;
+        let includes_due_day_draws = self.terms.later_draws == LaterDraws::WholeTerm
+            && self.contract.behaviour.includes_draws_of_due_days();
         if includes_due_day_draws {
             Self::plan_draws_of_due_days(&terms, &mut planned)?;
         }
@@ -439,7 +439,9 @@ impl LoanLifecycle<'_> {
     pub(super) fn overdue_accrues_until(&self) -> Day {
         match self.contract.interest_on {
             InterestOn::Schedule => Day::MIN,
-            InterestOn::Balance if self.contract.behaviour < Behaviour::FIFTH => Day::MAX,
+            InterestOn::Balance if !self.contract.behaviour.charges_full_penalty_on_unbilled_days() => {
+                Day::MAX
+            }
             InterestOn::Balance if self.is_interest_fixed() => Day::MIN,
             InterestOn::Balance => {
                 let last = self.rows.iter().rfind(|row| row.kind == RowKind::Instalment);

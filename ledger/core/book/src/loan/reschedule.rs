@@ -12,7 +12,6 @@ use super::money::{Money, Parts};
 use super::reprice::level_of;
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
-use crate::behaviour::Behaviour;
 use fen_terms::{
     Amortisation, Day, Factor, FlatBase, Grace, InterestMethod, Percent, Period, Rate, Terms, Timing, level,
     schedule, spans,
@@ -137,7 +136,9 @@ impl LoanLifecycle<'_> {
     /// instalment, to that many periods. Under earlier behaviour versions, further instalments are added
     /// after the bullet instead.
     pub(super) fn change_periods(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
-        if self.terms.amortisation == Amortisation::Bullet && self.contract.behaviour >= Behaviour::FIFTH {
+        if self.terms.amortisation == Amortisation::Bullet
+            && self.contract.behaviour.changes_bullet_term_from_origination()
+        {
             return self.change_term(periods, on);
         }
         let first = self.first_open_on(on);
@@ -315,8 +316,10 @@ impl LoanLifecycle<'_> {
     /// day, even if a prepayment has covered the interest up to the due date; earlier behaviour versions
     /// reject that case.
     fn planned_from(&self, first: &Row) -> Day {
-        let day_before_due =
-            first.due_on.plus_days(-1).filter(|_| self.contract.behaviour >= Behaviour::FIFTH);
+        let day_before_due = first
+            .due_on
+            .plus_days(-1)
+            .filter(|_| self.contract.behaviour.accepts_prepayment_before_due_date());
         day_before_due.map_or(first.from, |day_before_due| first.from.min(day_before_due))
     }
 

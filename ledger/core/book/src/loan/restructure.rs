@@ -14,7 +14,6 @@ use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
-use crate::behaviour::Behaviour;
 use fen_terms::{Amortisation, Day, Grace, Percent, Period, Rate, Terms, Timing, spans};
 
 impl LoanLifecycle<'_> {
@@ -97,7 +96,7 @@ impl LoanLifecycle<'_> {
     /// interest belongs to the arrears. Earlier behaviour versions accrue it twice.
     fn first_accrual_day(&self, on: Day) -> Day {
         let has_accrued = self.contract.settlement_day == SettlementDay::BearsInterest
-            && self.contract.behaviour >= Behaviour::FIFTH;
+            && self.contract.behaviour.accrues_once_on_restructuring_day();
         if has_accrued { on.plus_days(1).unwrap_or(on) } else { on }
     }
 
@@ -133,7 +132,7 @@ impl LoanLifecycle<'_> {
     fn extract_unpaid(&mut self, on: Day, is_later: impl Fn(&Row) -> bool) -> (Parts, Money) {
         let interest = self.accrued(on) + self.interest_of_overdue_on(on);
         let mut arrears = Parts { interest, ..Parts::ZERO };
-        let uses_corrected_rules = self.contract.behaviour >= Behaviour::FIFTH;
+        let uses_corrected_rules = self.contract.behaviour.bills_deferred_interest_once();
         // Interest that prepaid instalments carried over to later ones is now either in the arrears or paid.
         let has_carried =
             uses_corrected_rules && self.rows.iter().any(|row| row.interest_carried.is_positive());

@@ -28,7 +28,6 @@ use super::position::classify;
 use super::product::{Funder, Product};
 use super::row::{Row, RowKind};
 use super::share::share;
-use crate::behaviour::Behaviour;
 use fen_terms::{Accruing, Day, RoundingMode, TickRate};
 use num_bigint::BigInt;
 use num_rational::BigRational;
@@ -207,7 +206,7 @@ impl LoanLifecycle<'_> {
             return Unbilled::default();
         }
         let mut unbilled = self.gross_unbilled(as_of);
-        if !product.funders.is_empty() && self.posting_behaviour >= Behaviour::FIFTH {
+        if !product.funders.is_empty() && self.posting_behaviour.separates_funder_interest() {
             let recognised = super::lifecycle::earned(self, as_of).interest;
             unbilled.retain_bank_share(recognised, &product.funders);
         }
@@ -241,7 +240,7 @@ impl LoanLifecycle<'_> {
             unbilled.recognised_early += row.paid.interest + row.waived.interest - row.interest_settled;
             // Interest carried to later instalments belongs to periods that have not ended. Earlier behaviour
             // versions treated it as earned.
-            if Some(row.key) == current || self.posting_behaviour < Behaviour::FIFTH {
+            if Some(row.key) == current || !self.posting_behaviour.bills_deferred_interest_once() {
                 unbilled.recognised_early -= row.interest_carried;
             }
             if row.kind == RowKind::Arrears {

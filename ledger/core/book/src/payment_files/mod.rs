@@ -359,7 +359,7 @@ impl Batches {
             return Some(BatchStatus::KeyMustNotBeZero);
         }
         if let Some(existing) = existing {
-            let is_same = if version >= Behaviour::FIFTH {
+            let is_same = if version.compares_sum_on_file_retry() {
                 existing.file.is_same_as(file)
             } else {
                 existing.file.content == file.content

@@ -3,7 +3,6 @@
 use super::{AccountPlan, AccountRejected, TransferRequest, reject};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
-use crate::behaviour::Behaviour;
 use crate::opening::AccountOpening;
 use crate::outcome::Outcome;
 use crate::plan::View;
@@ -36,13 +35,14 @@ impl View<'_> {
             return rejected_with(Status::IdMustNotBeIntMax);
         }
         if let Some(slot) = self.slot_of(account.id) {
-            let internal_flags = if self.book.behaviour() >= Behaviour::FIFTH {
+            let internal_flags = if self.book.behaviour().ignores_agreements_on_account_retry() {
                 AccountFlags::INTERNAL
             } else {
                 AccountFlags::HAS_LIMIT
             };
             let exists = account_exists(request, self.account(slot), internal_flags);
-            let is_same = exists.status == Status::Exists && self.book.behaviour() >= Behaviour::FIFTH;
+            let is_same =
+                exists.status == Status::Exists && self.book.behaviour().compares_opening_on_account_retry();
             let difference = request.opening.filter(|_| is_same);
             let difference = difference.and_then(|opening| self.opening_difference(request, opening, slot));
             return Err(difference.map_or(exists, |status| reject(status, request.timestamp)));

@@ -15,7 +15,6 @@
 use super::{Effect, Spending, TransferPlan, TransferRejected, TransferRequest, View};
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_id};
-use crate::behaviour::Behaviour;
 use crate::customer::CustomerState;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
@@ -36,7 +35,7 @@ impl View<'_> {
         (events, index): (&[Transfer], usize),
     ) -> Result<TransferPlan, TransferRejected> {
         let plan = self.plan_transfer(request)?;
-        if request.initiator == Originator::Bank || self.book.behaviour() < Behaviour::FIFTH {
+        if request.initiator == Originator::Bank || !self.book.behaviour().validates_client_transfers() {
             return Ok(plan);
         }
         if self.book.purposes.customers.has_restricted()

@@ -3,7 +3,6 @@
 
 use super::View;
 use crate::account::Account;
-use crate::behaviour::Behaviour;
 use crate::customer::{CustomerState, available_balance, signed};
 use crate::loan::register::customer;
 use crate::plan::PaymentCheck;
@@ -29,7 +28,7 @@ impl View<'_> {
         if record.ledger != debit.ledger || customer(payee) == customer(debit.id) {
             return None;
         }
-        let sees_chains = self.book.behaviour() >= Behaviour::FIFTH;
+        let sees_chains = self.book.behaviour().counts_chain_members_sequentially();
         let planned = entry.accounts.iter().filter(|_| !sees_chains).map(|slot| {
             self.overlay.map_or(0, |overlay| overlay.spent_by(self.book.accounts.get(*slot).id).0)
         });
@@ -75,7 +74,7 @@ impl View<'_> {
             .map(|slot| self.account(*slot))
             .filter(|holdings| holdings.ledger == credit.ledger);
         // Pending credits count towards the customer's balance.
-        let counts_reserved = self.book.behaviour() >= Behaviour::FIFTH;
+        let counts_reserved = self.book.behaviour().counts_pending_credits_in_balance_limit();
         let pending_credits =
             |account: &Account| if counts_reserved { signed(account.credits_pending) } else { 0 };
         let holdings =

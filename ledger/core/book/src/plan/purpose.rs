@@ -1,7 +1,6 @@
 //! Checks a customer's payment against the spending rule and holds of the paying account.
 
 use crate::account::Account;
-use crate::behaviour::Behaviour;
 use crate::clearing::is_clearing;
 use crate::plan::View;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp};
@@ -67,7 +66,7 @@ impl View<'_> {
         if rule.from.is_some_and(|from| today < from) || rule.until.is_some_and(|until| today > until) {
             return Some(Status::OutsideDatesOfRule);
         }
-        let overlay = self.overlay.filter(|_| self.book.behaviour() < Behaviour::FIFTH);
+        let overlay = self.overlay.filter(|_| !self.book.behaviour().counts_chain_members_sequentially());
         let (planned_spending, payments) = overlay.map_or((0, 0), |overlay| overlay.spent_by(debit.id));
         let exceeds = |limit: Option<Amount>, before: u128| {
             let sum = before.saturating_add(planned_spending).saturating_add(amount.get());

@@ -2,7 +2,6 @@
 
 use super::{Effect, TransferPlan, TransferRequest, View};
 use crate::bank_ids::{Originator, is_bank_id};
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::clearing::{Step, is_clearing, step_id};
 use crate::customer::CustomerState;
@@ -71,7 +70,11 @@ impl View<'_> {
             Some(PaymentStep::CarriesOver(counted_at)) => return Ok(Spending::Exempt(*counted_at)),
             Some(PaymentStep::TakesBack(payment)) => Some(*payment),
             Some(PaymentStep::GivenUp) => None,
-            None if self.book.behaviour() < Behaviour::FIFTH || request.has(TransferFlags::PENDING) => None,
+            None if !self.book.behaviour().exempts_reversals_from_limits()
+                || request.has(TransferFlags::PENDING) =>
+            {
+                None
+            }
             None => takes_back(transfer),
         };
         let Some(payment) = payment else { return Ok(Spending::Own) };

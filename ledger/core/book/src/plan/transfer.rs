@@ -4,7 +4,6 @@ use super::request::TransferRequest;
 use super::{Effect, Spending, TransferPlan, TransferRejected};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
-use crate::behaviour::Behaviour;
 use crate::clearing::is_clearing;
 use crate::loan::money::MONEY_MAX;
 use crate::plan::View;
@@ -242,7 +241,7 @@ impl View<'_> {
     fn is_in_closed_period(&self, request: TransferRequest<'_>) -> bool {
         let value_on = Day::from_number(request.transfer.user_data_32.cast_signed());
         // The reversal of a late entry has the same code but takes effect today.
-        self.book.behaviour() >= Behaviour::FIFTH
+        self.book.behaviour().rejects_late_entries_in_closed_periods()
             && takes_back(request.transfer).is_none()
             && request.initiator == Originator::Client
             && value_on.is_some_and(|day| self.book.purposes.closed_through >= Some(day))

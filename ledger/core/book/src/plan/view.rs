@@ -5,7 +5,6 @@
 
 use crate::account::{Account, AccountFlags};
 use crate::accounts::index_to_slot;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::customer::Customer;
 use crate::home::{Home, home};
@@ -44,7 +43,7 @@ impl Overlay {
             account.flags = account.flags.with(AccountFlags::HAS_LIMIT);
         }
         let customers = &book.purposes.customers;
-        if book.behaviour() >= Behaviour::FIFTH
+        if book.behaviour().applies_customer_record_to_new_accounts()
             && home(account.id) != Home::Everywhere
             && let Some(existing) = customers.whose(account.id)
         {
@@ -93,7 +92,7 @@ impl Overlay {
             None => *book.accounts.get(slot),
         };
         let has_agreements = account(self, plan.spender()).flags.contains(AccountFlags::AGREED);
-        if has_agreements && book.behaviour() >= Behaviour::FIFTH {
+        if has_agreements && book.behaviour().counts_chain_members_sequentially() {
             self.spend(book, plan);
         }
         let mut debit = account(self, plan.debit);

@@ -4,7 +4,6 @@
 
 use crate::account::AccountFlags;
 use crate::accounts::slot_to_index;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::pendings::Pending;
 use crate::plan::{Effect, Spending, TransferPlan};
@@ -17,7 +16,7 @@ impl Book {
         self.record_outgoing_spending(plan);
         let is_customer_initiated =
             !matches!(plan.spending, Spending::Reversal(_) | Spending::Exempt(Timestamp::ZERO));
-        if !is_customer_initiated && self.behaviour() >= Behaviour::FIFTH {
+        if !is_customer_initiated && self.behaviour().exempts_cross_shard_bank_payments() {
             self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
             if let Spending::Reversal(paid_at) = plan.spending
                 && self.accounts.get(plan.debit).flags.contains(AccountFlags::EARNS)

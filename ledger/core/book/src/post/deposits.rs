@@ -3,7 +3,6 @@
 
 use crate::account::AccountFlags;
 use crate::bank_ids::ONES;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::deposit::register::balance;
 use crate::deposit::{INTEREST_CODE, PENALTY_CODE, TAX_CODE};
@@ -41,8 +40,8 @@ impl Book {
         let is_deposit = |slot: &AccountSlot| self.accounts.get(*slot).flags.contains(AccountFlags::EARNS);
         let [debited_deposit, credited_deposit] = [plan.debit, plan.credit]
             .map(|slot| Some(slot).filter(is_deposit).and_then(|slot| self.deposits.of_account(slot)));
-        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
-        if let Some(index) = debited_deposit.filter(|index| is_version_5 || self.deposits.is_term(*index)) {
+        let tracks_by_day = self.behaviour().tracks_paid_interest_by_day();
+        if let Some(index) = debited_deposit.filter(|index| tracks_by_day || self.deposits.is_term(*index)) {
             self.record_withdrawal(index, plan.record.amount);
         }
         // Between shards, the payment of a due receivable and the reversal of a payment do not carry a
@@ -65,7 +64,7 @@ impl Book {
         let is_counted =
             |index: &u32| customer(payer) != customer(payee) && self.deposits.charges_for_payments(*index);
         if let Some(index) = debited_deposit.filter(is_counted) {
-            if is_version_5 {
+            if self.behaviour().counts_free_payments_by_month() {
                 self.deposits.count_payment(index, today);
             } else {
                 let record = self.deposits.record_mut(index);

@@ -6,7 +6,6 @@ mod spending;
 
 use crate::account::AccountFlags;
 use crate::accounts::slot_to_index;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::journal::NO_SLOT;
 use crate::loan::control::counterparty_control;
@@ -30,7 +29,7 @@ impl Book {
         }
         if !plan.limit.is_zero() {
             self.accounts.set_limit(slot, plan.limit);
-            if self.behaviour() >= Behaviour::FIFTH {
+            if self.behaviour().compares_opening_on_account_retry() {
                 self.accounts.mark_opening_limit(slot);
             }
             self.record_limit(plan.account.id, plan.limit, plan.account.timestamp);

@@ -1,6 +1,5 @@
 //! Tracks, at posting time, the spending of accounts with a rule and of customers with limits.
 
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::loan::register::customer;
 use crate::plan::{Effect, Spending, TransferPlan};
@@ -11,7 +10,7 @@ impl Book {
     /// Records the spending, or the returned spending, of an account with a rule.
     #[cold]
     pub(crate) fn record_spending(&mut self, plan: &TransferPlan) {
-        if self.behaviour() < Behaviour::FIFTH {
+        if !self.behaviour().counts_spending_by_origin() {
             return self.record_spending_before_v5(plan);
         }
         if let (Effect::Reserve(_), Spending::Exempt(counted_at)) = (plan.effect, plan.spending) {

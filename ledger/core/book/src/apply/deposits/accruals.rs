@@ -1,7 +1,6 @@
 //! Posts the accrued but unpaid interest of deposits; see `deposit/accruals.rs`.
 
 use crate::bank_ids::bank_id;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{PostingBatch, run};
 use crate::deposit::ACCRUED_CODE;
@@ -100,7 +99,8 @@ impl Book {
                 &Accruing { terms: group_terms_cache.get(key) }.shares(current, today),
             );
             // These balances exclude amounts whose value date is the day that is starting.
-            if self.behaviour() >= Behaviour::FIFTH && self.deposits.record(index).since >= next_day.number()
+            if self.behaviour().accrues_future_dated_balances()
+                && self.deposits.record(index).since >= next_day.number()
             {
                 accruals.changed.push(index);
             }

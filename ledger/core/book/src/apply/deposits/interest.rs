@@ -3,7 +3,6 @@
 
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::bank_id;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{PostingBatch, run};
 use crate::customer::CustomerState;
@@ -87,11 +86,13 @@ impl Book {
         let customer = self.purposes.customers.whose(account_id);
         let is_closed = customer.is_some_and(|customer| customer.record.state == CustomerState::Closed);
         let product = self.deposits.version(record.version);
-        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
-        let reversed_payments = if is_version_5 { record.charged_payments().1 } else { 0 };
+        let refunds_charges = self.behaviour().refunds_charges_of_reversed_payments();
+        let reversed_payments = if refunds_charges { record.charged_payments().1 } else { 0 };
         let refund = Amount::new(product.charges.payment.get().saturating_mul(u128::from(reversed_payments)));
         let (charges, refund) = (charges.saturating_sub(refund), refund.saturating_sub(charges));
-        if charges.is_zero() && refund.is_zero() || is_closed && is_version_5 {
+        if charges.is_zero() && refund.is_zero()
+            || is_closed && self.behaviour().waives_charges_of_closed_customers()
+        {
             return;
         }
         let may_overdraw = product.charges.may_overdraw;
@@ -145,7 +146,7 @@ impl Book {
 
     /// Calculates the postings of a term deposit, including those not posted yet.
     pub(crate) fn term_interest(&self, deposit: &Deposit) -> Result<Vec<InterestPosting>, DepositStatus> {
-        if self.behaviour() >= Behaviour::FIFTH {
+        if self.behaviour().pays_interest_on_any_balance() {
             interest_on_principal(deposit)
         } else {
             interest_on_principal_before_fifth(deposit)
@@ -156,7 +157,7 @@ impl Book {
     /// postings.
     fn amounts_due(&self, index: u32, lines: &[InterestPosting]) -> Due {
         let due = Due::from_postings(lines, self.deposits.record(index));
-        if self.behaviour() < Behaviour::FIFTH {
+        if !self.behaviour().charges_early_withdrawal_penalty_once() {
             return due;
         }
         let details = &self.deposits.details;
@@ -172,7 +173,7 @@ impl Book {
     /// Returns the day at whose start the next posting is due. For a term deposit, considers only postings
     /// booked on or after `from`.
     pub(super) fn next_posting(&self, index: u32, from: Day) -> Option<Day> {
-        if !self.deposits.is_term(index) && self.behaviour() >= Behaviour::FIFTH {
+        if !self.deposits.is_term(index) && self.behaviour().uses_product_version_of_period() {
             let period = self.open_period(index, day(self.deposits.record(index).from), None);
             return period?.end?.booked_on.plus_days(1);
         }
@@ -232,7 +233,8 @@ impl Book {
             let tomorrow = next_day.plus_days(1);
             let next = if is_posted { self.next_posting(index, next_day) } else { tomorrow };
             // For savings, all overdue periods are posted on the same day.
-            let may_post_same_day = is_posted && !is_term && self.behaviour() >= Behaviour::FIFTH;
+            let may_post_same_day =
+                is_posted && !is_term && self.behaviour().posts_overdue_periods_together();
             let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
             self.deposits.wake_on(index, next.map(|next| next.max(earliest.unwrap_or(next))));
         }
@@ -249,7 +251,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> bool {
         let Some((mut lines, matures_on)) = self.postings_to_maturity(index) else {
-            return self.behaviour() < Behaviour::FIFTH;
+            return !self.behaviour().retries_failed_interest_postings();
         };
         lines.retain(|line| line.on <= today);
         let due = self.amounts_due(index, &lines);
@@ -273,10 +275,10 @@ impl Book {
     /// Returns whether a withdrawal is taken first from paid interest that does not compound.
     pub(crate) fn pays_interest_first(&self, index: u32) -> bool {
         let terms = &self.deposits.version(self.deposits.record(index).version).terms;
-        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
+        let compounds_after_maturity = self.behaviour().compounds_interest_after_maturity();
         let is_earning = terms.after_maturity.is_some_and(|after| after.on == MaturedOn::DepositAndInterest)
             && self.deposits.matures_on(index).is_some_and(|matures_on| matures_on <= self.loans.today());
-        terms.compounding == Compounding::None && !(is_version_5 && is_earning)
+        terms.compounding == Compounding::None && !(compounds_after_maturity && is_earning)
     }
 
     /// Records a withdrawal, taken first from paid interest that does not compound. For a term deposit, any
@@ -285,7 +287,7 @@ impl Book {
         let today = self.loans.today();
         let idle = self.deposits.record(index).idle;
         let amount = i128::try_from(amount.get()).unwrap_or(i128::MAX);
-        if self.behaviour() >= Behaviour::FIFTH {
+        if self.behaviour().tracks_paid_interest_by_day() {
             self.track_paid_interest(index, self.value_dated_balance(index).saturating_add(amount));
             self.refresh_uncompounded_interest(index);
         } else if idle > 0 && self.pays_interest_first(index) {
@@ -353,8 +355,8 @@ impl Book {
         self.record_closing_balance(record.account);
         // Reversed interest is booked against interest expense, and refunded overdraft interest against
         // interest income.
-        let is_correction =
-            (due.is_correction || self.deposits.is_term(index)) && self.behaviour() >= Behaviour::FIFTH;
+        let is_correction = (due.is_correction || self.deposits.is_term(index))
+            && self.behaviour().books_reversed_interest_as_expense();
         let interest_role = |amount: i128| {
             let basis = if is_correction && record.interest != 0 { record.interest } else { amount };
             if basis > 0 { DepositRole::InterestExpense } else { DepositRole::InterestIncome }
@@ -396,7 +398,7 @@ impl Book {
             let record = self.deposits.record_mut(index);
             record.interest = record.interest.saturating_add(due.total_interest());
             record.tax = record.tax.saturating_sub(due.tax);
-            if due.penalty != 0 && self.behaviour() >= Behaviour::FIFTH {
+            if due.penalty != 0 && self.behaviour().charges_early_withdrawal_penalty_once() {
                 let penalties_charged = self.deposits.details.penalties.entry(index).or_default();
                 *penalties_charged = penalties_charged.saturating_sub(due.penalty);
             }

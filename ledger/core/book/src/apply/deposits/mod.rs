@@ -12,7 +12,6 @@ mod value_dates;
 use crate::account::{Account, AccountFlags};
 use crate::agreement::command::AgreementOrder;
 use crate::agreement::status::AgreementStatus as Status;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
 use crate::deposit::PRODUCTS_MAX;
@@ -43,7 +42,7 @@ impl Book {
             return status;
         }
         if let Err(status) = product.terms.check_end()
-            && self.behaviour() >= Behaviour::FIFTH
+            && self.behaviour().validates_deposit_end_terms()
         {
             return Status::Terms(status);
         }
@@ -57,7 +56,7 @@ impl Book {
             Some((_, existing)) if *existing == product => return Status::Exists,
             Some((_, existing)) if existing.ledger != product.ledger => return Status::LedgerMustNotChange,
             // The ledger has no way of knowing which savings withdrawals were made with notice.
-            None if self.behaviour() >= Behaviour::FIFTH
+            None if self.behaviour().validates_deposit_end_terms()
                 && product.terms.early.is_some()
                 && product.terms.term.is_none() =>
             {
@@ -79,7 +78,7 @@ impl Book {
         let existing = self.deposits.product(product.id).map(|(_, existing)| existing.terms.posting);
         let (id, posting) = (product.id, product.terms.posting);
         self.deposits.put(product);
-        if self.behaviour() >= Behaviour::FIFTH {
+        if self.behaviour().starts_posting_dates_with_version() {
             self.begin_version(id, existing.is_some_and(|existing| existing != posting));
         }
         Status::Created
@@ -160,7 +159,9 @@ impl Book {
                 && on.is_ok_and(|on| on.number() == record.opened_on);
             return Err(if is_identical { Status::Exists } else { Status::AccountIsADeposit });
         }
-        if self.behaviour() >= Behaviour::FIFTH && self.purposes.customers.is_closed(operation.account_id) {
+        if self.behaviour().rejects_deposits_of_closed_customers()
+            && self.purposes.customers.is_closed(operation.account_id)
+        {
             return Err(Status::Payment(CreateTransferStatus::CustomerIsClosed));
         }
         let on = on?;
@@ -219,8 +220,8 @@ impl Book {
         self.deposits.prune_steps_before(index, Day::MAX);
         self.deposits.details.clear_deposit(index);
         self.deposits.remove_paid_interest(index);
-        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
-        let state = if is_version_5 { self.month_charged_at_close(index, today) } else { 0 };
+        let charges_month_once = self.behaviour().charges_each_month_once();
+        let state = if charges_month_once { self.month_charged_at_close(index, today) } else { 0 };
         let record = self.deposits.record_mut(index);
         record.state = state;
         record.from = today.number();

@@ -1,7 +1,6 @@
 //! Tracks the part of a deposit's balance that is paid, non-compounding interest, as the book's own postings
 //! change it; see `deposit/paid_interest.rs`.
 
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::deposit::paid_interest::{PaidInterest, ValueDateChange};
 use crate::deposit::register::{balance, day};
@@ -19,7 +18,7 @@ impl Book {
     /// Starts tracking paid interest by day if withdrawals take it first; for a term deposit, only once there
     /// is some. `opening` is the balance at the start of today.
     pub(super) fn track_paid_interest(&mut self, index: u32, opening: i128) {
-        if self.behaviour() < Behaviour::FIFTH {
+        if !self.behaviour().tracks_paid_interest_by_day() {
             return;
         }
         let (today, uncompounded) = (self.loans.today(), self.deposits.record(index).idle);
@@ -53,7 +52,7 @@ impl Book {
     /// Clamps the non-compounding interest: interest that covered an overdraft, by value date, is no longer
     /// in the account, and overdraft interest does not compound.
     pub(super) fn clamp_uncompounded_interest(&mut self, index: u32) {
-        if self.behaviour() < Behaviour::FIFTH {
+        if !self.behaviour().caps_uncompounded_interest() {
             return;
         }
         let record = *self.deposits.record(index);

@@ -58,7 +58,7 @@ impl Book {
         let id = self.deposits.version(self.deposits.record(index).version).id;
         let (newest, _) = self.deposits.product(id)?;
         let in_force_since = |version| self.deposits.details.effective_on(version);
-        if self.behaviour() < Behaviour::FIFTH || in_force_since(newest) <= from {
+        if !self.behaviour().uses_product_version_of_period() || in_force_since(newest) <= from {
             return self.period_under_version(newest, index, from, ends_on).0;
         }
         let savings = self.deposits.versions_of(id).filter(|(_, product)| product.terms.term.is_none());
@@ -109,7 +109,7 @@ impl Book {
         let periodic_charges = self.periodic_charges(index, product, (from, to)).saturating_add(overdrawn);
         let running = self.running_deposit(&product.terms, day(self.deposits.record(index).opened_on));
         let is_complete = period.end.is_some();
-        let due = if self.behaviour() >= Behaviour::FIFTH {
+        let due = if self.behaviour().posts_overdraft_interest_separately() {
             let EarnedInPeriod { on_credit, on_overdraft, tax } =
                 running.earned_apart(from, to, is_complete, balances)?;
             Due { interest: on_credit, on_overdraft, tax: tax.saturating_neg(), ..Due::default() }
@@ -133,10 +133,10 @@ impl Book {
         let months = month(day_before(to)).saturating_sub(month(day_before(from.max(opened_on))));
         let has_partial_first_month = is_first && opened_on.ymd().2 > 1 && record.state & MONTH_CHARGED == 0;
         let months = u32::try_from(months).unwrap_or(0).saturating_add(u32::from(has_partial_first_month));
-        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
+        let counts_by_month = self.behaviour().counts_free_payments_by_month();
         let payments = if from > day(record.from) {
             0
-        } else if is_version_5 {
+        } else if counts_by_month {
             record.charged_payments().0
         } else {
             product.charges.chargeable_payments(months, record.payments)
@@ -152,10 +152,10 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
-        let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
+        let behaviour = self.behaviour();
         let period = self.open_period(index, day(self.deposits.record(index).from), None);
         let Some((period, end)) = period.and_then(|period| Some((period, period.end?))) else { return true };
-        if is_version_5 && end.booked_on >= next_day {
+        if behaviour.uses_product_version_of_period() && end.booked_on >= next_day {
             // Under the current terms, the period ends later than under the terms of its first day.
             return true;
         }
@@ -165,18 +165,18 @@ impl Book {
         let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged)
         {
             Ok(interest_and_charges) => interest_and_charges,
-            Err(_) if is_version_5 => return false,
+            Err(_) if behaviour.retries_failed_interest_postings() => return false,
             Err(_) => self.charges_only(index, &period, &balances),
         };
         if !self.post_due(index, due, timestamp, prefetch) {
             return false;
         }
-        if is_version_5 {
+        if behaviour.charges_each_month_once() {
             self.deposits.details.record_overdrawn(index, charged);
         }
         let first_needed_day = self.first_needed_day(period.version, end.to);
         let (uncompounded, net) = (self.deposits.record(index).idle, due.net());
-        if is_version_5 && end.compounds {
+        if behaviour.compounds_from_period_end() && end.compounds {
             // The interest compounds from the first day of the next period, however late it is booked.
             let today = self.loans.today();
             self.deposits.shift(index, (first_needed_day, today), uncompounded.saturating_add(net));
@@ -185,7 +185,7 @@ impl Book {
         (record.version, record.from) = (period.version, end.to.number());
         // Charges are debited after interest booked on the period's last day, but before interest booked on
         // the next day.
-        let is_paid_first = !is_version_5 || end.booked_on < end.to;
+        let is_paid_first = !behaviour.tracks_paid_interest_by_day() || end.booked_on < end.to;
         if end.compounds {
             self.deposits.record_mut(index).idle = 0;
             self.track_paid_interest(index, 0);
@@ -245,7 +245,7 @@ impl Book {
                 self.interest_and_charges(index, &period, &balances, &mut charged).map_err(Status::Terms)?;
             (due, periodic_charges) = (due.plus(period_due), periodic_charges.saturating_add(period_charges));
             awaiting_compounding = awaiting_compounding.saturating_add(period_due.net());
-            if period.end.is_some_and(|end| end.compounds) && self.behaviour() >= Behaviour::FIFTH {
+            if period.end.is_some_and(|end| end.compounds) && self.behaviour().compounds_from_period_end() {
                 // Interest that could not be posted in time compounds from the end of its period, whether it
                 // is positive or negative.
                 let since = self.first_needed_day(period.version, period.to);
@@ -270,7 +270,7 @@ impl Book {
     pub(crate) fn closing_period(&self, index: u32, from: Day, today: Day) -> OpenPeriod {
         let version = self.deposits.record(index).version;
         let remainder = OpenPeriod { version, from, to: today, end: None };
-        if self.behaviour() >= Behaviour::FIFTH {
+        if self.behaviour().uses_product_version_of_period() {
             return self.open_period(index, from, Some(today)).unwrap_or(remainder);
         }
         let newest = self.deposits.product(self.deposits.version(version).id);

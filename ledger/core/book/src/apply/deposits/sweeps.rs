@@ -3,7 +3,6 @@
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::bank_id;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{PostingBatch, run};
 use crate::customer::{CustomerState, available_balance, signed};
@@ -96,7 +95,8 @@ impl Book {
         let account = self.accounts.get(slot);
         let agreements = self.purposes.get(slot);
         let customer = self.purposes.customers.whose(account.id);
-        let is_dormant = self.deposits.is_dormant(slot) && self.behaviour() >= Behaviour::FIFTH;
+        let is_dormant =
+            self.deposits.is_dormant(slot) && self.behaviour().protects_dormant_accounts_from_sweeps();
         let is_blocked = is_dormant
             || account.flags.contains(AccountFlags::CLOSED)
             || agreements.is_some_and(|agreements| agreements.rule.is_some())

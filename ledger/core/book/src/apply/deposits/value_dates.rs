@@ -21,7 +21,6 @@ use super::periods::day_before;
 use crate::agreement::command::{AgreementOrder, Correction};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::is_bank_id;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::clearing::{POSTING_STEPS, step_id};
 use crate::deposit::paid_interest::{PaidInterest, ValueDateChange};
@@ -80,9 +79,9 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Option<(i128, Transfer)> {
         // If payer and payee are on different shards, the account is moved by one step of the payment.
-        let is_fifth = self.behaviour() >= Behaviour::FIFTH;
-        let steps = if is_fifth { &POSTING_STEPS[..] } else { &[] };
-        let voids = if is_fifth { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };
+        let finds_steps = self.behaviour().value_dates_cross_shard_payments();
+        let steps = if finds_steps { &POSTING_STEPS[..] } else { &[] };
+        let voids = if finds_steps { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };
         let ids = core::iter::once(transfer_id).chain(steps.iter().map(|step| step_id(transfer_id, *step)));
         let mut transfer_record = ids.filter_map(|id| self.tail.find(id).or_else(|| prefetch.record(id)));
         let transfer_record = transfer_record.find(|transfer_record| {
@@ -117,11 +116,11 @@ impl Book {
         let transfer_id = transfer_record.id;
         let record = *self.deposits.record(deposit_index);
         let (opened_on, from) = (day(record.opened_on), day(record.from));
-        let (today, is_fifth) = (self.loans.today(), self.behaviour() >= Behaviour::FIFTH);
-        if is_fifth && is_bank_id(transfer_id.get()) {
+        let (today, accepts_future) = (self.loans.today(), self.behaviour().accepts_future_value_dates());
+        if self.behaviour().fixes_value_dates_of_bank_postings() && is_bank_id(transfer_id.get()) {
             return Status::TransferIsTheBanksOwn;
         }
-        if value_on < opened_on || value_on > today && !is_fifth {
+        if value_on < opened_on || value_on > today && !accepts_future {
             return Status::DateOutOfRange;
         }
         if self.purposes.closed_through >= Some(value_on) {
@@ -168,7 +167,7 @@ impl Book {
         let (delta, days) = movement_change.balance_delta();
         self.deposits.shift(deposit_index, days, delta);
         self.deposits.set_value_date(deposit_index, transfer_id, value_on);
-        if is_fifth {
+        if accepts_future {
             let future_value = (value_on > today).then_some((value_on, amount));
             self.deposits.details.set_future_value_date(deposit_index, transfer_id.get(), future_value);
             self.refresh_uncompounded_interest(deposit_index);
@@ -190,7 +189,8 @@ impl Book {
             return Ok((Due::default(), Vec::new()));
         }
         // A caller with the account's history can calculate the difference exactly.
-        let specified = specified.filter(|_| self.behaviour() >= Behaviour::FIFTH || !is_linear(terms));
+        let specified = specified
+            .filter(|_| self.behaviour().applies_explicit_interest_corrections() || !is_linear(terms));
         let tracked =
             self.deposits.paid_interest(movement_change.deposit_index).filter(|_| terms.overdraft.is_none());
         let lines = match (&tracked, specified) {

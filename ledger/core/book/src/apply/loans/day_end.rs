@@ -9,7 +9,6 @@ use super::accrued;
 use super::look_ahead::PREFETCH_GROUP;
 use super::posting::{LastTimestamp, Posting, PostingTags};
 use crate::bank_ids::{Originator, bank_id};
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::day_end_item::DayEndItem;
 use crate::loan::codes::DAY_END_CODE;
@@ -102,8 +101,8 @@ impl Book {
         assert!(timestamp <= last, "a chunk stays within its timestamp range");
         self.loans.business_date = Some(target);
         // A bank's first business day starts at midnight, as it does for a first loan.
-        let is_fifth = self.behaviour() >= Behaviour::FIFTH;
-        let before = if is_fifth { self.loans.days.start_boundary(target, last) } else { last };
+        let starts_at_midnight = self.behaviour().starts_first_day_at_midnight();
+        let before = if starts_at_midnight { self.loans.days.start_boundary(target, last) } else { last };
         self.begin_day(target, before);
         reply(self, LoanStatus::Created, true, loans)
     }
@@ -114,7 +113,7 @@ impl Book {
         let is_skipped =
             |previous_day: &Day| self.loans.business_date.is_some_and(|today| today < *previous_day);
         if let Some(previous_day) = day.plus_days(-1).filter(is_skipped)
-            && self.behaviour() >= Behaviour::FIFTH
+            && self.behaviour().books_changes_on_skipped_days()
         {
             self.loans.business_date = Some(previous_day);
             self.begin_day(previous_day, timestamp);

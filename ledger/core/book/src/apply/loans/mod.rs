@@ -7,7 +7,6 @@ mod posting;
 
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
 use crate::history::is_recorded_as_transfers;
@@ -204,7 +203,7 @@ impl Book {
         if let Some(voluntary) = &voluntary {
             self.count_voluntary_payment(voluntary, timestamp);
         }
-        if self.behaviour() >= Behaviour::FIFTH {
+        if self.behaviour().counts_voluntary_repayments_as_payments() {
             self.uncount_voluntary_payment(operation, timestamp, prefetch);
         }
         Ok(())

@@ -7,7 +7,6 @@
 
 use crate::account::AccountFlags;
 use crate::bank_ids::Originator;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::loan::codes::CONTROL_CODE;
 use crate::loan::control::{Role, control_account};
@@ -47,7 +46,7 @@ impl Book {
         let account = self.accounts.get(payer);
         let is_restricted = account.flags.contains(AccountFlags::AGREED)
             || self.purposes.customers.restriction(account.id).is_some();
-        if !is_restricted || self.behaviour() < Behaviour::FIFTH {
+        if !is_restricted || !self.behaviour().counts_voluntary_repayments_as_payments() {
             return None;
         }
         let loan = self.loans.register.slot_of(operation.loan_id)?;

@@ -74,7 +74,7 @@ impl Book {
         let mut leg_buffer = core::mem::take(&mut self.leg_buffer);
         let build_legs = match self.loans.behaviour {
             Behaviour::FIRST => legs_by_role,
-            before if before < Behaviour::FIFTH => legs_before_v5,
+            before if !before.releases_suspended_income_by_type() => legs_before_v5,
             _newest => legs,
         };
         build_legs(&versions.controls, posting.change, posting.external, &mut leg_buffer);

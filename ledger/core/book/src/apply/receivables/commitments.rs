@@ -11,7 +11,6 @@
 
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::plan::{PaymentCheck, View};
 use crate::prefetch::Prefetch;
@@ -34,7 +33,7 @@ impl Book {
         let account = self.accounts.get(slot);
         let has_agreements = account.flags.contains(AccountFlags::AGREED)
             || self.purposes.customers.restriction(account.id).is_some();
-        has_agreements && self.behaviour() >= Behaviour::FIFTH
+        has_agreements && self.behaviour().checks_commitments_as_payments()
     }
 
     /// Returns the reason why the customer may not commit to this amount: they could not pay it now.

@@ -6,7 +6,6 @@ mod discounts;
 mod sales;
 
 use crate::agreement::status::AgreementStatus;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{TransferBatch, run};
 use crate::prefetch::Prefetch;
@@ -40,7 +39,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> AgreementStatus {
         let id = operation.receivable_id;
-        if self.behaviour() >= Behaviour::FIFTH
+        if self.behaviour().checks_receivable_parties()
             && let Some(status) = self.claim_party_rejection(debtor, operation)
         {
             return AgreementStatus::Payment(status);
@@ -148,7 +147,7 @@ impl Book {
         if let Some(rejection) = self.check_commitment(promise, request.amount, (timestamp, prefetch)) {
             return AgreementStatus::Payment(rejection);
         }
-        let held = if self.behaviour() >= Behaviour::FIFTH { self.held_on(slot) } else { 0 };
+        let held = if self.behaviour().records_holds_at_confirmation() { self.held_on(slot) } else { 0 };
         let amount = request.amount.get();
         let on = self.claim_day(timestamp).number();
         let claim = Claim {
@@ -343,7 +342,7 @@ impl Book {
 
     /// Updates the bank's discount accruals on purchased parts after an assignment.
     pub(super) fn update_discounts(&mut self, assignment: u32) {
-        if self.behaviour() < Behaviour::FIFTH {
+        if !self.behaviour().accrues_receivable_discounts() {
             return;
         }
         let existing = *self.receivables.assignment(assignment);
@@ -428,7 +427,7 @@ impl Book {
         let amount = existing.amount;
         if existing.has(FAILED)
             && is_paid
-            && self.behaviour() >= Behaviour::FIFTH
+            && self.behaviour().settles_sales_paid_after_failure()
             && self.receivables.held_by(existing.claim, existing.from) >= amount
         {
             // Two gateways paid concurrently, and the one that received a rejection reported first. The part

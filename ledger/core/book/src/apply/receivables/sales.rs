@@ -5,7 +5,6 @@
 //! it, and the buyer's original payment no longer counts as spending.
 
 use crate::agreement::command::{AgreementAction, AgreementCommand};
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command::Command;
 use crate::quantity::{Amount, Code, TransferId};
@@ -19,7 +18,7 @@ impl Book {
     /// Builds the payment for a sold part.
     pub(crate) fn sale_payment(&self, sale: &Assignment) -> Transfer {
         let claim = self.receivables.claim(sale.claim);
-        let tracks_reversals = self.behaviour() >= Behaviour::FIFTH;
+        let tracks_reversals = self.behaviour().tracks_reversed_sales();
         let reversed = if tracks_reversals { self.receivables.reversed_sale(sale) } else { None };
         let (reference, rejected) =
             reversed.map_or((claim.id, 0), |(payment, rejected)| (payment.get(), rejected));

@@ -113,7 +113,7 @@ impl LoanRecord {
         self.owed = to_u64(owed.or_zero());
         self.principal = to_u64(subsidy_allowance);
         self.as_of = as_of.number();
-        self.settled = if behaviour >= Behaviour::FIFTH { behaviour.get() } else { 0 };
+        self.settled = if behaviour.records_posting_behaviour() { behaviour.get() } else { 0 };
     }
 
     /// Returns the behaviour version under which a folded loan's position is posted.

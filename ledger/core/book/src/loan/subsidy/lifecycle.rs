@@ -1,6 +1,5 @@
 //! Calculates the subsidised part of a loan's interest.
 
-use crate::behaviour::Behaviour;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
 use crate::loan::row::RowKind;
@@ -29,7 +28,7 @@ impl LoanLifecycle<'_> {
     /// write-off. Under earlier behaviour versions, a loan reserves the maximum that it could ever claim.
     pub(in crate::loan) fn subsidy_reserved(&self) -> Money {
         let is_capped = self.contract.subsidy.is_some_and(|subsidy| subsidy.borrower_max.is_some());
-        if !is_capped || self.contract.behaviour < Behaviour::FIFTH {
+        if !is_capped || !self.contract.behaviour.reserves_only_scheduled_subsidy() {
             return self.contract.subsidy_room;
         }
         let until = self.written_off_on.unwrap_or(Day::MAX);

@@ -3,7 +3,6 @@
 
 use super::Planner;
 use crate::bank_ids::Originator;
-use crate::behaviour::Behaviour;
 use crate::customer::CustomerState;
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
@@ -30,14 +29,14 @@ pub(super) struct Draw {
 impl Planner<'_> {
     /// Returns whether the bank itself is converting an existing debt into a loan. No limit applies to that.
     pub(super) fn converts_existing_debt(&self) -> bool {
-        self.initiator == Originator::Bank && self.loans.behaviour >= Behaviour::FIFTH
+        self.initiator == Originator::Bank && self.loans.behaviour.converts_claims_regardless_of_limits()
     }
 
     /// Rejects new activity for a closed customer, who may neither owe more nor be paid. Recoveries on
     /// written-off debt are still accepted. A line can be opened only for a customer who could receive a
     /// disbursement.
     pub(super) fn check_customer(&self, operation: &LoanOrder) -> Result<(), Status> {
-        if self.loans.behaviour < Behaviour::FIFTH {
+        if !self.loans.behaviour.rejects_loan_events_of_closed_customers() {
             return Ok(());
         }
         let customers = &self.purposes.customers;

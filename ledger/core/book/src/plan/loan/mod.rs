@@ -165,7 +165,8 @@ impl Planner<'_> {
         if is_client_dated && self.purposes.closed_through >= Some(on) {
             return Err(Status::PeriodIsClosed);
         }
-        if matches!(operation.act, LoanAction::Sell { owner: 0 }) && self.loans.behaviour >= Behaviour::FIFTH
+        if matches!(operation.act, LoanAction::Sell { owner: 0 })
+            && self.loans.behaviour.requires_loan_buyer()
         {
             return Err(Status::IdMustNotBeZero);
         }
@@ -255,7 +256,7 @@ impl Planner<'_> {
         let account = specified_or(reversed.act.account(), loan.account_id);
         let is_closed =
             [loan.account_id, account].into_iter().any(|id| self.purposes.customers.is_closed(id));
-        if is_closed && self.loans.behaviour >= Behaviour::FIFTH {
+        if is_closed && self.loans.behaviour.rejects_loan_events_of_closed_customers() {
             return Err(Status::CustomerMayNotBorrow);
         }
         let amount = reversed.act.amount().and_then(Money::from_amount).unwrap_or_default();
@@ -266,8 +267,8 @@ impl Planner<'_> {
             (loan.line, loan.is_cancelled) = (None, true);
         }
         let has_recoveries = loan.events.iter().any(|event| matches!(event.kind, EventKind::Recover { .. }));
-        let is_fifth = self.loans.behaviour >= Behaviour::FIFTH;
-        let reversal_status = |status| if is_fifth { Status::LaterEventsRestOnIt } else { status };
+        let reports_dependency = self.loans.behaviour.reports_dependent_events();
+        let reversal_status = |status| if reports_dependency { Status::LaterEventsRestOnIt } else { status };
         if matches!(reversed.act, LoanAction::WriteOff) && has_recoveries {
             return Err(reversal_status(Status::LoanNotWrittenOff));
         }
@@ -331,7 +332,9 @@ impl Planner<'_> {
         self.check_state(&loan, operation, (on, amount))?;
         let kind = event_kind(&operation.act, amount).ok_or(Status::RescheduleMustNameOne)?;
         loan.events.push(self.event(operation, on, kind));
-        if matches!(operation.act, LoanAction::Reschedule(_)) && loan.contract.behaviour >= Behaviour::FIFTH {
+        if matches!(operation.act, LoanAction::Reschedule(_))
+            && loan.contract.behaviour.recalculates_subsidy_on_reschedule()
+        {
             loan.contract.subsidy_room = self.loans.subsidy_room(&loan, product, on)?;
         }
         let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
@@ -359,7 +362,10 @@ impl Planner<'_> {
         }
         // The payoff amount is at least the principal less the interest already paid.
         let may_settle = amount + run.compact.interest_paid >= run.compact.owed;
-        if origination_behaviour >= Behaviour::FIFTH && may_settle && amount > run.due_through(on) {
+        if origination_behaviour.settles_on_sufficient_repayment()
+            && may_settle
+            && amount > run.due_through(on)
+        {
             return Ok(None);
         }
         if run.pay(amount, in_advance).is_none() {

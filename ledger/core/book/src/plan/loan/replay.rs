@@ -8,7 +8,6 @@
 //! accepted any balanced plan, and their logs still contain such events.
 
 use super::{LoanPlan, Planner, RegisterUpdate, Status};
-use crate::behaviour::Behaviour;
 use crate::loan::event::{Event, EventKind};
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
@@ -27,14 +26,14 @@ impl Planner<'_> {
     pub(super) fn check_replay(&self, operation: &LoanOrder, plan: &LoanPlan) -> Result<(), Status> {
         let is_balanced = plan.is_balanced();
         let is_reversal = matches!(operation.act, LoanAction::Reverse { .. });
-        if is_balanced && self.loans.behaviour < Behaviour::FIFTH {
+        if is_balanced && !self.loans.behaviour.checks_events_in_date_order() {
             return Ok(());
         }
         if let RegisterUpdate::Folded { loan, .. } = &plan.entry
             && let Err(status) = check_consistency(&loan.events)
             && self.was_consistent(operation, loan)
         {
-            let reports_dependency = is_reversal && self.loans.behaviour >= Behaviour::FIFTH;
+            let reports_dependency = is_reversal && self.loans.behaviour.reports_dependent_events();
             return Err(if reports_dependency { Status::LaterEventsRestOnIt } else { status });
         }
         if is_balanced {

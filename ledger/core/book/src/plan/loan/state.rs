@@ -77,7 +77,7 @@ impl Planner<'_> {
     ) -> Result<(), Status> {
         let returns_funds = matches!(action, LoanAction::Chargeback { .. } | LoanAction::Refund { .. });
         let is_backdated = || loan.events.iter().any(|event| event.takes_effect_on() > on);
-        if !returns_funds || self.loans.behaviour < Behaviour::FIFTH || !is_backdated() {
+        if !returns_funds || !self.loans.behaviour.checks_events_in_date_order() || !is_backdated() {
             return Ok(());
         }
         check_amounts(&LoanLifecycle::fold(&loan.contract, &events_through(loan, on), on)?, action, amount)

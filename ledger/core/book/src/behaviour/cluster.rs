@@ -1,0 +1,44 @@
+//! Versioned rules for a cluster. They are public because the cluster crates check them.
+
+use super::Behaviour;
+
+rules! {
+    pub,
+
+    /// A shard's authorisation counts every money movement, including posting a reservation, a linked chain
+    /// as one, and the daily total; accounts without a limit and removing limits require permission to set
+    /// limits.
+    authorises_all_money_movements since FIFTH;
+    /// The cluster directory authorises each payment file command as its own operation.
+    authorises_file_commands_by_operation since FIFTH;
+    /// Grants can have a daily limit, which is checked across all shards and payment files.
+    enforces_daily_limits since FIFTH;
+    /// A grant can have a daily limit or the relay role.
+    supports_extended_grants since FIFTH;
+    /// A proposal can carry the proposer's reason.
+    records_proposal_reasons since FIFTH;
+    /// An approved proposal that the ledger rejects is recorded as rejected.
+    records_rejected_proposals since FIFTH;
+    /// The cluster directory records commands that fail an assertion, so that a shard can skip them.
+    skips_failed_commands since FIFTH;
+    /// A deposit product can have the terms for which `DepositTerms::has_later_fields` is true.
+    supports_extended_deposit_terms since FIFTH;
+    /// The payee's position lists a cross-shard reservation under the id that the payer gave it.
+    shows_payer_ids_of_reservations since FIFTH;
+    /// The gateway checks the customers of receivable holders on other shards.
+    checks_remote_receivable_holders since FIFTH;
+    /// The gateway recognises the reversal of a sale whose receivable is on another shard.
+    reverses_sales_across_shards since FIFTH;
+    /// A new id is checked against the other shards.
+    keeps_ids_unique_across_shards since FIFTH;
+    /// The legs of a cross-shard reversal are marked, so that limits and fees do not apply to them.
+    marks_cross_shard_reversals since FIFTH;
+    /// A client cannot post or void the payee's leg of a cross-shard reservation.
+    hides_internal_reservations since FIFTH;
+    /// A cross-shard payment has a single record on each side.
+    posts_one_record_per_side since FIFTH;
+    /// A step that ends a reservation takes another id if its own is in use.
+    avoids_step_id_collisions since FIFTH;
+    /// A reservation that a shard split recreates is not counted as spending again.
+    preserves_spending_across_splits since FIFTH;
+}

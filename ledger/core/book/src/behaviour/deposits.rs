@@ -1,0 +1,64 @@
+//! Versioned rules for deposits.
+
+use super::Behaviour;
+
+rules! {
+    pub(crate),
+
+    /// The charge for a reversed payment is refunded.
+    refunds_charges_of_reversed_payments since FIFTH;
+    /// A closed customer is no longer charged.
+    waives_charges_of_closed_customers since FIFTH;
+    /// A month is charged once, even if the account changes product during it; a closed customer is no longer
+    /// charged.
+    charges_each_month_once since FIFTH;
+    /// Free payments are counted per month, regardless of the interest posting interval.
+    counts_free_payments_by_month since FIFTH;
+    /// A deposit's accrual is recalculated when the value date of an amount arrives.
+    accrues_future_dated_balances since FIFTH;
+    /// A balance of any size earns interest; a calculation that fails is retried, not skipped.
+    pays_interest_on_any_balance since FIFTH;
+    /// An interest posting that cannot be calculated is retried on the next day.
+    retries_failed_interest_postings since FIFTH;
+    /// A penalty is charged once, regardless of later postings.
+    charges_early_withdrawal_penalty_once since FIFTH;
+    /// A period earns under the product version that was in force during it, regardless of when it is booked
+    /// and also when the account is closed. While introductory rates apply, the general ledger accrues at
+    /// those rates.
+    uses_product_version_of_period since FIFTH;
+    /// A product version with different interest posting dates applies them from the period in which it is
+    /// registered.
+    starts_posting_dates_with_version since FIFTH;
+    /// All overdue periods of a savings account are posted on the same day.
+    posts_overdue_periods_together since FIFTH;
+    /// If a matured deposit earns on its interest too, withdrawals do not draw on that interest first.
+    compounds_interest_after_maturity since FIFTH;
+    /// A day with a net outflow draws first on non-compounding interest, by value date, even if value dates
+    /// are supplied late. Reversing a payment restores the non-compounding interest that it consumed.
+    tracks_paid_interest_by_day since FIFTH;
+    /// Non-compounding interest is capped at the balance: interest that repaid an overdraft is no longer
+    /// charged for, and the overdraft's cost no longer earns.
+    caps_uncompounded_interest since FIFTH;
+    /// Reversed interest reduces interest expense and is not income.
+    books_reversed_interest_as_expense since FIFTH;
+    /// Credit interest and overdraft interest are separate postings.
+    posts_overdraft_interest_separately since FIFTH;
+    /// Posted interest compounds from the first day of the next period, even with half-month balances or late
+    /// booking.
+    compounds_from_period_end since FIFTH;
+    /// A product is rejected if its terms for the end of a deposit are invalid, or if it has early withdrawal
+    /// terms but no term.
+    validates_deposit_end_terms since FIFTH;
+    /// No deposit can be opened for a closed customer.
+    rejects_deposits_of_closed_customers since FIFTH;
+    /// A sweep never debits a dormant account.
+    protects_dormant_accounts_from_sweeps since FIFTH;
+    /// A cross-shard payment can be given a value date.
+    value_dates_cross_shard_payments since FIFTH;
+    /// A transfer can have a future value date, and an explicit interest correction applies under all terms.
+    accepts_future_value_dates since FIFTH;
+    /// An automatic posting cannot be given another value date.
+    fixes_value_dates_of_bank_postings since FIFTH;
+    /// The caller's interest correction is used even if the ledger could calculate it.
+    applies_explicit_interest_corrections since FIFTH;
+}

@@ -1,0 +1,81 @@
+//! Versioned rules for loans and the day-end.
+
+use super::Behaviour;
+
+rules! {
+    pub(crate),
+
+    /// The bank's first day-end leaves today's postings on their date.
+    starts_first_day_at_midnight since FIFTH;
+    /// A change on a day that is closed together with other days is booked on that day, even if nothing earns
+    /// interest.
+    books_changes_on_skipped_days since FIFTH;
+    /// Repaying an amount that is not due, or another customer's loan, is checked and counted as a payment.
+    counts_voluntary_repayments_as_payments since FIFTH;
+    /// Suspended interest and penalties are each released as their own type of income.
+    releases_suspended_income_by_type since FIFTH;
+    /// A funder's share of interest is never the bank's income, and interest that is never paid is not the
+    /// funder's loss.
+    separates_funder_interest since FIFTH;
+    /// A loan's record stores the behaviour version under which its position was posted.
+    records_posting_behaviour since FIFTH;
+    /// Their payables and receivables are settled by client transfers.
+    settles_counterparties_by_transfer since FIFTH;
+    /// The observation period starts on the first new repayment date and lasts at least to the end of the
+    /// second.
+    observes_from_first_new_repayment since FIFTH;
+    /// Interest for the days before the sale remains income, whether or not it was billed or suspended; the
+    /// buyer owes it.
+    keeps_interest_before_sale since FIFTH;
+    /// The sale of a loan must name a buyer.
+    requires_loan_buyer since FIFTH;
+    /// A further draw over the full term is included in an instalment that is due the same day.
+    includes_draws_of_due_days since FIFTH;
+    /// An unpaid claim becomes a loan regardless of limits; the discount on claims that the bank bought
+    /// accrues daily.
+    converts_claims_regardless_of_limits since FIFTH;
+    /// A closed customer can neither owe more on a loan nor be paid from it.
+    rejects_loan_events_of_closed_customers since FIFTH;
+    /// Events must also satisfy each other's rules in date order: no charge-off after an earlier-dated write-
+    /// off, and no refund dated before the receipt.
+    checks_events_in_date_order since FIFTH;
+    /// An event that later events depend on cannot be removed, and the rejection states this.
+    reports_dependent_events since FIFTH;
+    /// Early settlement refunds interest that was paid for future days.
+    refunds_unearned_interest since FIFTH;
+    /// Interest accrues once per day, even if the debt is rescheduled on that day.
+    accrues_once_on_restructuring_day since FIFTH;
+    /// When a schedule changes, third parties are also charged their share of its interest.
+    recalculates_subsidy_on_reschedule since FIFTH;
+    /// Nothing is billed on a written-off loan, even if interest follows the balance.
+    stops_billing_after_write_off since FIFTH;
+    /// A repayment of at least the settlement amount settles the loan, however it arrives; so does an
+    /// overpaid balance that is used to pay a draw.
+    settles_on_sufficient_repayment since FIFTH;
+    /// A settled loan accrues nothing further, even if its interest is fixed and follows the balance.
+    stops_fixed_interest_at_settlement since FIFTH;
+    /// Amounts due on the settlement date accrue no interest for that day, even if interest follows the
+    /// balance.
+    exempts_dues_on_settlement_day since FIFTH;
+    /// A bullet loan accrues daily once its days differ: after a further draw, a change of rate or due date,
+    /// or a change in the principal that interest follows.
+    accrues_bullet_loans_daily since FIFTH;
+    /// The days before a prepayment accrue interest once, even if part of it was already paid or the
+    /// prepayment is too small to cover it.
+    accrues_once_before_prepayment since FIFTH;
+    /// If a prepayment moved the start of a period to the next day, the interest up to then includes the part
+    /// that was settled or carried over.
+    prorates_moved_periods since FIFTH;
+    /// Interest that a prepaid instalment defers to the next one is recognised daily and billed once: at
+    /// settlement, or when the debt is rescheduled.
+    bills_deferred_interest_once since FIFTH;
+    /// A prepayment is accepted on the day before a due date, even if its own day accrues interest.
+    accepts_prepayment_before_due_date since FIFTH;
+    /// If interest follows the balance, overdue amounts accrue the full penalty rate on days for which no
+    /// instalment bills interest.
+    charges_full_penalty_on_unbilled_days since FIFTH;
+    /// A change to a bullet loan's term applies as if it had been agreed at origination.
+    changes_bullet_term_from_origination since FIFTH;
+    /// A loan reserves no more of its borrower's subsidy cap than its schedule requires.
+    reserves_only_scheduled_subsidy since FIFTH;
+}

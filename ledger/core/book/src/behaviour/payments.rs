@@ -1,0 +1,62 @@
+//! Versioned rules for payments, limits, customers and receivables.
+
+use super::Behaviour;
+
+rules! {
+    pub(crate),
+
+    /// Postings by the bank, amounts owed and payments in another currency do not count; the members of a
+    /// chain count sequentially. Releasing a reservation that predates a limit or rule does not credit that
+    /// limit or rule; pending credits count as the customer's.
+    counts_spending_by_origin since FIFTH;
+    /// Each member of a linked chain is checked against the spending of the members before it.
+    counts_chain_members_sequentially since FIFTH;
+    /// Pending credits count towards a customer's balance limit.
+    counts_pending_credits_in_balance_limit since FIFTH;
+    /// A new spending rule counts from zero, and its remainder may go to an account on another shard.
+    resets_spending_with_new_rule since FIFTH;
+    /// Reservations are preserved; the remainder under a spending rule can also go to another shard.
+    pays_remainders_across_shards since FIFTH;
+    /// A reversal ignores limits, rules, holds and states, and the reversed payment no longer counts as
+    /// spending.
+    exempts_reversals_from_limits since FIFTH;
+    /// A customer's state applies to all their accounts, whether or not the record lists them. A currency
+    /// exchange or the sale of a receivable is reversed atomically. Automatic postings cannot be reversed or
+    /// given another value date; an amount that was never paid cannot be reversed.
+    validates_client_transfers since FIFTH;
+    /// A customer who still holds anything cannot be closed; for a closed customer no deposit, receivable or
+    /// repaid loan can start again.
+    checks_customer_closure since FIFTH;
+    /// A customer's record tracks when each account joined it and when its limits changed.
+    tracks_customer_record_changes since FIFTH;
+    /// An account that is opened in a chain is subject to its customer's record at once.
+    applies_customer_record_to_new_accounts since FIFTH;
+    /// Opening an account again returns `exists`, regardless of the agreements on it.
+    ignores_agreements_on_account_retry since FIFTH;
+    /// An existing account is not reported to `exist` if the request has an opening balance or limit that it
+    /// never had.
+    compares_opening_on_account_retry since FIFTH;
+    /// A registered file is not reported to `exist` if the request has a different sum.
+    compares_sum_on_file_retry since FIFTH;
+    /// Reversals and claim collections by the bank incur no fee and do not reactivate a dormant account; an
+    /// account closed by a reservation is reopened only by voiding it.
+    exempts_cross_shard_bank_payments since FIFTH;
+    /// A transfer effective on a closed day is rejected once its month is closed to value dates.
+    rejects_late_entries_in_closed_periods since FIFTH;
+    /// Once any command has named a caller, the absence of a caller is also recorded periodically, so that a
+    /// reader finds it nearby.
+    repeats_anonymous_caller_records since FIFTH;
+    /// Confirming a claim or accepting recourse for a part is checked and counted as a payment; a customer
+    /// who may not pay cannot transfer a part.
+    checks_commitments_as_payments since FIFTH;
+    /// The state of each party's customer is checked before a receivable is confirmed or assigned.
+    checks_receivable_parties since FIFTH;
+    /// A claim records the amount that was held on the debtor's account when it was confirmed.
+    records_holds_at_confirmation since FIFTH;
+    /// The discount on claims that the bank bought accrues daily.
+    accrues_receivable_discounts since FIFTH;
+    /// A sale that was reported as failed is completed if its payment arrives after all.
+    settles_sales_paid_after_failure since FIFTH;
+    /// The payment for a sale that reverses another sale refers to the original payment.
+    tracks_reversed_sales since FIFTH;
+}
