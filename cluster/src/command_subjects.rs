@@ -18,8 +18,7 @@ mod agreements;
 pub(crate) use agreements::{agreement_operation, customer};
 
 use agreements::{
-    contingent_loan, deferred_transfer, immediate_amount, leaves_customer, ledger_of_agreement,
-    receivable_amount,
+    contingent_loan, deferred_transfer, leaves_customer, ledger_of_agreement, receivable_amount,
 };
 use fen_access::check::{
     ApprovalRole, Coverage, EffectivePermissions, EventAttributes, PermissionTable, combine_results,
@@ -30,7 +29,7 @@ use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::batches::{BatchFile, BatchOrder};
 use fen_book::command::kind;
 use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{DUE, LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{DUE, LoanAction, LoanOrder};
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LedgerCode, LimitChange,
@@ -196,26 +195,7 @@ fn opening_balance(opening: &AccountOpening) -> u128 {
 
 /// Returns the operation of a loan event, and the product and amount that it specifies.
 pub(crate) fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, Amount) {
-    use Operation as Op;
-    let from_opening = |operation, opening: &Opening| (operation, opening.product_id, opening.amount);
-    match event {
-        LoanAction::OpenLine(opening) => from_opening(Op::OpenLine, opening),
-        LoanAction::Disburse(opening) => from_opening(Op::Disburse, opening),
-        LoanAction::Repay { amount, .. } => (Op::Repay, 0, *amount),
-        LoanAction::Prepay { amount, .. } => (Op::Prepay, 0, *amount),
-        LoanAction::Charge { amount, .. } => (Op::Charge, 0, *amount),
-        LoanAction::Waive { forgive, .. } => {
-            (Op::Waive, 0, forgive.map_or(Amount::ZERO, |(_, amount)| amount))
-        }
-        LoanAction::Reverse { .. } => (Op::Reverse, 0, Amount::ZERO),
-        LoanAction::Chargeback { amount, .. } => (Op::Chargeback, 0, *amount),
-        LoanAction::Refund { amount, .. } => (Op::Refund, 0, *amount),
-        LoanAction::Reschedule(_) => (Op::Reschedule, 0, Amount::ZERO),
-        LoanAction::ChargeOff => (Op::ChargeOff, 0, Amount::ZERO),
-        LoanAction::WriteOff => (Op::WriteOff, 0, Amount::ZERO),
-        LoanAction::Recover { amount, .. } => (Op::Recover, 0, *amount),
-        LoanAction::Sell { .. } => (Op::SellLoan, 0, Amount::ZERO),
-    }
+    (event.operation().into(), event.product().unwrap_or(0), Amount::new(event.limit_amount()))
 }
 
 /// Returns the operation for a kind of packed records.
@@ -535,7 +515,7 @@ impl<'a> CommandAuthoriser<'a> {
             }
             let ledger = ledger_of_agreement(order, self.facts);
             let sums = if SumKind::of(operation) == SumKind::Lent { &mut sums.1 } else { &mut sums.0 };
-            let touched = sums.add(ledger, immediate_amount(&order.act), false);
+            let touched = sums.add(ledger, order.act.limit_amount(), false);
             self.admit(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {
                 // A customer's status applies to all currencies, but each limit applies to one.
@@ -671,7 +651,7 @@ pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) ->
 pub(crate) fn moved_by_agreements(orders: &[AgreementOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     let moved = |order: &AgreementOrder| {
         let kind = SumKind::of(agreement_operation(&order.act));
-        (ledger_of_agreement(order, facts), kind, immediate_amount(&order.act))
+        (ledger_of_agreement(order, facts), kind, order.act.limit_amount())
     };
     orders.iter().map(moved).collect()
 }

@@ -215,7 +215,7 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
             user_data_32: account.user_data_32,
             ledger: account.ledger,
             code: account.code,
-            flags: account.flags.without(AccountFlags::HAS_LIMIT.with(AccountFlags::CLOSED)),
+            flags: fen_book::accounts::shown(account).flags.without(AccountFlags::CLOSED),
             timestamp: account.timestamp,
             ..Account::default()
         }

@@ -22,7 +22,6 @@ use crate::error::{LedgerError, LedgerResult, error_message};
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::LoanAction;
 use fen_book::{Command, DayEndItem};
 use fen_store::disk::Disk;
 use sha2::{Digest, Sha256};
@@ -230,7 +229,9 @@ pub fn op(command: &Command<'_>) -> &'static str {
         Command::Loans(body) => match LoanCommand::decode(body) {
             Ok(LoanCommand::PutProduct(_)) => "put_product",
             Ok(LoanCommand::DayEnd { .. }) => DAY_END,
-            Ok(LoanCommand::Orders(orders)) => orders.first().map_or("loans", |order| loan_op(&order.act)),
+            Ok(LoanCommand::Orders(orders)) => {
+                orders.first().map_or("loans", |order| order.act.operation().name())
+            }
             Err(_) => "loans",
         },
         Command::Agreements(body) => match AgreementCommand::decode(body) {
@@ -249,44 +250,9 @@ pub fn op(command: &Command<'_>) -> &'static str {
     }
 }
 
-const fn loan_op(operation: &LoanAction) -> &'static str {
-    match operation {
-        LoanAction::OpenLine(_) => "open_line",
-        LoanAction::Disburse(_) => "disburse",
-        LoanAction::Repay { .. } => "repay",
-        LoanAction::Prepay { .. } => "prepay",
-        LoanAction::Charge { .. } => "charge",
-        LoanAction::Waive { .. } => "waive",
-        LoanAction::Reverse { .. } => "reverse",
-        LoanAction::Chargeback { .. } => "chargeback",
-        LoanAction::Refund { .. } => "refund",
-        LoanAction::Reschedule(_) => "reschedule",
-        LoanAction::ChargeOff => "charge_off",
-        LoanAction::WriteOff => "write_off",
-        LoanAction::Recover { .. } => "recover",
-        LoanAction::Sell { .. } => "sell",
-    }
-}
-
-const fn agreement_op(operation: &AgreementAction) -> &'static str {
-    match operation {
-        AgreementAction::OpenDeposit { .. } => "open_deposit",
-        AgreementAction::CloseDeposit => "close_deposit",
-        AgreementAction::SetRule(_) => "set_rule",
-        AgreementAction::EndRule => "end_rule",
-        AgreementAction::Hold { .. } => "hold",
-        AgreementAction::Release { .. } => "release",
-        AgreementAction::Receivable(_) => "receivable",
-        AgreementAction::Decide(_) => "record_decision",
-        AgreementAction::WithdrawConsent { .. } => "withdraw_consent",
-        AgreementAction::ValueTransfer { .. } => "value_transfer",
-        AgreementAction::SetSweep(_) => "set_sweep",
-        AgreementAction::EndSweep => "end_sweep",
-        AgreementAction::Reactivate => "reactivate_deposit",
-        AgreementAction::SetCustomer(_) => "set_customer",
-        AgreementAction::ClosePeriod { .. } => "close_period",
-        AgreementAction::ReopenPeriod { .. } => "reopen_period",
-    }
+/// The list of skipped commands uses one name for all operations on receivables.
+const fn agreement_op(action: &AgreementAction) -> &'static str {
+    if action.receivable().is_some() { "receivable" } else { action.operation().name() }
 }
 
 // Deprecated names from earlier releases.

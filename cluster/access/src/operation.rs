@@ -1,10 +1,12 @@
-//! **The single table** of all cluster operations, with the permission that each needs and whether it needs
+//! The table of all cluster operations, with the permission that each needs and whether it needs
 //! maker-checker approval.
 //!
-//! A new operation needs a new row, which specifies both. The cluster's calls and commands are mapped to
-//! operations by exhaustive matches, so a new one does not compile until it has a row here.
+//! Write operations on loans, agreements and receivables take their rows from [`fen_book::operations`]. Any
+//! other operation needs a row here. The cluster's calls and commands are mapped to operations by exhaustive
+//! matches, so a new one does not compile until it has a row.
 
 use crate::role::Permission;
+use fen_book::operations::WriteOperation;
 
 /// The condition under which an operation needs a second person's approval.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,184 +50,137 @@ macro_rules! operations {
     };
 }
 
-operations! {
-    // Reads of customer data.
-    /// Reads accounts, balances and reservations.
-    ReadAccounts "read_accounts" ReadCustomers Never,
-    /// Reads transfers and statements.
-    ReadTransfers "read_transfers" ReadCustomers Never,
-    /// Reads the remittance texts of payment files.
-    ReadTexts "read_texts" ReadCustomers Never,
-    /// Reads names and other details in the customer file.
-    ReadNames "read_names" ReadCustomers Never,
-    /// Reads loans and their postings.
-    ReadLoans "read_loans" ReadCustomers Never,
-    /// Searches across all customers.
-    Search "search" ReadCustomers Never,
-    /// Exports all records in a range.
-    Export "export" ReadCustomers Never,
-    /// Follows the change feed.
-    ReadFeed "feed" FollowFeed Never,
-    /// Proves that a record is included in history.
-    Prove "prove" ReadCustomers Never,
-    // Aggregates.
-    /// Reads the trial balance, general ledger, turnover and portfolio.
-    ReadSums "read_sums" ReadAggregates Never,
-    /// Reads the digest of each shard.
-    ReadHeads "read_heads" ReadAggregates Never,
-    /// Reads products, the business date and day-end progress.
-    ReadProducts "read_products" View Never,
+/// Declares the operations: the rows of the ledger's table of write operations, and all the others.
+macro_rules! all_operations {
+    ($($action_type:ident {
+        $($(#[$doc:meta])+ $operation:ident $name:literal $permission:ident $approval:ident $properties:tt)*
+    })*) => {
+        impl From<WriteOperation> for Operation {
+            fn from(operation: WriteOperation) -> Self {
+                match operation { $($(WriteOperation::$operation => Self::$operation,)*)* }
+            }
+        }
 
-    // Accounts and transfers.
-    /// Creates accounts, with optional opening balances.
-    CreateAccounts "create_accounts" OpenAccounts AboveAmount,
-    /// Creates payments and reservations.
-    CreateTransfers "create_transfers" Pay AboveAmount,
-    /// Posts or voids a chain of reservations.
-    EndReservations "end_reservations" Pay AboveAmount,
-    /// Sets an account's overdraft limit, or opens an account without any limit.
-    SetLimits "set_limits" Lend Always,
+        operations! {
+            // Reads of customer data.
+            /// Reads accounts, balances and reservations.
+            ReadAccounts "read_accounts" ReadCustomers Never,
+            /// Reads transfers and statements.
+            ReadTransfers "read_transfers" ReadCustomers Never,
+            /// Reads the remittance texts of payment files.
+            ReadTexts "read_texts" ReadCustomers Never,
+            /// Reads names and other details in the customer file.
+            ReadNames "read_names" ReadCustomers Never,
+            /// Reads loans and their postings.
+            ReadLoans "read_loans" ReadCustomers Never,
+            /// Searches across all customers.
+            Search "search" ReadCustomers Never,
+            /// Exports all records in a range.
+            Export "export" ReadCustomers Never,
+            /// Follows the change feed.
+            ReadFeed "feed" FollowFeed Never,
+            /// Proves that a record is included in history.
+            Prove "prove" ReadCustomers Never,
+            // Aggregates.
+            /// Reads the trial balance, general ledger, turnover and portfolio.
+            ReadSums "read_sums" ReadAggregates Never,
+            /// Reads the digest of each shard.
+            ReadHeads "read_heads" ReadAggregates Never,
+            /// Reads products, the business date and day-end progress.
+            ReadProducts "read_products" View Never,
 
-    // Loans, named as in `fen exec`.
-    /// Opens a credit line.
-    OpenLine "open_line" Lend AboveAmount,
-    /// Disburses a loan.
-    Disburse "disburse" Lend AboveAmount,
-    /// Collects a repayment.
-    Repay "repay" TakeRepayments AboveAmount,
-    /// Collects a prepayment.
-    Prepay "prepay" TakeRepayments AboveAmount,
-    /// Collects a recovery after a write-off.
-    Recover "recover" TakeRepayments AboveAmount,
-    /// Charges a fee or a penalty.
-    Charge "charge" Lend AboveAmount,
-    /// Waives fees or penalties.
-    Waive "waive" Lend AboveAmount,
-    /// Reverses an event.
-    Reverse "reverse" Lend AboveAmount,
-    /// Returns a repayment that the payer's bank has recalled.
-    Chargeback "chargeback" Lend AboveAmount,
-    /// Refunds an overpayment.
-    Refund "refund" Lend AboveAmount,
-    /// Changes a loan's schedule.
-    Reschedule "reschedule" Lend Never,
-    /// Charges off a loan.
-    ChargeOff "charge_off" Lend Always,
-    /// Writes off the outstanding balance.
-    WriteOff "write_off" Lend Always,
-    /// Sells a loan.
-    SellLoan "sell" Lend Always,
-    /// Registers a product version.
-    PutProduct "put_product" OwnProducts Always,
-    /// Makes an account earn interest.
-    OpenDeposit "open_deposit" OpenAccounts Never,
-    /// Stops an account from earning interest.
-    CloseDeposit "close_deposit" OpenAccounts Never,
-    /// Sets an account's spending rule.
-    SetRule "set_rule" Lend Never,
-    /// Removes an account's spending rule.
-    EndRule "end_rule" Lend Always,
-    /// Places a hold on an account, for example under a court order.
-    Hold "hold" Lend Never,
-    /// Releases a hold.
-    Release "release" Lend Always,
-    /// Records a model's credit decision.
-    RecordDecision "record_decision" Lend Never,
-    /// Withdraws a customer's consent to the use of shared data.
-    WithdrawConsent "withdraw_consent" OpenAccounts Never,
-    /// Changes the value date of a transfer on a deposit, with the resulting interest correction.
-    ValueTransfer "value_transfer" Lend AboveAmount,
-    /// Sets up a day-end sweep of excess funds to another account of the same customer.
-    SetSweep "set_sweep" OpenAccounts Never,
-    /// Ends a sweep.
-    EndSweep "end_sweep" OpenAccounts Never,
-    /// Reactivates a dormant account.
-    ReactivateDeposit "reactivate_deposit" OpenAccounts Always,
-    /// Sets the state and limits that apply to all of a customer's accounts.
-    SetCustomer "set_customer" OpenAccounts Never,
-    /// Creates or updates an entry in the customer file.
-    ChangeNames "change_names" OpenAccounts Never,
-    /// Destroys the key of an entry in the customer file.
-    EraseCustomer "erase_customer" Lend Never,
-    /// Unblocks a customer, or raises their payment, balance or debt limits.
-    LiftCustomer "lift_customer_limits" Lend Never,
-    /// Closes a month or quarter to further value dates.
-    ClosePeriod "close_period" RunNodes Never,
-    /// Reopens a closed period.
-    ReopenPeriod "reopen_period" RunNodes Always,
-    /// Confirms that one account owes another an amount by a due date.
-    ConfirmReceivable "confirm_receivable" Lend AboveAmount,
-    /// Assigns part of a receivable.
-    PassReceivable "pass_receivable" Pay AboveAmount,
-    /// Sells a part of a receivable.
-    SellReceivable "sell_receivable" Lend AboveAmount,
-    /// Closes business dates.
-    CloseDay "day_end" RunNodes Never,
+            // Accounts and transfers.
+            /// Creates accounts, with optional opening balances.
+            CreateAccounts "create_accounts" OpenAccounts AboveAmount,
+            /// Creates payments and reservations.
+            CreateTransfers "create_transfers" Pay AboveAmount,
+            /// Posts or voids a chain of reservations.
+            EndReservations "end_reservations" Pay AboveAmount,
+            /// Sets an account's overdraft limit, or opens an account without any limit.
+            SetLimits "set_limits" Lend Always,
 
-    // Payment files and standing instructions.
-    /// Reads the list of payment files and their progress.
-    ReadFiles "read_files" ReadFiles Never,
-    /// Submits a file.
-    SubmitFile "submit_file" SubmitFiles Never,
-    /// Approves a file. The approver must not be its submitter.
-    ReleaseFile "release_file" ReleaseFiles AboveAmount,
-    /// Cancels a file.
-    CancelFile "cancel_file" SubmitFiles Never,
-    /// Reports a file's progress or the decision on its reservations. Used by the program that sends its
-    /// items.
-    ReportFile "report_file" ReportFiles Never,
-    /// Starts a day of standing instructions and enters the file of those that are due. They were authorised
-    /// when they were created.
-    EnterStanding "enter_standing_file" ReleaseFiles Never,
-    /// Stores a file's remittance texts on the nodes. Used by the program that submits the file or sends its
-    /// items.
-    KeepTexts "keep_texts" StoreTexts Never,
-    /// Erases a file's remittance texts.
-    EraseTexts "erase_texts" SubmitFiles Never,
-    /// Creates or cancels a standing instruction.
-    Instruct "standing_instruction" SubmitFiles Never,
+            // Loans, deposits and customers.
+            $($($(#[$doc])+ $operation $name $permission $approval,)*)*
+            /// Registers a product version.
+            PutProduct "put_product" OwnProducts Always,
+            /// Creates or updates an entry in the customer file.
+            ChangeNames "change_names" OpenAccounts Never,
+            /// Destroys the key of an entry in the customer file.
+            EraseCustomer "erase_customer" Lend Never,
+            /// Unblocks a customer, or raises their payment, balance or debt limits.
+            LiftCustomer "lift_customer_limits" Lend Never,
+            /// Closes business dates.
+            CloseDay "day_end" RunNodes Never,
 
-    // Nodes and shards.
-    /// Reads the cluster status.
-    ReadStatus "status" Anyone Never,
-    /// Bootstraps the cluster. This happens once, before any role exists.
-    Found "found" Anyone Never,
-    /// Transfers the leadership of a group.
-    TransferLeader "transfer_leader" RunNodes Never,
-    /// Restarts a node.
-    Restart "restart" RunNodes Never,
-    /// Adds, replaces, removes or moves nodes, replicas and shards.
-    ChangeMembers "change_members" RunNodes Always,
-    /// Fails over to a standby site, or fences a site. The cluster directory itself requires two people.
-    SwitchSites "switch_sites" RunNodes Never,
-    /// Activates a newer behaviour version.
-    Upgrade "upgrade" RunNodes Never,
-    /// Moves old history to the archive.
-    Archive "archive" RunNodes Never,
-    /// Runs an audit of the ledger.
-    Verify "verify" Verify Never,
-    /// Backs up the entire ledger.
-    BackUp "backup" BackUp Never,
+            // Payment files and standing instructions.
+            /// Reads the list of payment files and their progress.
+            ReadFiles "read_files" ReadFiles Never,
+            /// Submits a file.
+            SubmitFile "submit_file" SubmitFiles Never,
+            /// Approves a file. The approver must not be its submitter.
+            ReleaseFile "release_file" ReleaseFiles AboveAmount,
+            /// Cancels a file.
+            CancelFile "cancel_file" SubmitFiles Never,
+            /// Reports a file's progress or the decision on its reservations. Used by the program that sends
+            /// its items.
+            ReportFile "report_file" ReportFiles Never,
+            /// Starts a day of standing instructions and enters the file of those that are due. They were
+            /// authorised when they were created.
+            EnterStanding "enter_standing_file" ReleaseFiles Never,
+            /// Stores a file's remittance texts on the nodes. Used by the program that submits the file or
+            /// sends its items.
+            KeepTexts "keep_texts" StoreTexts Never,
+            /// Erases a file's remittance texts.
+            EraseTexts "erase_texts" SubmitFiles Never,
+            /// Creates or cancels a standing instruction.
+            Instruct "standing_instruction" SubmitFiles Never,
 
-    // Access control.
-    /// Reads the grants.
-    ReadAccess "read_access" ReadAccess Never,
-    /// Grants or revokes a role.
-    Grant "grant" GrantAccess Always,
-    /// Starts enforcing grants.
-    CloseAccess "close_access" GrantAccess Never,
-    /// Makes all nodes reject certificates that the CA has revoked. The CA's signature serves as the second
-    /// approval.
-    RevokeCertificates "revoke_certificates" GrantAccess Never,
-    /// Reads the proposals awaiting approval.
-    ReadProposals "read_proposals" View Never,
-    /// Approves or withdraws a proposal. The proposed operation is authorised separately.
-    DecideProposal "decide_proposal" View Never,
-    /// Reads the audit log.
-    ReadAudit "read_audit" ReadAccess Never,
-    /// Creates a console login link, logs in with it, or logs out.
-    LogIn "log_in" Anyone Never,
+            // Nodes and shards.
+            /// Reads the cluster status.
+            ReadStatus "status" Anyone Never,
+            /// Bootstraps the cluster. This happens once, before any role exists.
+            Found "found" Anyone Never,
+            /// Transfers the leadership of a group.
+            TransferLeader "transfer_leader" RunNodes Never,
+            /// Restarts a node.
+            Restart "restart" RunNodes Never,
+            /// Adds, replaces, removes or moves nodes, replicas and shards.
+            ChangeMembers "change_members" RunNodes Always,
+            /// Fails over to a standby site, or fences a site. The cluster directory itself requires two
+            /// people.
+            SwitchSites "switch_sites" RunNodes Never,
+            /// Activates a newer behaviour version.
+            Upgrade "upgrade" RunNodes Never,
+            /// Moves old history to the archive.
+            Archive "archive" RunNodes Never,
+            /// Runs an audit of the ledger.
+            Verify "verify" Verify Never,
+            /// Backs up the entire ledger.
+            BackUp "backup" BackUp Never,
+
+            // Access control.
+            /// Reads the grants.
+            ReadAccess "read_access" ReadAccess Never,
+            /// Grants or revokes a role.
+            Grant "grant" GrantAccess Always,
+            /// Starts enforcing grants.
+            CloseAccess "close_access" GrantAccess Never,
+            /// Makes all nodes reject certificates that the CA has revoked. The CA's signature serves as the
+            /// second approval.
+            RevokeCertificates "revoke_certificates" GrantAccess Never,
+            /// Reads the proposals awaiting approval.
+            ReadProposals "read_proposals" View Never,
+            /// Approves or withdraws a proposal. The proposed operation is authorised separately.
+            DecideProposal "decide_proposal" View Never,
+            /// Reads the audit log.
+            ReadAudit "read_audit" ReadAccess Never,
+            /// Creates a console login link, logs in with it, or logs out.
+            LogIn "log_in" Anyone Never,
+        }
+    };
 }
+
+fen_book::with_write_operations!(all_operations);
 
 impl Operation {
     /// Returns whether the operation changes state, as opposed to only reading it.

@@ -23,8 +23,9 @@ fn every_operation_as_every_role() {
     let lines = TABLE.split_once("A G E\n").unwrap().1.lines();
     let lines: Vec<Vec<&str>> = lines.map(|line| line.split_whitespace().collect()).collect();
     assert_eq!(lines.len(), Operation::ALL.len(), "each operation has one line");
-    for (line, operation) in lines.iter().zip(Operation::ALL) {
-        assert_eq!(line[0], operation.name());
+    for operation in Operation::ALL {
+        let line = lines.iter().find(|line| line[0] == operation.name());
+        let line = line.unwrap_or_else(|| panic!("{} has no line", operation.name()));
         assert_eq!(Operation::from_name(line[0]), Some(*operation));
         for (cell, role) in line[1..].iter().zip(Role::ALL) {
             let (access, principal) = granted(role);

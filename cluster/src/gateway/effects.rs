@@ -22,6 +22,7 @@ use fen_api::{records as packed, wire};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::CustomerRecord;
 use fen_book::loan::order::{DUE, LoanAction, LoanOrder};
+use fen_book::operations::LoanPayment;
 use fen_book::{Account, AccountFlags, AccountId, AccountOpening, LimitChange, Transfer, TransferFlags};
 use fen_json::report::Report;
 use fen_terms::shown::{currency, money, unsigned_money};
@@ -260,13 +261,12 @@ impl VisibleState {
         let amount = i128::try_from(amount.get()).unwrap_or(i128::MAX);
         let ledger = self.ledger(account);
         let owed = loan.map(owed_today);
+        if let Some(payment) = operation.act.operation().spec().payment {
+            let change = if payment == LoanPayment::Collected { amount.saturating_neg() } else { amount };
+            return self.balances(&[(account, change)].into());
+        }
+        #[allow(clippy::wildcard_enum_match_arm, reason = "the other events change no amount")]
         match &operation.act {
-            LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. } => {
-                self.balances(&[(account, amount.saturating_neg())].into())
-            }
-            LoanAction::Disburse(_) | LoanAction::Chargeback { .. } | LoanAction::Refund { .. } => {
-                self.balances(&[(account, amount)].into())
-            }
             LoanAction::Charge { .. } | LoanAction::Waive { .. } => {
                 let Some(owed) = owed else { return Vec::new() };
                 let change = if matches!(operation.act, LoanAction::Charge { .. }) {
@@ -301,7 +301,7 @@ impl VisibleState {
                     after: "reversed".to_owned(),
                 }]
             }
-            LoanAction::Reschedule(_) => Vec::new(),
+            _ => Vec::new(),
         }
     }
 }

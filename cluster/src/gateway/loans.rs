@@ -17,7 +17,7 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::home::{self, Home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
-use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -154,21 +154,8 @@ impl Gateway {
         orders: &[LoanOrder],
         call: &Call,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let required = |order: &LoanOrder| match &order.act {
-            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => opening.terms.needs(),
-            LoanAction::Repay { .. }
-            | LoanAction::Prepay { .. }
-            | LoanAction::Charge { .. }
-            | LoanAction::Waive { .. }
-            | LoanAction::Reverse { .. }
-            | LoanAction::Chargeback { .. }
-            | LoanAction::Refund { .. }
-            | LoanAction::Reschedule(_)
-            | LoanAction::ChargeOff
-            | LoanAction::WriteOff
-            | LoanAction::Recover { .. }
-            | LoanAction::Sell { .. } => Behaviour::FIRST,
-        };
+        let required =
+            |order: &LoanOrder| order.act.opening().map_or(Behaviour::FIRST, |opening| opening.terms.needs());
         let required = orders.iter().map(required).max().unwrap_or_default();
         let directory = self.directory_supporting(required, call).await?;
         let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());

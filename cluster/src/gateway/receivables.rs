@@ -41,24 +41,7 @@ use std::sync::Arc;
 pub(super) type Payments = BTreeMap<u128, CreateTransferStatus>;
 
 pub(super) fn receivable_of(order: &AgreementOrder) -> Option<&ReceivableOrder> {
-    match &order.act {
-        AgreementAction::Receivable(order) => Some(order),
-        AgreementAction::OpenDeposit { .. }
-        | AgreementAction::CloseDeposit
-        | AgreementAction::SetRule(_)
-        | AgreementAction::EndRule
-        | AgreementAction::Hold { .. }
-        | AgreementAction::Release { .. }
-        | AgreementAction::Decide(_)
-        | AgreementAction::WithdrawConsent { .. }
-        | AgreementAction::ValueTransfer { .. }
-        | AgreementAction::SetCustomer(_)
-        | AgreementAction::SetSweep(_)
-        | AgreementAction::EndSweep
-        | AgreementAction::Reactivate
-        | AgreementAction::ClosePeriod { .. }
-        | AgreementAction::ReopenPeriod { .. } => None,
-    }
+    order.act.receivable()
 }
 
 /// Returns the accounts that an agreement command refers to.
@@ -70,13 +53,7 @@ pub(super) fn accounts_of(order: &AgreementOrder) -> Vec<AccountId> {
 
 /// Returns the account that will hold a part.
 pub(super) fn new_holder(order: &ReceivableOrder) -> Option<AccountId> {
-    match &order.act {
-        ReceivableAction::Confirm { supplier, .. } => Some(*supplier),
-        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
-            Some(assignment.to)
-        }
-        ReceivableAction::Settle { .. } => None,
-    }
+    order.act.new_holder()
 }
 
 /// Returns whether a command sells a part, which may require a cross-shard payment.
@@ -109,17 +86,6 @@ fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder)
     assignment.is_none_or(|assignment| is_local(assignment.from) && is_local(assignment.to))
 }
 
-/// Records whether the new holder's account was found on another shard.
-fn mark_remote_holder(order: &mut ReceivableOrder, is_found: bool) {
-    match &mut order.act {
-        ReceivableAction::Confirm { is_elsewhere, .. } => *is_elsewhere = is_found,
-        ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
-            assignment.is_elsewhere = is_found;
-        }
-        ReceivableAction::Settle { .. } => {}
-    }
-}
-
 impl Gateway {
     /// Prepares receivable commands for the debtors' shards: fills in each debtor, and marks the commands
     /// whose new holder's account was found on another shard.
@@ -143,7 +109,7 @@ impl Gateway {
         if directory.shards.len() < 2 {
             for order in &mut orders {
                 if let AgreementAction::Receivable(order) = &mut order.act {
-                    mark_remote_holder(order, false);
+                    order.act.mark_remote_holder(false);
                 }
             }
             return Ok(orders);
@@ -170,7 +136,7 @@ impl Gateway {
             let AgreementAction::Receivable(order) = &mut order.act else { continue };
             let Some(holder) = new_holder(order) else { continue };
             let ledger = ledgers.get(&holder.get());
-            mark_remote_holder(order, ledger.is_some() && ledger == ledgers.get(&debtor.get()));
+            order.act.mark_remote_holder(ledger.is_some() && ledger == ledgers.get(&debtor.get()));
         }
         Ok(orders)
     }

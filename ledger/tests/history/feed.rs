@@ -3,6 +3,7 @@
 use crate::world::{SLEEPER, World, open, segment, world};
 use fen_book::LimitChange;
 use fen_book::non_money::LIMIT_CODE;
+use fen_ledger::agreements::{AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus};
 use fen_ledger::{
     Account, AccountFlags, AccountId, Amount, Change, Code, FeedPage, FeedPosition, FeedRequest, Ledger,
     LedgerCode, LedgerError, Timestamp, Transfer, TransferId,
@@ -203,4 +204,22 @@ fn record_spanning_segments_is_returned_once_or_reported_as_gap() {
         true
     });
     assert!(is_found, "one of the flipped bytes is in the last block");
+}
+
+#[test]
+fn opened_accounts_have_no_internal_flags() {
+    let ledger = Ledger::in_memory(Timestamp::new(1));
+    let (id, flags) = (AccountId::new(1), AccountFlags::HISTORY);
+    let account =
+        Account { id, ledger: LedgerCode::new(156), code: Code::new(1), flags, ..Account::default() };
+    ledger.create_accounts(&[account]).unwrap();
+    let act = AgreementAction::Hold { reference: 7, amount: Amount::MAX, released_by: Vec::new() };
+    let hold = AgreementOrder { account_id: id, effective_on: fen_book::BusinessDate::default(), act };
+    assert_eq!(
+        ledger.agreements(&AgreementCommand::Orders(vec![hold])).unwrap()[0].status,
+        AgreementStatus::Created
+    );
+    let page = ledger.feed(&FeedRequest { limit: 10, ..FeedRequest::default() }).unwrap();
+    let Change::Opened(opened) = &page.changes[0].1 else { panic!("the feed starts with the account") };
+    assert_eq!(opened.flags, flags);
 }

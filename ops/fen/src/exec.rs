@@ -8,6 +8,8 @@
 //! **Limits.** At most 16 MiB per line and 8,189 events per command. Tested in the submodules, and through
 //! the binary in `ops/fen/tests/exec.rs`.
 
+mod help;
+
 use crate::books::{cluster_with_timeout, reach};
 use crate::connect::DEFAULT_TIMEOUT;
 use crate::decide::line::{self, PolicyCache};
@@ -34,89 +36,7 @@ pub(crate) const MEMORY_START: Timestamp = Timestamp::new(1_577_836_800_000_000_
 
 /// Run JSON commands from standard input, one per line, and print one result per line.
 #[derive(Args, Debug)]
-#[command(after_help = r#"Example:
-  fen exec <<'END'
-  {"op": "create_accounts", "events": [{"id": 1, "ledger": 156, "code": 1}, {"id": 2, "ledger": 156, "code": 1}]}
-  {"op": "create_transfers", "events": [{"id": 9, "debit_account_id": 1, "credit_account_id": 2, "amount": "100", "ledger": 156, "code": 1}]}
-  {"op": "lookup_accounts", "ids": ["1", "2"]}
-  END
-
-Ids, amounts, balances and user_data_128 are printed as strings, other integers as numbers; both forms are accepted everywhere. With --numbers text
-stamps and user_data_64 are strings, too, for languages whose numbers are doubles. Ids can also be 0x hexadecimal or UUIDs. Amounts are in minor units; "max" is 2^128 - 1. Dates are like 2026-03-02. A missing field is 0.
-
-Accounts and transfers:
-  create_accounts, create_transfers: events
-  lookup_accounts, lookup_transfers: ids
-  get_account_transfers, get_account_balances, query_accounts, query_transfers: filter. What it leaves out does not narrow it
-  create_accounts, more fields of an event: limit (how far the balance may exceed what the account's flag allows), opening_balance {side: debit|credit,
-    amount, contra_account_id, transfer_id}. At most 4,094 events then. If the opening balance is refused, the account is not opened, and the result
-    has the transfer's status as "opening_balance".
-  create_transfers with "balances": true: results also have debit_balances and credit_balances, null if refused
-  set_limits: events [{account_id, limit}]
-  post_pending_chains, void_pending_chains: events [{id, pending_id}], at most 64. Post or void all open pending transfers of the linked chain that
-    pending_id belongs to, or none, by transfers with the ids id, id + 1, ...
-  lookup_positions: ids. Account, limit and open pending transfers, all as of one moment
-  tick: nanoseconds. Advances the clock; only in memory
-
-Loans (fields in the line, or several events in "events"):
-  put_product: id, ledger, terms as in `fen schedule`, allocation {order, direction}, in_advance, prepayment,
-    interest_on, settlement_day_bears_interest, penalty_multiple, amount_min, amount_max, periods_min, periods_max,
-    rate_min, rate_max, rate_per year|day, auto_debit, partial_collection, classification {special_mention, substandard, doubtful,
-    loss, non_accrual} (more days past due than), stages {stage_2, stage_3} (days), provisioning {normal, ...} (per cent),
-    limits {borrowers, exposure, exposure_per_borrower, regions, ends_on}, funders [{id, share}], stopped,
-    fees {disbursement {amount, percent}, instalment {amount, percent}, late {amount, percent, after_days}},
-    holidays {roll following|modified_following|preceding, weekend [DAY], days [DATE], working_days [DATE]},
-    line revolving|closed_end, draws_max, write_off_after_days, subsidy {party, points, share_max, per_borrower},
-    compensation {party, share, per_loan}, watch {months, class, stage}. Default of penalty_multiple: 1.5; "0" charges no penalty interest
-  open_line, disburse, repay, prepay, charge, waive, reverse, chargeback, refund, reschedule, charge_off, write_off, recover, sell:
-    id, loan_id, effective_on, and further fields. repay: the amount can be "due", which is what is due that day, as far as the account has money.
-    waive: event_id, or kind and amount. reschedule: from and to; or rate; or periods; or first_due_on and periods, which spreads the debt anew
-  lookup_loans, lookup_products: ids
-  lookup_loans_to_watch: those that are past due, or restructured and watched
-  get_account_loans: account_id
-  day_end: through
-
-Deposits:
-  put_deposit_product: id, ledger, terms as in `fen interest`, dormant_after_months, charges {opening, monthly, payment, free_payments, overdraft_day,
-    overdraft_month_max, may_overdraw}
-  open_deposit: account_id, product_id, renews, effective_on (the business date; the first one, if the bank has none yet)
-  close_deposit, reactivate_deposit, end_sweep: account_id
-  value_transfer: account_id, transfer_id, value_on (the new value date), interest, tax (see docs/deposits.md)
-  set_sweep: account_id, to, ceiling, floor
-  lookup_deposits: ids of accounts
-  lookup_deposit_products: all of them, with the terms in force
-
-Spending rules, holds, customers:
-  set_rule: account_id, payees, payee_codes, from, until, payment_max, day_max, total_max, payments_max, rest_to
-  end_rule: account_id
-  hold: account_id, reference, amount (default: all), released_by
-  release: account_id, reference, left, by
-  set_customer: account_id, state, level, ledger, day_max, year_max, balance_max, owed_max, shares_facts, reference; once for each account of the customer
-  lookup_rules: ids of accounts. Rule, holds and customer record
-
-Accounting periods:
-  close_period: through
-  reopen_period: from
-
-Credit decisions:
-  decide: policy (a file), id, features, account, amount, customer, shared, first_time_borrower, disburse (a product: pays out at once if approved)
-  record_decision: id, account_id (if there is one), decision, cause, score, scale, ledger, amount, limit, annual_rate, periods,
-    model, policy, features, hash (64 hexadecimal digits each), shared [{consent, record}], sandbox {approvals, amount, last_day}
-  withdraw_consent: account_id, consent
-  lookup_decisions: ids
-  lookup_models: how each scoring model performs
-  lookup_referred: applications that wait for a person
-
-Receivables:
-  confirm_receivable: id, debtor_account_id, supplier_account_id, amount, due_on
-  pass_receivable: id, receivable_id, from_account_id, to_account_id, amount, recourse
-  sell_receivable: the same, and price
-  lookup_receivables: ids
-  get_account_receivables: account_id
-
-A line that is not a valid command, or for which the disk has no room, gets the answer {"error": {"line", "field", "reason"}} and changes nothing.
-Without --data or --endpoint the ledger is in memory. Its clock starts at 2020-01-01T00:00Z, and advances by one nanosecond per event and by tick.
-Exit codes: 0 every line was carried out or refused by a status, 1 a line got an error, 3 the ledger cannot be opened, or stopped."#)]
+#[command(after_help = help::text())]
 pub(crate) struct Arguments {
     #[command(flatten)]
     place: ExecLedger,

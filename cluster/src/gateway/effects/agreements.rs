@@ -66,6 +66,7 @@ impl VisibleState {
     }
 
     /// Returns the effects of one agreement operation.
+    #[allow(clippy::wildcard_enum_match_arm, reason = "the table of operations describes the others")]
     pub(super) fn agreement_effects(&self, order: &AgreementOrder) -> Vec<ProposalEffect> {
         let account = order.account_id.get();
         let (name, ledger) = (account_label(account), self.ledger(account));
@@ -109,19 +110,14 @@ impl VisibleState {
                 };
                 vec![effect(format!("hold {reference} on {name}"), hold, after)]
             }
-            AgreementAction::Reactivate => vec![effect(name, "dormant: outgoing payments blocked", "active")],
             AgreementAction::ReopenPeriod { from } => {
                 vec![effect(format!("value dates from {from}"), "closed", "reopened")]
             }
             AgreementAction::Receivable(order) => self.receivable_effects(AccountId::new(account), order),
-            AgreementAction::OpenDeposit { .. }
-            | AgreementAction::CloseDeposit
-            | AgreementAction::Hold { .. }
-            | AgreementAction::Decide(_)
-            | AgreementAction::WithdrawConsent { .. }
-            | AgreementAction::EndSweep
-            | AgreementAction::SetCustomer(_)
-            | AgreementAction::ClosePeriod { .. } => Vec::new(),
+            other => {
+                let change = other.operation().spec().state_change;
+                change.map(|(before, after)| effect(name, before, after)).into_iter().collect()
+            }
         }
     }
 
@@ -137,6 +133,7 @@ impl VisibleState {
         minor.map_or_else(|| "entire balance".to_owned(), |minor| format_amount(ledger, minor))
     }
 
+    #[allow(clippy::match_wildcard_for_single_variants, reason = "the other actions show no effects")]
     fn receivable_effects(&self, debtor: AccountId, order: &ReceivableOrder) -> Vec<ProposalEffect> {
         let id = order.receivable_id;
         match &order.act {
@@ -159,7 +156,7 @@ impl VisibleState {
                 effects.extend(self.balances(&changes));
                 effects
             }
-            ReceivableAction::Settle { .. } => Vec::new(),
+            _ => Vec::new(),
         }
     }
 

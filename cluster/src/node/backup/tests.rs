@@ -38,7 +38,7 @@ fn snapshot(behaviour: u16) -> Vec<u8> {
 
 #[test]
 fn snapshot_and_backup_bytes_are_stable_per_format_version() {
-    for behaviour in [INITIAL_BEHAVIOUR, Release::CURRENT.behaviour] {
+    for behaviour in [INITIAL_BEHAVIOUR, fen_book::Behaviour::FIFTH.get(), Release::CURRENT.behaviour] {
         let bytes = snapshot(behaviour);
         assert_eq!(&bytes[..7], b"FENPICT");
         let (format_version, tables) = (char::from(bytes[7]), fen_ledger::shard::CHECKPOINT_VERSION);

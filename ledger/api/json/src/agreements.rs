@@ -1,4 +1,4 @@
-//! JSON parsing of account agreements: deposits and their products, spending rules and holds.
+//! JSON parsing and feed output of account agreements: deposits and their products, spending rules and holds.
 //!
 //! A product uses the field names of `fen interest`. Amounts are in minor units, as everywhere in `exec`. An
 //! amount with a decimal point can only mean major units and is parsed as such.
@@ -7,64 +7,23 @@ use crate::decisions;
 use crate::deposits::{FIELDS, terms};
 use crate::fields::parse_each;
 use crate::line::{Field, events};
-use crate::receivables::{RECEIVABLE_OPS, receivable};
+use crate::receivables::{receivable, write_receivable};
 use crate::terms::{Fields, booking_date, choices, day};
+use crate::write::{append, write_date};
 use crate::{FieldError, Json, Path, boolean, id, integer, list, money, text};
+use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementOrder, Correction};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::deposit::sweep::Sweep;
+use fen_book::operations::{OperationArea, WriteOperation};
 use fen_book::purpose::register::PARTIES_MAX;
 use fen_book::purpose::rule::{PAYEES_MAX, SpendingRule};
 use fen_book::{AccountId, Amount, BusinessDate, Code, LedgerCode, TransferId};
 use fen_terms::{Currency, Money};
 use serde_json::Value;
 use std::borrow::Cow;
-
-/// The agreement operations, each with its fields other than `account_id` and `effective_on`.
-pub const AGREEMENT_OPS: [(&str, &[&str]); 15] = [
-    ("open_deposit", &["product_id", "renews"]),
-    ("close_deposit", &[]),
-    (
-        "set_rule",
-        &[
-            "payees",
-            "payee_codes",
-            "from",
-            "until",
-            "payment_max",
-            "day_max",
-            "total_max",
-            "payments_max",
-            "rest_to",
-        ],
-    ),
-    ("end_rule", &[]),
-    ("record_decision", &decisions::FIELDS),
-    ("withdraw_consent", &["consent"]),
-    (
-        "set_customer",
-        &[
-            "state",
-            "level",
-            "ledger",
-            "day_max",
-            "year_max",
-            "balance_max",
-            "owed_max",
-            "shares_facts",
-            "reference",
-        ],
-    ),
-    ("value_transfer", &["transfer_id", "value_on", "interest", "tax"]),
-    ("set_sweep", &["to", "ceiling", "floor"]),
-    ("end_sweep", &[]),
-    ("reactivate_deposit", &[]),
-    ("close_period", &["through"]),
-    ("reopen_period", &["from"]),
-    ("hold", &["reference", "amount", "released_by"]),
-    ("release", &["reference", "left", "by"]),
-];
+use std::fmt::Write as _;
 
 /// Fields that apply to an individual deposit but not to a product.
 const DEPOSIT_ONLY_FIELDS: [&str; 5] = ["currency", "opened_on", "through", "closed_on", "movements"];
@@ -89,11 +48,16 @@ pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProd
     events(json, fields, usize::MAX, product)
 }
 
-/// Parses the operations in a line. `op` must be one of [`AGREEMENT_OPS`] or [`RECEIVABLE_OPS`].
-pub fn agreements(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<AgreementOrder>, FieldError> {
-    let parse_event =
-        if RECEIVABLE_OPS.iter().any(|(known, _)| *known == op) { receivable } else { operation };
-    events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| parse_event(op, json, path))
+/// Parses the events of a line for an operation on an agreement or a receivable.
+pub fn agreements(
+    op: WriteOperation,
+    json: &Json,
+    fields: &[Field],
+) -> Result<Vec<AgreementOrder>, FieldError> {
+    let spec = op.spec();
+    let known = [&["op"], spec.area.common_fields(), spec.fields].concat();
+    let parse_event = if spec.area == OperationArea::Receivables { receivable } else { operation };
+    events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| parse_event(op, &Fields::of(json, path, &known)?))
 }
 
 fn product(json: &Json, path: &Path) -> Result<DepositProduct, FieldError> {
@@ -218,47 +182,49 @@ fn major<'a>(json: &Json<'a>, currency: Currency) -> Option<Json<'a>> {
     Some(Json::Text(Cow::Owned(Money::new(minor).display(currency.decimals()).to_string())))
 }
 
-fn operation(op: &str, json: &Json, path: &Path) -> Result<AgreementOrder, FieldError> {
-    let op_fields = AGREEMENT_OPS.iter().find(|(name, _)| *name == op).map_or(&[][..], |(_, fields)| fields);
-    let known: Vec<&str> =
-        ["op", "account_id", "effective_on"].into_iter().chain(op_fields.iter().copied()).collect();
-    let fields = Fields::of(json, path, &known)?;
+#[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
+fn operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, FieldError> {
     let on = fields.optional("effective_on", booking_date)?;
     let action = match op {
-        "open_deposit" => AgreementAction::OpenDeposit {
+        WriteOperation::OpenDeposit => AgreementAction::OpenDeposit {
             product_id: fields.required("product_id", id)?,
             renews: fields.optional("renews", boolean)?.unwrap_or_default(),
         },
-        "close_deposit" => AgreementAction::CloseDeposit,
-        "set_rule" => AgreementAction::SetRule(Box::new(rule(&fields)?)),
-        "end_rule" => AgreementAction::EndRule,
-        "hold" => AgreementAction::Hold {
+        WriteOperation::CloseDeposit => AgreementAction::CloseDeposit,
+        WriteOperation::SetRule => AgreementAction::SetRule(Box::new(rule(fields)?)),
+        WriteOperation::EndRule => AgreementAction::EndRule,
+        WriteOperation::Hold => AgreementAction::Hold {
             reference: fields.required("reference", id)?,
             amount: fields.optional("amount", hold_amount)?.unwrap_or(Amount::MAX),
-            released_by: accounts(&fields, "released_by", PARTIES_MAX)?,
+            released_by: accounts(fields, "released_by", PARTIES_MAX)?,
         },
-        "release" => AgreementAction::Release {
+        WriteOperation::Release => AgreementAction::Release {
             reference: fields.required("reference", id)?,
             left: fields.optional("left", money)?.map_or(Amount::ZERO, Amount::new),
             by: fields.optional("by", id)?.map(AccountId::new),
         },
-        "record_decision" => AgreementAction::Decide(Box::new(decisions::decision(&fields)?)),
-        "withdraw_consent" => AgreementAction::WithdrawConsent { consent: fields.required("consent", id)? },
-        "value_transfer" => AgreementAction::ValueTransfer {
+        WriteOperation::RecordDecision => AgreementAction::Decide(Box::new(decisions::decision(fields)?)),
+        WriteOperation::WithdrawConsent => {
+            AgreementAction::WithdrawConsent { consent: fields.required("consent", id)? }
+        }
+        WriteOperation::ValueTransfer => AgreementAction::ValueTransfer {
             transfer_id: TransferId::new(fields.required("transfer_id", id)?),
             value_on: fields.required("value_on", day)?,
-            correction: correction(&fields)?,
+            correction: correction(fields)?,
         },
-        "set_sweep" => AgreementAction::SetSweep(Sweep {
+        WriteOperation::SetSweep => AgreementAction::SetSweep(Sweep {
             to: AccountId::new(fields.required("to", id)?),
             ceiling: fields.optional("ceiling", money)?.map(Amount::new),
             floor: fields.optional("floor", money)?.map(Amount::new),
         }),
-        "end_sweep" => AgreementAction::EndSweep,
-        "reactivate_deposit" => AgreementAction::Reactivate,
-        "set_customer" => AgreementAction::SetCustomer(Box::new(customer(&fields)?)),
-        "close_period" => AgreementAction::ClosePeriod { through: fields.required("through", day)? },
-        _ => AgreementAction::ReopenPeriod { from: fields.required("from", day)? },
+        WriteOperation::EndSweep => AgreementAction::EndSweep,
+        WriteOperation::ReactivateDeposit => AgreementAction::Reactivate,
+        WriteOperation::SetCustomer => AgreementAction::SetCustomer(Box::new(customer(fields)?)),
+        WriteOperation::ClosePeriod => {
+            AgreementAction::ClosePeriod { through: fields.required("through", day)? }
+        }
+        WriteOperation::ReopenPeriod => AgreementAction::ReopenPeriod { from: fields.required("from", day)? },
+        _ => return Err(fields.path_of("op").error("is not an operation on an agreement")),
     };
     let account_id = if let AgreementAction::Decide(decision) = &action {
         // A loan applicant may not have an account yet.
@@ -366,6 +332,64 @@ fn correction(fields: &Fields) -> Result<Option<Correction>, FieldError> {
 fn signed(json: &Json, path: &Path) -> Result<i128, FieldError> {
     let digits = crate::terms::decimal_digits(json, path, "\"-12\"")?;
     digits.parse().map_err(|_| path.error(format!("'{digits}' is not a whole number of minor units")))
+}
+
+/// Appends the fields of an applied operation for the change feed.
+pub(crate) fn write_agreement(out: &mut String, order: &AgreementOrder, day: BusinessDate) {
+    if let AgreementAction::Receivable(receivable) = &order.act {
+        out.push(',');
+        write_receivable(out, order.act.operation(), order.account_id, receivable);
+        write_date(out, "effective_on", day);
+        return;
+    }
+    let op = order.act.operation().name();
+    append!(out, ",\"op\":\"{op}\",\"account_id\":\"{}\"", order.account_id);
+    match &order.act {
+        AgreementAction::OpenDeposit { product_id, .. } => append!(out, ",\"product_id\":\"{product_id}\""),
+        AgreementAction::Hold { reference, .. } => append!(out, ",\"reference\":\"{reference}\""),
+        AgreementAction::Release { reference, left: remaining, by } => {
+            append!(out, ",\"reference\":\"{reference}\",\"left\":\"{remaining}\"");
+            if let Some(by) = by {
+                append!(out, ",\"by\":\"{by}\"");
+            }
+        }
+        AgreementAction::Decide(decision) => {
+            append!(out, ",\"id\":\"{}\",\"decision\":\"{}\"", decision.id, decision.outcome.name());
+            append!(
+                out,
+                ",\"score\":\"{}\",\"hash\":\"{}\"",
+                decision.score,
+                HEXLOWER.encode(&decision.hash)
+            );
+        }
+        AgreementAction::WithdrawConsent { consent } => append!(out, ",\"consent\":\"{consent}\""),
+        AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
+            append!(out, ",\"transfer_id\":\"{transfer_id}\",\"value_on\":\"{value_on}\"");
+            if let Some(correction) = correction {
+                append!(out, ",\"interest\":\"{}\",\"tax\":\"{}\"", correction.interest, correction.tax);
+            }
+        }
+        AgreementAction::SetCustomer(record) => {
+            append!(out, ",\"state\":\"{}\",\"reference\":\"{}\"", record.state, record.reference);
+        }
+        AgreementAction::SetSweep(sweep) => {
+            append!(out, ",\"to\":\"{}\"", sweep.to);
+            for (name, amount) in [("ceiling", sweep.ceiling), ("floor", sweep.floor)] {
+                if let Some(amount) = amount {
+                    append!(out, ",\"{name}\":\"{amount}\"");
+                }
+            }
+        }
+        AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
+        AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
+        AgreementAction::CloseDeposit
+        | AgreementAction::SetRule(_)
+        | AgreementAction::EndRule
+        | AgreementAction::EndSweep
+        | AgreementAction::Reactivate
+        | AgreementAction::Receivable(_) => {}
+    }
+    write_date(out, "effective_on", day);
 }
 
 #[cfg(test)]

@@ -1,11 +1,10 @@
 //! Parses a line's JSON into an [`ExecCommand`]. An unknown field or a wrong type rejects the entire line.
 
-use super::agreements::{AGREEMENT_OPS, agreements, deposit_products};
+use super::agreements::{agreements, deposit_products};
 use super::filters::{account_filter, query_filter};
 use super::line::{Field, batch, elements, ids, single_field, values};
-use super::loans::{LOAN_OPS, LoanEvent, business_date, loan_events};
+use super::loans::{LoanEvent, business_date, loan_events};
 use super::products;
-use super::receivables::RECEIVABLE_OPS;
 use super::records::{AccountEvent, account, chain_end, limit_change, transfer};
 use crate::report::Report;
 use crate::terms::booking_date;
@@ -13,6 +12,7 @@ use crate::{FieldError, Json, Path, boolean, integer, object, required, text};
 use fen_book::agreement::command::AgreementOrder;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::{Product, ProductId};
+use fen_book::operations::{OperationArea, WriteOperation};
 use fen_book::{
     Account, AccountFilter, AccountId, AccountOpening, BusinessDate, CHAIN_ENDS_MAX, ChainEnd, EVENTS_MAX,
     LimitChange, QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
@@ -67,8 +67,7 @@ pub enum ExecCommand {
     Tick(u64),
 }
 
-/// All ops except those of loan events, agreements and [reports](Report). They are listed in the error for an
-/// unknown op.
+/// All ops except those of [`WriteOperation`] and [`Report`]. They are listed in the error for an unknown op.
 pub const OPS: [&str; 17] = [
     "create_accounts",
     "create_transfers",
@@ -152,20 +151,15 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
             if let Some(report) = Report::read(op, fields) {
                 return report.map(ExecCommand::Report);
             }
-            if let Some((op, _)) = AGREEMENT_OPS.iter().chain(&RECEIVABLE_OPS).find(|(known, _)| *known == op)
-            {
-                return Ok(ExecCommand::Agreements(op, agreements(op, json, fields)?));
+            if let Some(operation) = WriteOperation::from_name(op) {
+                return if operation.spec().area == OperationArea::Loans {
+                    Ok(ExecCommand::Loans(operation.name(), loan_events(op, json, fields)?))
+                } else {
+                    Ok(ExecCommand::Agreements(operation.name(), agreements(operation, json, fields)?))
+                };
             }
-            if let Some(op) = LOAN_OPS.into_iter().find(|known| *known == op) {
-                return Ok(ExecCommand::Loans(op, loan_events(op, json, fields)?));
-            }
-            let agreements = AGREEMENT_OPS.iter().chain(&RECEIVABLE_OPS).map(|(op, _)| *op);
-            let known: Vec<&str> = OPS
-                .into_iter()
-                .chain(LOAN_OPS)
-                .chain(agreements)
-                .chain(Report::OPS.iter().copied())
-                .collect();
+            let writes = WriteOperation::ALL.iter().map(|operation| operation.name());
+            let known: Vec<&str> = OPS.into_iter().chain(writes).chain(Report::OPS.iter().copied()).collect();
             Err(op_path.error(format!("is an unknown op; expected one of {}", known.join(", "))))
         }
     }
@@ -225,7 +219,12 @@ fn tick(fields: &[Field]) -> Result<ExecCommand, FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::agreements::write_agreement;
+    use crate::loans::{LOAN_OPS, write_loan_command};
     use crate::parse;
+    use fen_book::agreement::command::AgreementCommand;
+    use fen_book::loan::command::LoanCommand;
+    use fen_book::operations::OperationSpec;
     use fen_book::{Amount, Code, LedgerCode, TimeoutSeconds, Timestamp};
 
     fn read(line: &str) -> Result<ExecCommand, (String, String)> {
@@ -255,6 +254,34 @@ mod tests {
                 _ => format!("{{\"op\":\"{op}\",\"filter\":{{}}}}"),
             };
             assert_eq!(read(&line).unwrap().op(), op);
+        }
+    }
+
+    #[test]
+    fn example_of_every_write_operation_parses_and_reports_its_name() {
+        for &operation in WriteOperation::ALL {
+            let OperationSpec { name, example, .. } = *operation.spec();
+            assert_eq!(WriteOperation::from_name(name), Some(operation), "{name} is declared twice");
+            let command = read(example).unwrap_or_else(|error| panic!("{example}: {error:?}"));
+            assert_eq!(command.op(), name);
+            let mut feed = String::new();
+            if let ExecCommand::Loans(_, events) = command {
+                let order = events[0].clone().into_command();
+                assert_eq!(order.act.operation(), operation);
+                assert_eq!(LOAN_OPS[usize::from(order.act.number()) - 1], name);
+                assert_eq!(order.act.limit_amount(), order.act.amount().map_or(0, Amount::get), "{name}");
+                write_loan_command(&mut feed, &order);
+                let logged = LoanCommand::Orders(vec![order]);
+                assert_eq!(LoanCommand::decode(&logged.encode()), Ok(logged));
+            } else if let ExecCommand::Agreements(_, orders) = command {
+                assert_eq!(orders[0].act.operation(), operation);
+                write_agreement(&mut feed, &orders[0], BusinessDate::default());
+                let logged = AgreementCommand::Orders(orders);
+                assert_eq!(AgreementCommand::decode(&logged.encode()), Ok(logged));
+            }
+            let change: serde_json::Value = serde_json::from_str(&format!("{{\"code\":0{feed}}}")).unwrap();
+            assert_eq!(change["op"], name);
+            assert_eq!(error_field(&example.replacen('{', "{\"unknown\":1,", 1)), "unknown", "{name}");
         }
     }
 

@@ -12,26 +12,6 @@ use fen_book::decision::{
 use fen_book::{Amount, LedgerCode};
 use fen_terms::Day;
 
-/// The fields of a decision, other than its account.
-pub(crate) const FIELDS: [&str; 16] = [
-    "id",
-    "decision",
-    "cause",
-    "score",
-    "scale",
-    "ledger",
-    "amount",
-    "limit",
-    "annual_rate",
-    "periods",
-    "model",
-    "policy",
-    "features",
-    "hash",
-    "shared",
-    "sandbox",
-];
-
 /// Parses a decision from an object's fields.
 pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
     let amount = |name| Ok(fields.optional(name, money)?.map(Amount::new).unwrap_or_default());

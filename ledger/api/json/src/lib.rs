@@ -36,6 +36,7 @@ pub mod reply;
 pub mod report;
 pub mod responses;
 pub mod terms;
+mod write;
 
 pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{

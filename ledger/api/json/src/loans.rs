@@ -1,31 +1,20 @@
-//! Parses loan events from JSON. A line is either a single event or has several in `events`.
+//! Parses loan events from JSON and writes them to the change feed.
+//! A line is either a single event or has several in `events`.
 
 use crate::line::{Field, events};
 use crate::terms::{Fields, PRODUCT_TERM_FIELDS, booking_date, day, percent, period, specified_terms};
+use crate::write::{append, write_date};
 use crate::{FieldError, Json, Path, boolean, id, integer, money, text};
 use fen_book::loan::allocation::InAdvance;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::order::{DUE, Facts, LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, Amount, BusinessDate, EVENTS_MAX};
 use fen_terms::Day;
+use std::fmt::Write as _;
 
-/// The ops of loan events.
-pub const LOAN_OPS: [&str; 14] = [
-    "open_line",
-    "disburse",
-    "repay",
-    "prepay",
-    "charge",
-    "waive",
-    "reverse",
-    "chargeback",
-    "refund",
-    "reschedule",
-    "charge_off",
-    "write_off",
-    "recover",
-    "sell",
-];
+/// The ops of loan events, in the order of [`LoanAction::number`].
+pub const LOAN_OPS: [&str; LoanAction::NAMES.len()] = LoanAction::NAMES;
 
 /// A loan event as sent by the client. The loan and the date may be omitted when the ledger can infer them.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -38,63 +27,43 @@ pub struct LoanEvent {
 
 /// Parses the events of a line. `op` must be one of [`LOAN_OPS`].
 pub fn loan_events(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<LoanEvent>, FieldError> {
-    events(json, fields, EVENTS_MAX, |json, path| loan_event(op, json, path))
+    let op = WriteOperation::from_name(op).ok_or_else(|| Path::Root.field("op").error(NOT_A_LOAN_EVENT))?;
+    let has_terms = matches!(op, WriteOperation::OpenLine | WriteOperation::Disburse);
+    let terms: &[&str] = if has_terms { &PRODUCT_TERM_FIELDS } else { &[] };
+    let known = [&["op"], op.spec().area.common_fields(), op.spec().fields, terms].concat();
+    events(json, fields, EVENTS_MAX, |json, path| {
+        // An event has an `op` field only when it is the line itself.
+        let known = if matches!(path, Path::Root) { &known[..] } else { &known[1..] };
+        loan_event(op, &Fields::of(json, path, known)?)
+    })
 }
 
-const OPENING_FIELDS: [&str; 9] = [
-    "product_id",
-    "account_id",
-    "amount",
-    "decision",
-    "model_version",
-    "score",
-    "region",
-    "first_time_borrower",
-    "collateral",
-];
+const NOT_A_LOAN_EVENT: &str = "is not a loan event";
 
-/// Returns the fields of an op other than `id`, `loan_id` and `effective_on`.
-fn op_specific_fields(op: &str) -> Vec<&'static str> {
-    match op {
-        "open_line" | "disburse" => OPENING_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect(),
-        "repay" => vec!["account_id", "amount", "in_advance"],
-        "prepay" | "chargeback" | "refund" | "recover" => vec!["account_id", "amount"],
-        "charge" => vec!["kind", "amount", "due_on"],
-        "waive" => vec!["event_id", "kind", "amount"],
-        "reverse" => vec!["event_id"],
-        "reschedule" => vec!["from", "to", "rate", "periods", "first_due_on", "period", "reamortise"],
-        "sell" => vec!["owner"],
-        _ => Vec::new(),
-    }
-}
-
-fn loan_event(op: &str, json: &Json, path: &Path) -> Result<LoanEvent, FieldError> {
-    // An event has an `op` field only when it is the line itself.
-    let op_field = matches!(path, Path::Root).then_some("op");
-    let known: Vec<&str> =
-        op_field.into_iter().chain(["id", "loan_id", "effective_on"]).chain(op_specific_fields(op)).collect();
-    let fields = Fields::of(json, path, &known)?;
+fn loan_event(op: WriteOperation, fields: &Fields) -> Result<LoanEvent, FieldError> {
     Ok(LoanEvent {
         id: fields.optional("id", id)?.unwrap_or_default(),
         loan_id: fields.optional("loan_id", id)?,
         effective_on: fields.optional("effective_on", booking_date)?,
-        action: parse_action(op, &fields)?,
+        action: parse_action(op, fields)?,
     })
 }
 
-fn parse_action(op: &str, fields: &Fields) -> Result<LoanAction, FieldError> {
+#[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
+fn parse_action(op: WriteOperation, fields: &Fields) -> Result<LoanAction, FieldError> {
     let account_id = fields.optional("account_id", id)?.map(AccountId::new).unwrap_or_default();
-    let read: fn(&Json, &Path) -> Result<u128, FieldError> = if op == "repay" { money_or_due } else { money };
+    let read: fn(&Json, &Path) -> Result<u128, FieldError> =
+        if op == WriteOperation::Repay { money_or_due } else { money };
     let amount = fields.optional("amount", read)?.map(Amount::new).unwrap_or_default();
     let event_id = fields.optional("event_id", id)?.unwrap_or_default();
     Ok(match op {
-        "open_line" => LoanAction::OpenLine(Box::new(opening(fields, account_id, amount)?)),
-        "disburse" => LoanAction::Disburse(Box::new(opening(fields, account_id, amount)?)),
-        "repay" => {
+        WriteOperation::OpenLine => LoanAction::OpenLine(Box::new(opening(fields, account_id, amount)?)),
+        WriteOperation::Disburse => LoanAction::Disburse(Box::new(opening(fields, account_id, amount)?)),
+        WriteOperation::Repay => {
             LoanAction::Repay { account_id, amount, in_advance: fields.optional("in_advance", in_advance)? }
         }
-        "prepay" => LoanAction::Prepay { account_id, amount },
-        "charge" => LoanAction::Charge {
+        WriteOperation::Prepay => LoanAction::Prepay { account_id, amount },
+        WriteOperation::Charge => LoanAction::Charge {
             kind: fields.required("kind", charge_kind)?,
             amount,
             due_on: match fields.optional("due_on", day)? {
@@ -102,18 +71,21 @@ fn parse_action(op: &str, fields: &Fields) -> Result<LoanAction, FieldError> {
                 None => fields.optional("effective_on", day)?.map(business_date).unwrap_or_default(),
             },
         },
-        "waive" => LoanAction::Waive {
+        WriteOperation::Waive => LoanAction::Waive {
             event_id,
             forgive: fields.optional("kind", charge_kind)?.map(|kind| (kind, amount)),
         },
-        "reverse" => LoanAction::Reverse { event_id },
-        "chargeback" => LoanAction::Chargeback { account_id, amount },
-        "refund" => LoanAction::Refund { account_id, amount },
-        "reschedule" => reschedule(fields)?,
-        "charge_off" => LoanAction::ChargeOff,
-        "write_off" => LoanAction::WriteOff,
-        "recover" => LoanAction::Recover { account_id, amount },
-        _ => LoanAction::Sell { owner: fields.optional("owner", id)?.unwrap_or_default() },
+        WriteOperation::Reverse => LoanAction::Reverse { event_id },
+        WriteOperation::Chargeback => LoanAction::Chargeback { account_id, amount },
+        WriteOperation::Refund => LoanAction::Refund { account_id, amount },
+        WriteOperation::Reschedule => reschedule(fields)?,
+        WriteOperation::ChargeOff => LoanAction::ChargeOff,
+        WriteOperation::WriteOff => LoanAction::WriteOff,
+        WriteOperation::Recover => LoanAction::Recover { account_id, amount },
+        WriteOperation::SellLoan => {
+            LoanAction::Sell { owner: fields.optional("owner", id)?.unwrap_or_default() }
+        }
+        _ => return Err(fields.path_of("op").error(NOT_A_LOAN_EVENT)),
     })
 }
 
@@ -192,6 +164,58 @@ impl LoanEvent {
             effective_on: self.effective_on.map(business_date).unwrap_or_default(),
             act: self.action,
         }
+    }
+}
+
+/// Appends the fields of an applied loan event for the change feed.
+pub(crate) fn write_loan_command(out: &mut String, order: &LoanOrder) {
+    let op = order.act.operation().name();
+    append!(out, ",\"op\":\"{op}\",\"id\":\"{}\",\"loan_id\":\"{}\"", order.id, order.loan_id);
+    write_date(out, "effective_on", order.effective_on);
+    if let Some(account_id) = order.act.account() {
+        append!(out, ",\"account_id\":\"{account_id}\"");
+    }
+    if let Some(amount) = order.act.amount() {
+        append!(out, ",\"amount\":\"{amount}\"");
+    }
+    if let Some(event_id) = order.act.event() {
+        append!(out, ",\"event_id\":\"{event_id}\"");
+    }
+    match &order.act {
+        LoanAction::Charge { kind, due_on, .. } => {
+            append!(out, ",\"kind\":\"{}\"", kind.name());
+            write_date(out, "due_on", *due_on);
+        }
+        LoanAction::Waive { forgive: Some((kind, _)), .. } => append!(out, ",\"kind\":\"{}\"", kind.name()),
+        LoanAction::Reschedule(change) => write_reschedule(out, change),
+        LoanAction::Sell { owner } => append!(out, ",\"owner\":\"{owner}\""),
+        LoanAction::OpenLine(_)
+        | LoanAction::Disburse(_)
+        | LoanAction::Repay { .. }
+        | LoanAction::Prepay { .. }
+        | LoanAction::Waive { forgive: None, .. }
+        | LoanAction::Reverse { .. }
+        | LoanAction::Chargeback { .. }
+        | LoanAction::Refund { .. }
+        | LoanAction::ChargeOff
+        | LoanAction::WriteOff
+        | LoanAction::Recover { .. } => {}
+    }
+}
+
+fn write_reschedule(out: &mut String, change: &Reschedule) {
+    if let Some((from, to)) = change.shift {
+        write_date(out, "from", from);
+        write_date(out, "to", to);
+    }
+    if let Some(periods) = change.periods {
+        append!(out, ",\"periods\":{periods}");
+    }
+    if let Some(first_due_on) = change.first_due_on {
+        write_date(out, "first_due_on", first_due_on);
+    }
+    if change.is_reamortisation {
+        out.push_str(",\"reamortise\":true");
     }
 }
 

@@ -4,62 +4,19 @@ use crate::responses::{Minor, responses};
 use crate::terms::{Fields, day, percent};
 use crate::{FieldError, Json, Path, boolean, id, money};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::operations::WriteOperation;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Percent;
 use std::fmt::Write as _;
 
-/// The receivable operations and the fields that each accepts.
-pub const RECEIVABLE_OPS: [(&str, &[&str]); 3] = [
-    (
-        "confirm_receivable",
-        &[
-            "id",
-            "debtor_account_id",
-            "supplier_account_id",
-            "amount",
-            "due_on",
-            "penalty_rate",
-            "overdue_product_id",
-        ],
-    ),
-    (
-        "pass_receivable",
-        &[
-            "id",
-            "receivable_id",
-            "debtor_account_id",
-            "from_account_id",
-            "to_account_id",
-            "amount",
-            "recourse",
-        ],
-    ),
-    (
-        "sell_receivable",
-        &[
-            "id",
-            "receivable_id",
-            "debtor_account_id",
-            "from_account_id",
-            "to_account_id",
-            "amount",
-            "price",
-            "recourse",
-        ],
-    ),
-];
-
-/// Parses one command. `op` is one of [`RECEIVABLE_OPS`].
-pub(crate) fn receivable(op: &str, json: &Json, path: &Path) -> Result<AgreementOrder, FieldError> {
-    let op_fields = RECEIVABLE_OPS.iter().find(|(name, _)| *name == op).map_or(&[][..], |(_, fields)| fields);
-    let known: Vec<&str> = ["op"].into_iter().chain(op_fields.iter().copied()).collect();
-    let fields = Fields::of(json, path, &known)?;
+/// Parses one command.
+pub(crate) fn receivable(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, FieldError> {
     let account = |name: &str| fields.required(name, id).map(AccountId::new);
     let amount = |name: &str| fields.required(name, money).map(Amount::new);
     let command_id = fields.required("id", id)?;
-    let (debtor, receivable_id, action) = if op == "confirm_receivable" {
+    let (debtor, receivable_id, action) = if op == WriteOperation::ConfirmReceivable {
         let action = ReceivableAction::Confirm {
             supplier: account("supplier_account_id")?,
             amount: amount("amount")?,
@@ -80,10 +37,12 @@ pub(crate) fn receivable(op: &str, json: &Json, path: &Path) -> Result<Agreement
             with_recourse: fields.optional("recourse", boolean)?.unwrap_or_default(),
             is_elsewhere: false,
         };
-        let action = if op == "sell_receivable" {
+        let action = if op == WriteOperation::SellReceivable {
             ReceivableAction::Sell { passing: assignment, price: amount("price")? }
-        } else {
+        } else if op == WriteOperation::PassReceivable {
             ReceivableAction::Pass(assignment)
+        } else {
+            return Err(fields.path_of("op").error("is not an operation on a receivable"));
         };
         let debtor = fields.optional("debtor_account_id", id)?.map_or(AccountId::ZERO, AccountId::new);
         (debtor, fields.required("receivable_id", id)?, action)
@@ -126,22 +85,24 @@ fn late_fields(late: LateTerms) -> String {
 }
 
 /// Writes a command's `op` name, followed by its fields.
-pub(crate) fn write_receivable(out: &mut String, debtor: AccountId, order: &ReceivableOrder) {
-    let id = order.receivable_id;
+pub(crate) fn write_receivable(
+    out: &mut String,
+    op: WriteOperation,
+    debtor: AccountId,
+    order: &ReceivableOrder,
+) {
+    let (op, id) = (op.name(), order.receivable_id);
     let fields = match &order.act {
         ReceivableAction::Confirm { supplier, amount, due_on, late, .. } => format!(
-            "\"op\":\"confirm_receivable\",\"id\":\"{id}\",\"debtor_account_id\":\"{debtor}\",\
+            "\"op\":\"{op}\",\"id\":\"{id}\",\"debtor_account_id\":\"{debtor}\",\
              \"supplier_account_id\":\"{supplier}\",\"amount\":\"{amount}\",\"due_on\":\"{due_on}\"{}",
             late_fields(*late)
         ),
         ReceivableAction::Pass(assignment) => {
-            format!("\"op\":\"pass_receivable\",{}", assignment_fields(id, debtor, assignment))
+            format!("\"op\":\"{op}\",{}", assignment_fields(id, debtor, assignment))
         }
         ReceivableAction::Sell { passing: assignment, price } => {
-            format!(
-                "\"op\":\"sell_receivable\",{},\"price\":\"{price}\"",
-                assignment_fields(id, debtor, assignment)
-            )
+            format!("\"op\":\"{op}\",{},\"price\":\"{price}\"", assignment_fields(id, debtor, assignment))
         }
         ReceivableAction::Settle { id: payment, is_paid } => format!(
             "\"op\":\"settle_receivable\",\"id\":\"{payment}\",\"receivable_id\":\"{id}\",\"paid\":{is_paid}"

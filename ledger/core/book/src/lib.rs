@@ -11,7 +11,7 @@
 //! | `apply` | dispatches each log command to its handler; [`read`], [`snapshot`] and `shard_split` are in the same layer |
 //! | `command_batch`, `history` | a command's timestamps and linked chains; non-money records |
 //! | `post`, `plan` | the write phase, which cannot reject; the read phase, which may |
-//! | [`book`], [`prefetch`], [`command`] | the complete state; data that storage prefetched for a command; the commands |
+//! | [`book`], [`prefetch`], [`command`], [`operations`] | the complete state; data that storage prefetched for a command; the commands; the table of write operations |
 //! | [`loan`], [`deposit`], [`purpose`], [`customer`], [`receivables`], [`decision`], [`payment_files`], [`accounts`], [`pendings`], [`tail`] | the rules and state of each domain |
 //! | [`account`], [`transfer`], [`status`], [`quantity`] and others | types and constants |
 
@@ -47,6 +47,7 @@ mod look_ahead;
 pub mod movement;
 pub mod non_money;
 pub mod opening;
+pub mod operations;
 mod outcome;
 pub mod pages;
 pub mod payment_files;

@@ -4,25 +4,18 @@
 //! `fen exec` accepts. `encoded` holds the complete command as bytes, in the encoding that the log stores and
 //! that gRPC accepts for loan commands.
 
-use crate::loans::LOAN_OPS;
-use crate::receivables::write_receivable;
+use crate::agreements::write_agreement;
+use crate::loans::write_loan_command;
 use crate::reply::JsonResponse as _;
+use crate::write::{append, write_date};
 use crate::write_text;
 use data_encoding::HEXLOWER;
-use fen_book::BusinessDate;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::AgreementCommand;
 use fen_book::batches::{BatchOrder, Decision};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOrder, Reschedule};
 use fen_book::non_money::{Applied, NonMoneyRecord};
 use fen_ledger::Change;
-use fen_terms::Day;
 use std::fmt::Write as _;
-
-/// Appends formatted text. Writing to a string cannot fail.
-macro_rules! append {
-    ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
-}
 
 /// Appends one line with a change and the feed position after it.
 pub fn change(out: &mut String, position: &str, change: &Change) {
@@ -100,138 +93,6 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
     out.push_str(",\"encoded\":\"");
     HEXLOWER.encode_append(&non_money.body, out);
     out.push_str("\"}");
-}
-
-fn write_date(out: &mut String, name: &str, date: BusinessDate) {
-    if let Some(day) = Day::from_number(date.get()) {
-        append!(out, ",\"{name}\":\"{day}\"");
-    }
-}
-
-fn write_agreement(out: &mut String, order: &AgreementOrder, day: BusinessDate) {
-    if let AgreementAction::Receivable(receivable) = &order.act {
-        out.push(',');
-        write_receivable(out, order.account_id, receivable);
-        write_date(out, "effective_on", day);
-        return;
-    }
-    let op = match &order.act {
-        AgreementAction::OpenDeposit { .. } => "open_deposit",
-        AgreementAction::CloseDeposit => "close_deposit",
-        AgreementAction::SetRule(_) => "set_rule",
-        AgreementAction::EndRule => "end_rule",
-        AgreementAction::Hold { .. } => "hold",
-        AgreementAction::Release { .. } => "release",
-        AgreementAction::Decide(_) => "record_decision",
-        AgreementAction::WithdrawConsent { .. } => "withdraw_consent",
-        AgreementAction::ValueTransfer { .. } => "value_transfer",
-        AgreementAction::SetSweep(_) => "set_sweep",
-        AgreementAction::EndSweep => "end_sweep",
-        AgreementAction::Reactivate => "reactivate_deposit",
-        AgreementAction::SetCustomer(_) => "set_customer",
-        AgreementAction::ClosePeriod { .. } => "close_period",
-        AgreementAction::ReopenPeriod { .. } => "reopen_period",
-        AgreementAction::Receivable(_) => "receivable",
-    };
-    append!(out, ",\"op\":\"{op}\",\"account_id\":\"{}\"", order.account_id);
-    match &order.act {
-        AgreementAction::OpenDeposit { product_id, .. } => append!(out, ",\"product_id\":\"{product_id}\""),
-        AgreementAction::Hold { reference, .. } => append!(out, ",\"reference\":\"{reference}\""),
-        AgreementAction::Release { reference, left: remaining, by } => {
-            append!(out, ",\"reference\":\"{reference}\",\"left\":\"{remaining}\"");
-            if let Some(by) = by {
-                append!(out, ",\"by\":\"{by}\"");
-            }
-        }
-        AgreementAction::Decide(decision) => {
-            append!(out, ",\"id\":\"{}\",\"decision\":\"{}\"", decision.id, decision.outcome.name());
-            append!(
-                out,
-                ",\"score\":\"{}\",\"hash\":\"{}\"",
-                decision.score,
-                HEXLOWER.encode(&decision.hash)
-            );
-        }
-        AgreementAction::WithdrawConsent { consent } => append!(out, ",\"consent\":\"{consent}\""),
-        AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-            append!(out, ",\"transfer_id\":\"{transfer_id}\",\"value_on\":\"{value_on}\"");
-            if let Some(correction) = correction {
-                append!(out, ",\"interest\":\"{}\",\"tax\":\"{}\"", correction.interest, correction.tax);
-            }
-        }
-        AgreementAction::SetCustomer(record) => {
-            append!(out, ",\"state\":\"{}\",\"reference\":\"{}\"", record.state, record.reference);
-        }
-        AgreementAction::SetSweep(sweep) => {
-            append!(out, ",\"to\":\"{}\"", sweep.to);
-            for (name, amount) in [("ceiling", sweep.ceiling), ("floor", sweep.floor)] {
-                if let Some(amount) = amount {
-                    append!(out, ",\"{name}\":\"{amount}\"");
-                }
-            }
-        }
-        AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
-        AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
-        AgreementAction::CloseDeposit
-        | AgreementAction::SetRule(_)
-        | AgreementAction::EndRule
-        | AgreementAction::EndSweep
-        | AgreementAction::Reactivate
-        | AgreementAction::Receivable(_) => {}
-    }
-    write_date(out, "effective_on", day);
-}
-
-fn write_loan_command(out: &mut String, order: &LoanOrder) {
-    let index = usize::from(order.act.number()).checked_sub(1);
-    let op = index.and_then(|index| LOAN_OPS.get(index)).copied().unwrap_or_default();
-    append!(out, ",\"op\":\"{op}\",\"id\":\"{}\",\"loan_id\":\"{}\"", order.id, order.loan_id);
-    write_date(out, "effective_on", order.effective_on);
-    if let Some(account_id) = order.act.account() {
-        append!(out, ",\"account_id\":\"{account_id}\"");
-    }
-    if let Some(amount) = order.act.amount() {
-        append!(out, ",\"amount\":\"{amount}\"");
-    }
-    if let Some(event_id) = order.act.event() {
-        append!(out, ",\"event_id\":\"{event_id}\"");
-    }
-    match &order.act {
-        LoanAction::Charge { kind, due_on, .. } => {
-            append!(out, ",\"kind\":\"{}\"", kind.name());
-            write_date(out, "due_on", *due_on);
-        }
-        LoanAction::Waive { forgive: Some((kind, _)), .. } => append!(out, ",\"kind\":\"{}\"", kind.name()),
-        LoanAction::Reschedule(change) => write_reschedule(out, change),
-        LoanAction::Sell { owner } => append!(out, ",\"owner\":\"{owner}\""),
-        LoanAction::OpenLine(_)
-        | LoanAction::Disburse(_)
-        | LoanAction::Repay { .. }
-        | LoanAction::Prepay { .. }
-        | LoanAction::Waive { forgive: None, .. }
-        | LoanAction::Reverse { .. }
-        | LoanAction::Chargeback { .. }
-        | LoanAction::Refund { .. }
-        | LoanAction::ChargeOff
-        | LoanAction::WriteOff
-        | LoanAction::Recover { .. } => {}
-    }
-}
-
-fn write_reschedule(out: &mut String, change: &Reschedule) {
-    if let Some((from, to)) = change.shift {
-        write_date(out, "from", from);
-        write_date(out, "to", to);
-    }
-    if let Some(periods) = change.periods {
-        append!(out, ",\"periods\":{periods}");
-    }
-    if let Some(first_due_on) = change.first_due_on {
-        write_date(out, "first_due_on", first_due_on);
-    }
-    if change.is_reamortisation {
-        out.push_str(",\"reamortise\":true");
-    }
 }
 
 fn write_file(out: &mut String, order: &BatchOrder) {

@@ -1,13 +1,11 @@
-//! Binary encoding of deposit products and agreements. Fields are written in sequence, as for loans
+//! Binary encoding of deposit products, sweeps and spending rules. Fields are written in sequence, as for loans
 //! (`loan/codec.rs`).
 
-use super::command::{AgreementAction, AgreementOrder, Correction};
 use crate::codec::{Reader, Writer, choices};
 use crate::deposit::product::{Charges, DepositProduct, TIERS_MAX};
 use crate::deposit::sweep::Sweep;
-use crate::purpose::register::PARTIES_MAX;
 use crate::purpose::rule::{PAYEES_MAX, SpendingRule};
-use crate::quantity::{AccountId, Amount, BusinessDate, Code, LedgerCode, TransferId};
+use crate::quantity::{AccountId, Amount, Code, LedgerCode};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
     Counting, DepositTerms, Early, EarlyWay, HeldRate, InterestRounding, IntroductoryRates, MaturedOn,
@@ -15,25 +13,6 @@ use fen_deposits::{
     TierRule, Withholding,
 };
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
-
-const OPEN_DEPOSIT: u8 = 1;
-const CLOSE_DEPOSIT: u8 = 2;
-const SET_RULE: u8 = 3;
-const END_RULE: u8 = 4;
-const HOLD: u8 = 5;
-const RELEASE: u8 = 6;
-const DECIDE: u8 = 20;
-const WITHDRAW_CONSENT: u8 = 21;
-const SET_CUSTOMER: u8 = 7;
-const CLOSE_PERIOD: u8 = 8;
-const REOPEN_PERIOD: u8 = 9;
-const VALUE_TRANSFER: u8 = 10;
-const SET_SWEEP: u8 = 11;
-const END_SWEEP: u8 = 12;
-const REACTIVATE: u8 = 13;
-/// A value date change that also corrects posted interest.
-const VALUE_AND_CORRECT: u8 = 14;
-const RECEIVABLE: u8 = 30;
 
 choices! {
     tier_rule: TierRule;
@@ -187,75 +166,6 @@ impl Writer {
         self.optional(rule.payments_max, Self::u32);
         self.optional(rule.rest_to, |writer, account| writer.u128(account.get()));
     }
-
-    pub(crate) fn agreement(&mut self, operation: &AgreementOrder) {
-        self.u128(operation.account_id.get());
-        self.date(operation.effective_on);
-        match &operation.act {
-            AgreementAction::OpenDeposit { product_id, renews } => {
-                self.u8(OPEN_DEPOSIT);
-                self.u128(*product_id);
-                self.flag(*renews);
-            }
-            AgreementAction::CloseDeposit => self.u8(CLOSE_DEPOSIT),
-            AgreementAction::SetRule(rule) => {
-                self.u8(SET_RULE);
-                self.spending_rule(rule);
-            }
-            AgreementAction::EndRule => self.u8(END_RULE),
-            AgreementAction::Hold { reference, amount, released_by } => {
-                self.u8(HOLD);
-                self.u128(*reference);
-                self.amount(*amount);
-                self.list(released_by, |writer, party| writer.u128(party.get()));
-            }
-            AgreementAction::Release { reference, left, by } => {
-                self.u8(RELEASE);
-                self.u128(*reference);
-                self.amount(*left);
-                self.optional(*by, |writer, party| writer.u128(party.get()));
-            }
-            AgreementAction::Receivable(operation) => {
-                self.u8(RECEIVABLE);
-                self.receivable(operation);
-            }
-            AgreementAction::Decide(decision) => {
-                self.u8(DECIDE);
-                self.credit_decision(decision);
-            }
-            AgreementAction::WithdrawConsent { consent } => {
-                self.u8(WITHDRAW_CONSENT);
-                self.u128(*consent);
-            }
-            AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-                self.u8(correction.map_or(VALUE_TRANSFER, |_| VALUE_AND_CORRECT));
-                self.u128(transfer_id.get());
-                self.day(*value_on);
-                if let Some(Correction { interest, tax }) = correction {
-                    self.u128(interest.cast_unsigned());
-                    self.u128(tax.cast_unsigned());
-                }
-            }
-            AgreementAction::SetSweep(sweep) => {
-                self.u8(SET_SWEEP);
-                self.sweep(sweep);
-            }
-            AgreementAction::EndSweep => self.u8(END_SWEEP),
-            AgreementAction::Reactivate => self.u8(REACTIVATE),
-            AgreementAction::SetCustomer(record) => {
-                self.u8(SET_CUSTOMER);
-                self.customer_record(record);
-            }
-            AgreementAction::ClosePeriod { through } => {
-                self.u8(CLOSE_PERIOD);
-                self.day(*through);
-            }
-            AgreementAction::ReopenPeriod { from } => {
-                self.u8(REOPEN_PERIOD);
-                self.day(*from);
-            }
-        }
-    }
 }
 
 impl Reader<'_> {
@@ -402,49 +312,5 @@ impl Reader<'_> {
             payments_max: self.optional(Self::u32)?,
             rest_to: self.optional(|reader| reader.u128().map(AccountId::new))?,
         })
-    }
-
-    pub(crate) fn agreement(&mut self) -> Option<AgreementOrder> {
-        let (account_id, effective_on) = (AccountId::new(self.u128()?), BusinessDate::new(self.i32()?));
-        let action = match self.u8()? {
-            OPEN_DEPOSIT => AgreementAction::OpenDeposit { product_id: self.u128()?, renews: self.flag()? },
-            CLOSE_DEPOSIT => AgreementAction::CloseDeposit,
-            SET_RULE => AgreementAction::SetRule(Box::new(self.spending_rule()?)),
-            END_RULE => AgreementAction::EndRule,
-            DECIDE => AgreementAction::Decide(Box::new(self.credit_decision()?)),
-            WITHDRAW_CONSENT => AgreementAction::WithdrawConsent { consent: self.u128()? },
-            VALUE_TRANSFER => AgreementAction::ValueTransfer {
-                transfer_id: TransferId::new(self.u128()?),
-                value_on: self.day()?,
-                correction: None,
-            },
-            VALUE_AND_CORRECT => AgreementAction::ValueTransfer {
-                transfer_id: TransferId::new(self.u128()?),
-                value_on: self.day()?,
-                correction: Some(Correction {
-                    interest: self.u128()?.cast_signed(),
-                    tax: self.u128()?.cast_signed(),
-                }),
-            },
-            SET_SWEEP => AgreementAction::SetSweep(self.sweep()?),
-            END_SWEEP => AgreementAction::EndSweep,
-            REACTIVATE => AgreementAction::Reactivate,
-            SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.customer_record()?)),
-            CLOSE_PERIOD => AgreementAction::ClosePeriod { through: self.day()? },
-            REOPEN_PERIOD => AgreementAction::ReopenPeriod { from: self.day()? },
-            HOLD => AgreementAction::Hold {
-                reference: self.u128()?,
-                amount: self.amount()?,
-                released_by: self.list(PARTIES_MAX, |reader| reader.u128().map(AccountId::new))?,
-            },
-            RELEASE => AgreementAction::Release {
-                reference: self.u128()?,
-                left: self.amount()?,
-                by: self.optional(|reader| reader.u128().map(AccountId::new))?,
-            },
-            RECEIVABLE => AgreementAction::Receivable(self.receivable()?),
-            _ => return None,
-        };
-        Some(AgreementOrder { account_id, effective_on, act: action })
     }
 }

@@ -27,7 +27,7 @@ rules! {
     /// A customer who still holds anything cannot be closed; for a closed customer no deposit, receivable or
     /// repaid loan can start again.
     checks_customer_closure since FIFTH;
-    /// A customer's record tracks when each account joined it and when its limits changed.
+    /// A customer's spending is kept per currency, and an account's payments count from when it joined.
     tracks_customer_record_changes since FIFTH;
     /// An account that is opened in a chain is subject to its customer's record at once.
     applies_customer_record_to_new_accounts since FIFTH;

@@ -9,7 +9,7 @@ use crate::deposit::product::DepositProduct;
 use crate::journal::NO_SLOT;
 use crate::loan::codes::EVENT_CODE;
 use crate::loan::command::LoanCommand;
-use crate::loan::order::{LoanAction, LoanOrder};
+use crate::loan::order::LoanOrder;
 use crate::loan::product::{Product, ProductId};
 use crate::non_money::{
     AGREEMENT_CODE, BODY_MAX, BUSINESS_DATE_CODE, DEPOSIT_PRODUCT_CODE, FILE_CODE, GRANTS_CODE, LIMIT_CODE,
@@ -100,23 +100,10 @@ impl Book {
             code: Code::new(AGREEMENT_CODE),
             ledger: ledger.unwrap_or_default(),
             about: order.account_id.get(),
-            product_id: match order.act {
-                AgreementAction::OpenDeposit { product_id, .. } => product_id,
-                AgreementAction::CloseDeposit
-                | AgreementAction::SetRule(_)
-                | AgreementAction::EndRule
-                | AgreementAction::Hold { .. }
-                | AgreementAction::Release { .. }
-                | AgreementAction::Decide(_)
-                | AgreementAction::WithdrawConsent { .. }
-                | AgreementAction::ValueTransfer { .. }
-                | AgreementAction::SetCustomer(_)
-                | AgreementAction::SetSweep(_)
-                | AgreementAction::EndSweep
-                | AgreementAction::Reactivate
-                | AgreementAction::ClosePeriod { .. }
-                | AgreementAction::ReopenPeriod { .. }
-                | AgreementAction::Receivable(_) => 0,
+            product_id: if let AgreementAction::OpenDeposit { product_id, .. } = order.act {
+                product_id
+            } else {
+                0
             },
             day: BusinessDate::new(self.loans.today().number()),
             stamp: timestamp,
@@ -188,24 +175,6 @@ impl Book {
             stamp: last_before,
             body: LoanCommand::DayEnd { through, loans_max: 0 }.encode(),
         });
-    }
-}
-
-/// Returns whether a loan event is represented in history by its transfers: a disbursement or a repayment.
-pub(crate) fn is_recorded_as_transfers(operation: &LoanAction) -> bool {
-    match operation {
-        LoanAction::Disburse(_) | LoanAction::Repay { .. } | LoanAction::Prepay { .. } => true,
-        LoanAction::OpenLine(_)
-        | LoanAction::Charge { .. }
-        | LoanAction::Waive { .. }
-        | LoanAction::Reverse { .. }
-        | LoanAction::Chargeback { .. }
-        | LoanAction::Refund { .. }
-        | LoanAction::Reschedule(_)
-        | LoanAction::ChargeOff
-        | LoanAction::WriteOff
-        | LoanAction::Recover { .. }
-        | LoanAction::Sell { .. } => false,
     }
 }
 

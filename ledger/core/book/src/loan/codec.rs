@@ -7,7 +7,7 @@ use super::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use super::event::ChargeKind;
 use super::holidays::Roll;
 use super::money::{MONEY_MAX, Money};
-use super::order::{Facts, LoanAction, LoanOrder, Opening, Reschedule};
+use super::order::{DISBURSE, Facts, LoanAction, LoanOrder, OPEN_LINE, Opening};
 use super::product::{LineKind, SpecifiedTerms};
 use crate::codec::{Reader, Writer, choices};
 use crate::quantity::Amount;
@@ -15,10 +15,6 @@ use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, PERIODS_MAX, Period,
     PeriodUnit, Rate, RateBasis, Rounding, RoundingMode,
 };
-
-/// The numbers of the operations that open a line or loan. See [`LoanAction::number`].
-const OPEN_LINE: u16 = 1;
-const DISBURSE: u16 = 2;
 
 choices! {
     amortisation: Amortisation;
@@ -111,7 +107,7 @@ impl Writer {
         self.optional(terms.later_draws, Self::later_draws);
     }
 
-    fn opening(&mut self, opening: &Opening) {
+    pub(super) fn opening(&mut self, opening: &Opening) {
         self.u128(opening.product_id);
         self.u128(opening.account_id.get());
         self.amount(opening.amount);
@@ -124,54 +120,6 @@ impl Writer {
         self.u32(region);
         self.flag(is_first_time_borrower);
         self.u128(collateral);
-    }
-
-    pub(crate) fn order(&mut self, order: &LoanOrder) {
-        self.u128(order.id);
-        self.u128(order.loan_id);
-        self.date(order.effective_on);
-        self.u16(order.act.number());
-        match &order.act {
-            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.opening(opening),
-            LoanAction::Repay { account_id, amount, in_advance } => {
-                self.u128(account_id.get());
-                self.amount(*amount);
-                self.optional(*in_advance, Self::in_advance);
-            }
-            LoanAction::Prepay { account_id, amount }
-            | LoanAction::Chargeback { account_id, amount }
-            | LoanAction::Refund { account_id, amount }
-            | LoanAction::Recover { account_id, amount } => {
-                self.u128(account_id.get());
-                self.amount(*amount);
-            }
-            LoanAction::Charge { kind, amount, due_on } => {
-                self.charge_kind(*kind);
-                self.amount(*amount);
-                self.date(*due_on);
-            }
-            LoanAction::Waive { event_id, forgive } => {
-                self.u128(*event_id);
-                self.optional(*forgive, |writer, (kind, amount)| {
-                    writer.charge_kind(kind);
-                    writer.amount(amount);
-                });
-            }
-            LoanAction::Reverse { event_id } => self.u128(*event_id),
-            LoanAction::Reschedule(change) => {
-                self.optional(change.shift, |writer, (from, to)| {
-                    writer.date(from);
-                    writer.date(to);
-                });
-                self.optional(change.rate, Self::percent);
-                self.optional(change.periods, Self::u16);
-                self.optional(change.first_due_on, Self::date);
-                self.optional(change.period, Self::period);
-                self.flag(change.is_reamortisation);
-            }
-            LoanAction::ChargeOff | LoanAction::WriteOff => {}
-            LoanAction::Sell { owner } => self.u128(*owner),
-        }
     }
 }
 
@@ -219,7 +167,7 @@ impl Reader<'_> {
         })
     }
 
-    fn opening(&mut self) -> Option<Opening> {
+    pub(super) fn opening(&mut self) -> Option<Opening> {
         Some(Opening {
             product_id: self.u128()?,
             account_id: self.account()?,
@@ -258,41 +206,5 @@ impl Reader<'_> {
             }
         };
         Some((id, reversed_id))
-    }
-
-    fn operation(&mut self, number: u16) -> Option<LoanAction> {
-        Some(match number {
-            OPEN_LINE => LoanAction::OpenLine(Box::new(self.opening()?)),
-            DISBURSE => LoanAction::Disburse(Box::new(self.opening()?)),
-            3 => LoanAction::Repay {
-                account_id: self.account()?,
-                amount: self.amount()?,
-                in_advance: self.optional(Self::in_advance)?,
-            },
-            4 => LoanAction::Prepay { account_id: self.account()?, amount: self.amount()? },
-            5 => {
-                LoanAction::Charge { kind: self.charge_kind()?, amount: self.amount()?, due_on: self.date()? }
-            }
-            6 => LoanAction::Waive {
-                event_id: self.u128()?,
-                forgive: self.optional(|reader| Some((reader.charge_kind()?, reader.amount()?)))?,
-            },
-            7 => LoanAction::Reverse { event_id: self.u128()? },
-            8 => LoanAction::Chargeback { account_id: self.account()?, amount: self.amount()? },
-            9 => LoanAction::Refund { account_id: self.account()?, amount: self.amount()? },
-            10 => LoanAction::Reschedule(Reschedule {
-                shift: self.optional(|reader| Some((reader.date()?, reader.date()?)))?,
-                rate: self.optional(Self::percent)?,
-                periods: self.optional(Self::u16)?,
-                first_due_on: self.optional(Self::date)?,
-                period: self.optional(Self::period)?,
-                is_reamortisation: self.flag()?,
-            }),
-            11 => LoanAction::ChargeOff,
-            12 => LoanAction::WriteOff,
-            13 => LoanAction::Recover { account_id: self.account()?, amount: self.amount()? },
-            14 => LoanAction::Sell { owner: self.u128()? },
-            _ => return None,
-        })
     }
 }

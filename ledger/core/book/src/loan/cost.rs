@@ -6,7 +6,7 @@
 //! charged and not waived.
 
 use super::conversion::from_terms;
-use super::event::{ChargeKind, Event, EventId, EventKind};
+use super::event::{Event, EventKind, is_contractual};
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::record::Loan;
@@ -60,31 +60,4 @@ fn pay_until(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Option<()> {
         lifecycle.apply(&Event { id: 0, effective_on: on, sequence: 0, kind }).ok()?;
     }
     None
-}
-
-/// Returns whether an event changes the contractual cash flows.
-fn is_contractual(event: &Event, events: &[Event]) -> bool {
-    let is_waived = |id: EventId| {
-        events.iter().any(|event| matches!(event.kind, EventKind::Waive { charge } if charge == id))
-    };
-    match event.kind {
-        EventKind::Disburse { .. }
-        | EventKind::ShiftDueDate { .. }
-        | EventKind::ChangeRate { .. }
-        | EventKind::ChangePeriods { .. }
-        | EventKind::Restructure { .. }
-        | EventKind::Reamortise => true,
-        EventKind::Charge { kind: ChargeKind::Fee, .. } => !is_waived(event.id),
-        EventKind::Charge { kind: ChargeKind::Penalty, .. }
-        | EventKind::Repay { .. }
-        | EventKind::Prepay { .. }
-        | EventKind::Waive { .. }
-        | EventKind::Forgive { .. }
-        | EventKind::Chargeback { .. }
-        | EventKind::Refund { .. }
-        | EventKind::ChargeOff
-        | EventKind::WriteOff
-        | EventKind::Recover { .. }
-        | EventKind::Sell { .. } => false,
-    }
 }

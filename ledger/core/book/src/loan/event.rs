@@ -165,3 +165,30 @@ impl Event {
         }
     }
 }
+
+/// Returns whether an event changes the contractual cash flows.
+pub(super) fn is_contractual(event: &Event, events: &[Event]) -> bool {
+    let is_waived = |id: EventId| {
+        events.iter().any(|event| matches!(event.kind, EventKind::Waive { charge } if charge == id))
+    };
+    match event.kind {
+        EventKind::Disburse { .. }
+        | EventKind::ShiftDueDate { .. }
+        | EventKind::ChangeRate { .. }
+        | EventKind::ChangePeriods { .. }
+        | EventKind::Restructure { .. }
+        | EventKind::Reamortise => true,
+        EventKind::Charge { kind: ChargeKind::Fee, .. } => !is_waived(event.id),
+        EventKind::Charge { kind: ChargeKind::Penalty, .. }
+        | EventKind::Repay { .. }
+        | EventKind::Prepay { .. }
+        | EventKind::Waive { .. }
+        | EventKind::Forgive { .. }
+        | EventKind::Chargeback { .. }
+        | EventKind::Refund { .. }
+        | EventKind::ChargeOff
+        | EventKind::WriteOff
+        | EventKind::Recover { .. }
+        | EventKind::Sell { .. } => false,
+    }
+}

@@ -1,11 +1,13 @@
-//! Loan operations that clients submit, one per event.
+//! Loan operations that clients submit, one per event, and their log encoding.
 
 use super::allocation::InAdvance;
-use super::event::{ChargeKind, EventId};
+use super::event::{ChargeKind, EventId, EventKind};
+use super::money::Money;
 use super::product::{ProductId, SpecifiedTerms};
 use super::status::LoanStatus;
+use crate::codec::{Reader, Writer};
 use crate::quantity::{AccountId, Amount, BusinessDate};
-use fen_terms::{Percent, Period};
+use fen_terms::{Day, Percent, Period};
 
 /// The id of a loan.
 pub type LoanId = u128;
@@ -13,6 +15,10 @@ pub type LoanId = u128;
 /// A sentinel repayment amount that means everything due on the repayment date. It is far above any real loan
 /// amount.
 pub const DUE: Amount = Amount::new(u128::MAX - 1);
+
+/// The numbers of the operations that open a line or loan. See [`LoanAction::number`].
+pub(super) const OPEN_LINE: u16 = 1;
+pub(super) const DISBURSE: u16 = 2;
 
 /// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -260,23 +266,14 @@ impl LoanAction {
         }
     }
 
+    /// Returns the terms of a new loan, draw or credit line.
+    pub const fn opening(&self) -> Option<&Opening> {
+        if let Self::OpenLine(opening) | Self::Disburse(opening) = self { Some(opening) } else { None }
+    }
+
     /// Returns the specified product, if any.
-    const fn product(&self) -> Option<ProductId> {
-        match self {
-            Self::OpenLine(opening) | Self::Disburse(opening) => Some(opening.product_id),
-            Self::Repay { .. }
-            | Self::Prepay { .. }
-            | Self::Charge { .. }
-            | Self::Waive { .. }
-            | Self::Reverse { .. }
-            | Self::Chargeback { .. }
-            | Self::Refund { .. }
-            | Self::Reschedule(_)
-            | Self::ChargeOff
-            | Self::WriteOff
-            | Self::Recover { .. }
-            | Self::Sell { .. } => None,
-        }
+    pub fn product(&self) -> Option<ProductId> {
+        self.opening().map(|opening| opening.product_id)
     }
 
     /// Returns the first difference between two actions of the same kind, other than product, account and
@@ -309,6 +306,134 @@ impl LoanAction {
             (Self::Reschedule(_), _) => Status::ExistsWithDifferentSchedule,
             (Self::Sell { .. }, _) => Status::ExistsWithDifferentOwner,
             _ => Status::ExistsWithDifferentFields,
+        })
+    }
+}
+
+/// Returns the event that an operation produces, if any.
+pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind> {
+    let day = |date: BusinessDate| Day::from_number(date.get());
+    Some(match action {
+        LoanAction::Disburse(_) => EventKind::Disburse { amount },
+        LoanAction::Repay { in_advance, .. } => EventKind::Repay { amount, in_advance: *in_advance },
+        LoanAction::Prepay { .. } => EventKind::Prepay { amount },
+        LoanAction::Charge { kind, due_on, .. } => {
+            EventKind::Charge { kind: *kind, amount, due_on: day(*due_on)? }
+        }
+        LoanAction::Waive { forgive: Some((kind, _)), .. } => EventKind::Forgive { kind: *kind, amount },
+        LoanAction::Waive { event_id, forgive: None } => EventKind::Waive { charge: *event_id },
+        LoanAction::Chargeback { .. } => EventKind::Chargeback { amount },
+        LoanAction::Refund { .. } => EventKind::Refund { amount },
+        LoanAction::Reschedule(change) => reschedule_event(change)?,
+        LoanAction::ChargeOff => EventKind::ChargeOff,
+        LoanAction::WriteOff => EventKind::WriteOff,
+        LoanAction::Recover { .. } => EventKind::Recover { amount },
+        LoanAction::Sell { owner } => EventKind::Sell { owner: *owner },
+        LoanAction::OpenLine(_) | LoanAction::Reverse { .. } => return None,
+    })
+}
+
+/// Returns the event that a reschedule produces, or `None` if it specifies no change.
+fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
+    let day = |date: BusinessDate| Day::from_number(date.get());
+    let Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation } = *change;
+    Some(if is_reamortisation {
+        EventKind::Reamortise
+    } else if let Some(first_due_on) = first_due_on {
+        EventKind::Restructure { first_due_on: day(first_due_on)?, periods: periods?, rate, period }
+    } else if let Some((from, to)) = shift {
+        EventKind::ShiftDueDate { from: day(from)?, to: day(to)? }
+    } else if let Some(rate) = rate {
+        EventKind::ChangeRate { rate }
+    } else {
+        EventKind::ChangePeriods { periods: periods? }
+    })
+}
+
+impl Writer {
+    pub(crate) fn order(&mut self, order: &LoanOrder) {
+        self.u128(order.id);
+        self.u128(order.loan_id);
+        self.date(order.effective_on);
+        self.u16(order.act.number());
+        match &order.act {
+            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.opening(opening),
+            LoanAction::Repay { account_id, amount, in_advance } => {
+                self.u128(account_id.get());
+                self.amount(*amount);
+                self.optional(*in_advance, Self::in_advance);
+            }
+            LoanAction::Prepay { account_id, amount }
+            | LoanAction::Chargeback { account_id, amount }
+            | LoanAction::Refund { account_id, amount }
+            | LoanAction::Recover { account_id, amount } => {
+                self.u128(account_id.get());
+                self.amount(*amount);
+            }
+            LoanAction::Charge { kind, amount, due_on } => {
+                self.charge_kind(*kind);
+                self.amount(*amount);
+                self.date(*due_on);
+            }
+            LoanAction::Waive { event_id, forgive } => {
+                self.u128(*event_id);
+                self.optional(*forgive, |writer, (kind, amount)| {
+                    writer.charge_kind(kind);
+                    writer.amount(amount);
+                });
+            }
+            LoanAction::Reverse { event_id } => self.u128(*event_id),
+            LoanAction::Reschedule(change) => {
+                self.optional(change.shift, |writer, (from, to)| {
+                    writer.date(from);
+                    writer.date(to);
+                });
+                self.optional(change.rate, Self::percent);
+                self.optional(change.periods, Self::u16);
+                self.optional(change.first_due_on, Self::date);
+                self.optional(change.period, Self::period);
+                self.flag(change.is_reamortisation);
+            }
+            LoanAction::ChargeOff | LoanAction::WriteOff => {}
+            LoanAction::Sell { owner } => self.u128(*owner),
+        }
+    }
+}
+
+impl Reader<'_> {
+    pub(super) fn operation(&mut self, number: u16) -> Option<LoanAction> {
+        Some(match number {
+            OPEN_LINE => LoanAction::OpenLine(Box::new(self.opening()?)),
+            DISBURSE => LoanAction::Disburse(Box::new(self.opening()?)),
+            3 => LoanAction::Repay {
+                account_id: self.account()?,
+                amount: self.amount()?,
+                in_advance: self.optional(Self::in_advance)?,
+            },
+            4 => LoanAction::Prepay { account_id: self.account()?, amount: self.amount()? },
+            5 => {
+                LoanAction::Charge { kind: self.charge_kind()?, amount: self.amount()?, due_on: self.date()? }
+            }
+            6 => LoanAction::Waive {
+                event_id: self.u128()?,
+                forgive: self.optional(|reader| Some((reader.charge_kind()?, reader.amount()?)))?,
+            },
+            7 => LoanAction::Reverse { event_id: self.u128()? },
+            8 => LoanAction::Chargeback { account_id: self.account()?, amount: self.amount()? },
+            9 => LoanAction::Refund { account_id: self.account()?, amount: self.amount()? },
+            10 => LoanAction::Reschedule(Reschedule {
+                shift: self.optional(|reader| Some((reader.date()?, reader.date()?)))?,
+                rate: self.optional(Self::percent)?,
+                periods: self.optional(Self::u16)?,
+                first_due_on: self.optional(Self::date)?,
+                period: self.optional(Self::period)?,
+                is_reamortisation: self.flag()?,
+            }),
+            11 => LoanAction::ChargeOff,
+            12 => LoanAction::WriteOff,
+            13 => LoanAction::Recover { account_id: self.account()?, amount: self.amount()? },
+            14 => LoanAction::Sell { owner: self.u128()? },
+            _ => return None,
         })
     }
 }

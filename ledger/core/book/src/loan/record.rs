@@ -2,13 +2,13 @@
 
 use super::contract::Contract;
 use super::control::Position;
-use super::event::{Event, EventKind};
+use super::event::Event;
 use super::money::Money;
-use super::order::{Facts, LoanAction, LoanId, Reschedule};
+use super::order::{Facts, LoanId};
 use super::product::ProductId;
 use super::unbilled::Unbilled;
 use crate::behaviour::Behaviour;
-use crate::quantity::{AccountId, BusinessDate};
+use crate::quantity::AccountId;
 use fen_terms::Day;
 
 /// A loan with its events, which is the input to a fold. A loan in compact state is expanded to this form
@@ -43,44 +43,4 @@ pub struct Loan {
     pub(crate) subsidy_held: Money,
     /// The behaviour version under which these values were posted.
     pub(crate) behaviour: Behaviour,
-}
-
-/// Returns the event that an operation produces, if any.
-pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind> {
-    let day = |date: BusinessDate| Day::from_number(date.get());
-    Some(match action {
-        LoanAction::Disburse(_) => EventKind::Disburse { amount },
-        LoanAction::Repay { in_advance, .. } => EventKind::Repay { amount, in_advance: *in_advance },
-        LoanAction::Prepay { .. } => EventKind::Prepay { amount },
-        LoanAction::Charge { kind, due_on, .. } => {
-            EventKind::Charge { kind: *kind, amount, due_on: day(*due_on)? }
-        }
-        LoanAction::Waive { forgive: Some((kind, _)), .. } => EventKind::Forgive { kind: *kind, amount },
-        LoanAction::Waive { event_id, forgive: None } => EventKind::Waive { charge: *event_id },
-        LoanAction::Chargeback { .. } => EventKind::Chargeback { amount },
-        LoanAction::Refund { .. } => EventKind::Refund { amount },
-        LoanAction::Reschedule(change) => reschedule_event(change)?,
-        LoanAction::ChargeOff => EventKind::ChargeOff,
-        LoanAction::WriteOff => EventKind::WriteOff,
-        LoanAction::Recover { .. } => EventKind::Recover { amount },
-        LoanAction::Sell { owner } => EventKind::Sell { owner: *owner },
-        LoanAction::OpenLine(_) | LoanAction::Reverse { .. } => return None,
-    })
-}
-
-/// Returns the event that a reschedule produces, or `None` if it specifies no change.
-fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
-    let day = |date: BusinessDate| Day::from_number(date.get());
-    let Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation } = *change;
-    Some(if is_reamortisation {
-        EventKind::Reamortise
-    } else if let Some(first_due_on) = first_due_on {
-        EventKind::Restructure { first_due_on: day(first_due_on)?, periods: periods?, rate, period }
-    } else if let Some((from, to)) = shift {
-        EventKind::ShiftDueDate { from: day(from)?, to: day(to)? }
-    } else if let Some(rate) = rate {
-        EventKind::ChangeRate { rate }
-    } else {
-        EventKind::ChangePeriods { periods: periods? }
-    })
 }

@@ -17,7 +17,6 @@
 //! units. No part can be assigned after the due date.
 
 mod back_links;
-mod codec;
 pub(crate) mod discounts;
 pub mod order;
 pub mod register;

@@ -9,7 +9,6 @@ use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
-use crate::history::is_recorded_as_transfers;
 use crate::loan::codes::{CONTROL_CODE, EVENT_CODE};
 use crate::loan::command::{DECODES, LoanCommand, LoanReply, Orders};
 use crate::loan::control::{Position, Role, control_account};
@@ -140,7 +139,7 @@ impl Book {
                     let product_id = plan.product_id;
                     let has_posted = self.tail.next_number() > records;
                     self.record_event(operation, plan, timestamp);
-                    if !has_posted || !is_recorded_as_transfers(&operation.act) {
+                    if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
                         self.record_loan_event(operation, product_id, timestamp);
                     }
                     Outcome { timestamp, status: LoanStatus::Created }

@@ -208,24 +208,7 @@ pub(super) fn net_disbursement(loan: &Loan, drawn: Money) -> Money {
 
 /// Returns the amounts of a loan's draws, in order of arrival.
 fn draws_of(loan: &Loan) -> Vec<Money> {
-    let amount = |event: &Event| match event.kind {
-        EventKind::Disburse { amount } => Some(amount),
-        EventKind::Repay { .. }
-        | EventKind::Prepay { .. }
-        | EventKind::Charge { .. }
-        | EventKind::Waive { .. }
-        | EventKind::Forgive { .. }
-        | EventKind::Chargeback { .. }
-        | EventKind::Refund { .. }
-        | EventKind::ShiftDueDate { .. }
-        | EventKind::ChangeRate { .. }
-        | EventKind::ChangePeriods { .. }
-        | EventKind::Restructure { .. }
-        | EventKind::Reamortise
-        | EventKind::ChargeOff
-        | EventKind::WriteOff
-        | EventKind::Recover { .. }
-        | EventKind::Sell { .. } => None,
-    };
+    let amount =
+        |event: &Event| if let EventKind::Disburse { amount } = event.kind { Some(amount) } else { None };
     loan.events.iter().filter_map(amount).collect()
 }

@@ -40,24 +40,18 @@ impl Planner<'_> {
             return Ok(());
         }
         let customers = &self.purposes.customers;
-        let specified_account = match &operation.act {
-            LoanAction::OpenLine(opening) if customers.may_pay(opening.account_id) => return Ok(()),
-            LoanAction::OpenLine(_) => return Err(Status::CustomerMayNotBorrow),
-            LoanAction::Repay { account_id, .. }
-            | LoanAction::Prepay { account_id, .. }
-            | LoanAction::Chargeback { account_id, .. }
-            | LoanAction::Refund { account_id, .. } => *account_id,
-            LoanAction::Charge { .. } => AccountId::ZERO,
-            // These actions have their own rules or move no money.
-            LoanAction::Disburse(_)
-            | LoanAction::Reverse { .. }
-            | LoanAction::Waive { .. }
-            | LoanAction::Reschedule(_)
-            | LoanAction::ChargeOff
-            | LoanAction::WriteOff
-            | LoanAction::Recover { .. }
-            | LoanAction::Sell { .. } => return Ok(()),
-        };
+        if let LoanAction::OpenLine(opening) = &operation.act {
+            return if customers.may_pay(opening.account_id) {
+                Ok(())
+            } else {
+                Err(Status::CustomerMayNotBorrow)
+            };
+        }
+        // The other actions have their own rules or move no money.
+        if !operation.act.operation().spec().rejects_closed_customers {
+            return Ok(());
+        }
+        let specified_account = operation.act.account().unwrap_or(AccountId::ZERO);
         let borrower = self.loans.register.slot_of(operation.loan_id);
         let borrower = borrower.map(|slot| self.accounts.get(self.loans.register.account(slot)).id);
         let is_closed =

@@ -16,12 +16,13 @@ use crate::loan::control::Position;
 use crate::loan::event::{Event, EventId, EventKind};
 use crate::loan::loans::{LoanEvaluation, Loans};
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAction, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOrder, event_kind};
 use crate::loan::product::{Product, ProductId};
-use crate::loan::record::{Loan, event_kind};
+use crate::loan::record::Loan;
 use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus as Status;
 use crate::loan::unbilled::Unbilled;
+use crate::operations::LoanPayment;
 use crate::purpose::register::Purposes;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use fen_terms::Day;
@@ -173,21 +174,14 @@ impl Planner<'_> {
         if !self.purposes.customers.is_empty() && !self.converts_existing_debt() {
             self.check_customer(operation)?;
         }
-        match &operation.act {
-            LoanAction::OpenLine(opening) => self.plan_line(operation, opening, amount, today),
-            LoanAction::Disburse(opening) => self.plan_draw(operation, opening, amount, (on, today)),
-            LoanAction::Reverse { event_id } => self.plan_reversal(operation, *event_id, today),
-            LoanAction::Repay { .. }
-            | LoanAction::Prepay { .. }
-            | LoanAction::Charge { .. }
-            | LoanAction::Waive { .. }
-            | LoanAction::Chargeback { .. }
-            | LoanAction::Refund { .. }
-            | LoanAction::Reschedule(_)
-            | LoanAction::ChargeOff
-            | LoanAction::WriteOff
-            | LoanAction::Recover { .. }
-            | LoanAction::Sell { .. } => self.plan_event(operation, amount, (on, today)),
+        if let LoanAction::OpenLine(opening) = &operation.act {
+            self.plan_line(operation, opening, amount, today)
+        } else if let LoanAction::Disburse(opening) = &operation.act {
+            self.plan_draw(operation, opening, amount, (on, today))
+        } else if let LoanAction::Reverse { event_id } = &operation.act {
+            self.plan_reversal(operation, *event_id, today)
+        } else {
+            self.plan_event(operation, amount, (on, today))
         }
     }
 
@@ -237,19 +231,14 @@ impl Planner<'_> {
         if reversed.loan_id != operation.loan_id {
             return Err(Status::EventHasDifferentLoan);
         }
-        let direction = match &reversed.act {
-            LoanAction::Disburse(_) | LoanAction::Chargeback { .. } | LoanAction::Refund { .. } => Some(true),
-            LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. } => Some(false),
-            LoanAction::Charge { .. }
-            | LoanAction::Waive { .. }
-            | LoanAction::Reschedule(_)
-            | LoanAction::ChargeOff
-            | LoanAction::WriteOff
-            | LoanAction::Sell { .. } => None,
-            LoanAction::OpenLine(_) if loan.events.is_empty() => None,
-            LoanAction::OpenLine(_) => return Err(Status::LineDrawn),
-            LoanAction::Reverse { .. } => return Err(Status::EventNotReversible),
-        };
+        if matches!(reversed.act, LoanAction::OpenLine(_)) && !loan.events.is_empty() {
+            return Err(Status::LineDrawn);
+        }
+        if matches!(reversed.act, LoanAction::Reverse { .. }) {
+            return Err(Status::EventNotReversible);
+        }
+        let direction =
+            reversed.act.operation().spec().payment.map(|payment| payment == LoanPayment::PaidOut);
         if self.loans.register.events.record(event).is_reversed != 0 {
             return Err(Status::EventAlreadyReversed);
         }
@@ -290,23 +279,8 @@ impl Planner<'_> {
         let slot = self.loans.register.slot_of(operation.loan_id).ok_or(Status::LoanNotFound)?;
         let agreement = self.loans.register.agreement(slot);
         let product = self.loans.version(agreement.product_id, agreement.version);
-        let moved = match &operation.act {
-            LoanAction::Repay { account_id, .. }
-            | LoanAction::Prepay { account_id, .. }
-            | LoanAction::Recover { account_id, .. } => Some((*account_id, amount)),
-            LoanAction::Chargeback { account_id, .. } | LoanAction::Refund { account_id, .. } => {
-                Some((*account_id, -amount))
-            }
-            LoanAction::OpenLine(_)
-            | LoanAction::Disburse(_)
-            | LoanAction::Charge { .. }
-            | LoanAction::Waive { .. }
-            | LoanAction::Reverse { .. }
-            | LoanAction::Reschedule(_)
-            | LoanAction::ChargeOff
-            | LoanAction::WriteOff
-            | LoanAction::Sell { .. } => None,
-        };
+        let signed = |payment| if payment == LoanPayment::Collected { amount } else { -amount };
+        let moved = operation.act.account().zip(operation.act.operation().spec().payment.map(signed));
         let external = match moved {
             // The loan's own account needs no lookup.
             Some((specified, money)) if specified.is_zero() => {

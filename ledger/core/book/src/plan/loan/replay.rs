@@ -70,6 +70,7 @@ fn check_consistency(events: &[Event]) -> Result<(), Status> {
 
 impl ReplayState {
     /// Applies an event, enforcing the rules that it had to satisfy on arrival.
+    #[allow(clippy::wildcard_enum_match_arm, reason = "the other events do not change this state")]
     fn apply(&mut self, kind: &EventKind) -> Result<(), Status> {
         match kind {
             EventKind::Recover { .. } if self.is_written_off => Ok(()),
@@ -91,19 +92,7 @@ impl ReplayState {
                 self.is_sold = true;
                 Ok(())
             }
-            EventKind::Disburse { .. }
-            | EventKind::Repay { .. }
-            | EventKind::Prepay { .. }
-            | EventKind::Charge { .. }
-            | EventKind::Waive { .. }
-            | EventKind::Forgive { .. }
-            | EventKind::Chargeback { .. }
-            | EventKind::Refund { .. }
-            | EventKind::ShiftDueDate { .. }
-            | EventKind::ChangeRate { .. }
-            | EventKind::ChangePeriods { .. }
-            | EventKind::Restructure { .. }
-            | EventKind::Reamortise => Ok(()),
+            _ => Ok(()),
         }
     }
 }

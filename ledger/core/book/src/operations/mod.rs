@@ -1,0 +1,218 @@
+//! **The single table** of write operations on loans, agreements and receivables. Its rows are in `table.rs`:
+//!
+//! ```text
+//! /// Collects a prepayment.
+//! Prepay "prepay" TakeRepayments AboveAmount {                     variant, name, permission, approval rule
+//!     action: LoanAction::Prepay { amount, .. } => amount.get(),   its actions => the amount for limits
+//!     area: Loans, routing: Loan,
+//!     fields: &["account_id", "amount"],                           its own JSON fields
+//!     example: r#""id":104,"loan_id":100,"amount":"1000""#,
+//!     payment: Some(LoanPayment::Collected),                       optional: any other field of OperationSpec
+//! }
+//! ```
+//!
+//! The names in JSON, REST and its schema, the change feed and the list of skipped commands, the
+//! operations of access control and the help of `fen exec` are derived from it.
+//!
+//! **Invariant.** Every action matches exactly one row, so a new action does not compile until it has one.
+//!
+//! **Limits.** Commands for accounts, transfers, products and the day-end have no action type and no row.
+
+#[macro_use]
+mod table;
+
+use crate::agreement::command::{AgreementAction, Correction};
+use crate::loan::order::LoanAction;
+use crate::receivables::order::{ReceivableAction, ReceivableOrder};
+
+/// The part of a request that determines its shard.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum RoutingKey {
+    /// The account: the account holder's, the borrower's or the debtor's.
+    Account,
+    /// The loan, which is on its borrower's shard.
+    Loan,
+    /// The receivable, which is on its debtor's shard.
+    Receivable,
+    /// None: the operation applies to the entire bank and runs on every shard.
+    AllShards,
+}
+
+/// The business area of an operation. It determines the common JSON fields and the section of the help.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum OperationArea {
+    /// Loan events.
+    Loans,
+    /// Deposits.
+    Deposits,
+    /// Spending rules, holds and customer records.
+    Restrictions,
+    /// Accounting periods.
+    Periods,
+    /// Credit decisions and consents.
+    CreditDecisions,
+    /// Receivables.
+    Receivables,
+}
+
+impl OperationArea {
+    /// Returns the JSON fields that every operation of the area accepts.
+    pub const fn common_fields(self) -> &'static [&'static str] {
+        match self {
+            Self::Loans => &["id", "loan_id", "effective_on"],
+            Self::Receivables => &["id"],
+            Self::Deposits | Self::Restrictions | Self::Periods | Self::CreditDecisions => {
+                &["account_id", "effective_on"]
+            }
+        }
+    }
+}
+
+/// The direction in which a loan event moves its amount.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LoanPayment {
+    /// From the customer's account to the loan.
+    Collected,
+    /// From the loan to the customer's account.
+    PaidOut,
+}
+
+/// The properties of a write operation.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct OperationSpec {
+    /// The name in requests, the change feed and the audit log.
+    pub name: &'static str,
+    /// The business area.
+    pub area: OperationArea,
+    /// The part of a request that determines its shard.
+    pub routing: RoutingKey,
+    /// The JSON fields other than the area's [common fields](OperationArea::common_fields).
+    pub fields: &'static [&'static str],
+    /// A complete example request, as a line for `fen exec`. The examples share their ids: accounts 1 to 3,
+    /// loan product 1, deposit product 2, loan 100 and receivable 200.
+    pub example: &'static str,
+    /// A remark for the help, or an empty string.
+    pub note: &'static str,
+    /// The account's state before and after the operation, as shown to the approver of a proposal.
+    pub state_change: Option<(&'static str, &'static str)>,
+    /// The direction of the payment, if a loan event moves its amount through the customer's account.
+    pub payment: Option<LoanPayment>,
+    /// Whether history represents a loan event by its transfers alone, without a record of its own.
+    pub(crate) is_recorded_as_transfers: bool,
+    /// Whether a loan event is rejected if the borrower or the specified account's customer is closed.
+    pub(crate) rejects_closed_customers: bool,
+}
+
+/// The values of the optional columns. Every row sets the others.
+const DEFAULTS: OperationSpec = OperationSpec {
+    name: "",
+    area: OperationArea::Loans,
+    routing: RoutingKey::Account,
+    fields: &[],
+    example: "",
+    note: "",
+    state_change: None,
+    payment: None,
+    is_recorded_as_transfers: false,
+    rejects_closed_customers: false,
+};
+
+/// The fields of a new loan or credit line, other than its terms.
+const OPENING_FIELDS: &[&str] = &[
+    "product_id",
+    "account_id",
+    "amount",
+    "decision",
+    "model_version",
+    "score",
+    "region",
+    "first_time_borrower",
+    "collateral",
+];
+
+/// A pattern for an [`AgreementAction`] that contains the given [`ReceivableAction`].
+macro_rules! receivable {
+    ($action:pat) => {
+        AgreementAction::Receivable(ReceivableOrder { act: $action, .. })
+    };
+}
+
+/// Declares [`WriteOperation`] and maps each action to its row.
+macro_rules! declare {
+    ($($action_type:ident { $(
+        $(#[$doc:meta])+ $operation:ident $name:literal $permission:ident $approval:ident {
+            action: $action:pat => $amount:expr,
+            area: $area:ident, routing: $routing:ident,
+            fields: $fields:expr,
+            example: $example:expr,
+            $($property:ident: $value:expr,)*
+        }
+    )* })*) => {
+        /// A write operation on a loan, an agreement or a receivable.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum WriteOperation {
+            $($($(#[$doc])+ $operation,)*)*
+        }
+
+        impl WriteOperation {
+            /// All operations, in table order.
+            pub const ALL: &[Self] = &[$($(Self::$operation,)*)*];
+
+            /// Returns the operation's properties.
+            pub const fn spec(self) -> &'static OperationSpec {
+                match self {
+                    $($(Self::$operation => &OperationSpec {
+                        name: $name,
+                        area: OperationArea::$area,
+                        routing: RoutingKey::$routing,
+                        fields: $fields,
+                        example: concat!("{\"op\":\"", $name, "\",", $example, "}"),
+                        $($property: $value,)*
+                        ..DEFAULTS
+                    },)*)*
+                }
+            }
+        }
+
+        $(#[allow(clippy::match_same_arms, reason = "each row has its own arm")]
+        impl $action_type {
+            /// The names of the operations with this type of action, in table order.
+            pub const NAMES: [&'static str; [$($name),*].len()] = [$($name),*];
+
+            /// Returns the action's row in the table of write operations.
+            #[allow(unused_variables, reason = "the patterns bind the amounts for `limit_amount`")]
+            pub const fn operation(&self) -> WriteOperation {
+                match self { $($action => WriteOperation::$operation,)* }
+            }
+
+            /// Returns the amount in the request that counts towards the caller's limits, in minor units.
+            pub fn limit_amount(&self) -> u128 {
+                match self { $($action => $amount,)* }
+            }
+        })*
+    };
+}
+
+with_write_operations!(declare);
+
+impl WriteOperation {
+    /// Returns the name in requests, the change feed and the audit log.
+    pub const fn name(self) -> &'static str {
+        self.spec().name
+    }
+
+    /// Looks up an operation by name.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|operation| operation.name() == name)
+    }
+}
+
+impl AgreementAction {
+    /// Returns whether the action applies to the entire bank and must reach every shard.
+    pub const fn is_the_banks(&self) -> bool {
+        matches!(self.operation().spec().routing, RoutingKey::AllShards)
+    }
+}

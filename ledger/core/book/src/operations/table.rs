@@ -1,0 +1,294 @@
+//! The rows of the table of write operations. The parent module explains the columns.
+
+/// Passes the rows of the table to the macro `$callback`. It is used here and by the access control crate.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! with_write_operations {
+    ($callback:ident) => { $callback! {
+
+// Loan events are in the order of `LoanAction::number`.
+LoanAction {
+    /// Opens a credit line.
+    OpenLine "open_line" Lend AboveAmount {
+        action: LoanAction::OpenLine(opening) => opening.amount.get(),
+        area: Loans, routing: Account,
+        fields: OPENING_FIELDS,
+        example: r#""id":101,"loan_id":100,"product_id":1,"account_id":1,"amount":"100000""#,
+        note: "also the terms that the product leaves open",
+    }
+    /// Disburses a loan or a further draw.
+    Disburse "disburse" Lend AboveAmount {
+        action: LoanAction::Disburse(opening) => opening.amount.get(),
+        area: Loans, routing: Account,
+        fields: OPENING_FIELDS,
+        example: r#""id":102,"loan_id":100,"product_id":1,"account_id":1,"amount":"50000""#,
+        note: "also the terms that the product leaves open",
+        payment: Some(LoanPayment::PaidOut),
+        is_recorded_as_transfers: true,
+    }
+    /// Collects a repayment.
+    Repay "repay" TakeRepayments AboveAmount {
+        action: LoanAction::Repay { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        fields: &["account_id", "amount", "in_advance"],
+        example: r#""id":103,"loan_id":100,"amount":"1000""#,
+        note: r#"the amount "due" collects what is due that day, up to the available balance"#,
+        payment: Some(LoanPayment::Collected),
+        is_recorded_as_transfers: true,
+        rejects_closed_customers: true,
+    }
+    /// Collects a prepayment.
+    Prepay "prepay" TakeRepayments AboveAmount {
+        action: LoanAction::Prepay { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        fields: &["account_id", "amount"],
+        example: r#""id":104,"loan_id":100,"amount":"1000""#,
+        payment: Some(LoanPayment::Collected),
+        is_recorded_as_transfers: true,
+        rejects_closed_customers: true,
+    }
+    /// Charges a fee or a penalty.
+    Charge "charge" Lend AboveAmount {
+        action: LoanAction::Charge { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        fields: &["kind", "amount", "due_on"],
+        example: r#""id":105,"loan_id":100,"kind":"fee","amount":"500","due_on":"2026-04-01""#,
+        rejects_closed_customers: true,
+    }
+    /// Waives fees or penalties.
+    Waive "waive" Lend AboveAmount {
+        action: LoanAction::Waive { forgive, .. } => forgive.map_or(0, |(_, amount)| amount.get()),
+        area: Loans, routing: Loan,
+        fields: &["event_id", "kind", "amount"],
+        example: r#""id":106,"loan_id":100,"event_id":105"#,
+        note: "either event_id, or kind and amount",
+    }
+    /// Reverses an event.
+    Reverse "reverse" Lend AboveAmount {
+        // The shard looks up the amount of the reversed event.
+        action: LoanAction::Reverse { .. } => 0,
+        area: Loans, routing: Loan,
+        fields: &["event_id"],
+        example: r#""id":107,"loan_id":100,"event_id":104"#,
+    }
+    /// Returns a repayment that the payer's bank has recalled.
+    Chargeback "chargeback" Lend AboveAmount {
+        action: LoanAction::Chargeback { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        fields: &["account_id", "amount"],
+        example: r#""id":108,"loan_id":100,"amount":"100""#,
+        payment: Some(LoanPayment::PaidOut),
+        rejects_closed_customers: true,
+    }
+    /// Refunds an overpayment.
+    Refund "refund" Lend AboveAmount {
+        action: LoanAction::Refund { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        fields: &["account_id", "amount"],
+        example: r#""id":109,"loan_id":100,"amount":"100""#,
+        payment: Some(LoanPayment::PaidOut),
+        rejects_closed_customers: true,
+    }
+    /// Changes a loan's schedule.
+    Reschedule "reschedule" Lend Never {
+        action: LoanAction::Reschedule(_) => 0,
+        area: Loans, routing: Loan,
+        fields: &["from", "to", "rate", "periods", "first_due_on", "period", "reamortise"],
+        example: r#""id":110,"loan_id":100,"periods":18"#,
+        note: "from and to; or rate; or periods; or first_due_on and periods, which restructures the debt",
+    }
+    /// Charges off a loan.
+    ChargeOff "charge_off" Lend Always {
+        action: LoanAction::ChargeOff => 0,
+        area: Loans, routing: Loan,
+        fields: &[],
+        example: r#""id":111,"loan_id":100"#,
+    }
+    /// Writes off the outstanding balance.
+    WriteOff "write_off" Lend Always {
+        action: LoanAction::WriteOff => 0,
+        area: Loans, routing: Loan,
+        fields: &[],
+        example: r#""id":112,"loan_id":100"#,
+    }
+    /// Collects a recovery after a write-off.
+    Recover "recover" TakeRepayments AboveAmount {
+        action: LoanAction::Recover { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        fields: &["account_id", "amount"],
+        example: r#""id":113,"loan_id":100,"amount":"100""#,
+        payment: Some(LoanPayment::Collected),
+    }
+    /// Sells a loan.
+    SellLoan "sell" Lend Always {
+        action: LoanAction::Sell { .. } => 0,
+        area: Loans, routing: Loan,
+        fields: &["owner"],
+        example: r#""id":114,"loan_id":100,"owner":9"#,
+    }
+}
+
+AgreementAction {
+    /// Makes an account earn interest.
+    OpenDeposit "open_deposit" OpenAccounts Never {
+        action: AgreementAction::OpenDeposit { .. } => 0,
+        area: Deposits, routing: Account,
+        fields: &["product_id", "renews"],
+        example: r#""account_id":1,"product_id":2"#,
+        note: "effective_on is the business date, or sets the first one if the bank has none yet",
+    }
+    /// Stops an account from earning interest.
+    CloseDeposit "close_deposit" OpenAccounts Never {
+        action: AgreementAction::CloseDeposit => 0,
+        area: Deposits, routing: Account,
+        fields: &[],
+        example: r#""account_id":1"#,
+    }
+    /// Sets an account's spending rule.
+    SetRule "set_rule" Lend Never {
+        action: AgreementAction::SetRule(_) => 0,
+        area: Restrictions, routing: Account,
+        fields: &[
+            "payees", "payee_codes", "from", "until", "payment_max", "day_max", "total_max", "payments_max",
+            "rest_to",
+        ],
+        example: r#""account_id":1,"payment_max":"5000""#,
+    }
+    /// Removes an account's spending rule.
+    EndRule "end_rule" Lend Always {
+        action: AgreementAction::EndRule => 0,
+        area: Restrictions, routing: Account,
+        fields: &[],
+        example: r#""account_id":1"#,
+    }
+    /// Places a hold on an account, for example under a court order.
+    Hold "hold" Lend Never {
+        action: AgreementAction::Hold { .. } => 0,
+        area: Restrictions, routing: Account,
+        fields: &["reference", "amount", "released_by"],
+        example: r#""account_id":1,"reference":7,"amount":"100""#,
+        note: "without an amount, the entire balance is held",
+    }
+    /// Releases a hold.
+    Release "release" Lend Always {
+        action: AgreementAction::Release { .. } => 0,
+        area: Restrictions, routing: Account,
+        fields: &["reference", "left", "by"],
+        example: r#""account_id":1,"reference":7"#,
+    }
+    /// Records a model's credit decision.
+    RecordDecision "record_decision" Lend Never {
+        action: AgreementAction::Decide(_) => 0,
+        area: CreditDecisions, routing: Account,
+        fields: &[
+            "id", "decision", "cause", "score", "scale", "ledger", "amount", "limit", "annual_rate",
+            "periods", "model", "policy", "features", "hash", "shared", "sandbox",
+        ],
+        example: concat!(
+            r#""account_id":1,"id":300,"decision":"approve","scale":"points","score":"440","ledger":156,"#,
+            r#""amount":"50000","limit":"100000","#,
+            r#""model":"1111111111111111111111111111111111111111111111111111111111111111","#,
+            r#""policy":"2222222222222222222222222222222222222222222222222222222222222222","#,
+            r#""features":"3333333333333333333333333333333333333333333333333333333333333333","#,
+            r#""hash":"4444444444444444444444444444444444444444444444444444444444444444""#,
+        ),
+        note: "account_id is optional; model, policy, features and hash have 64 hexadecimal digits; \
+            shared [{consent, record}]; sandbox {approvals, amount, last_day}",
+    }
+    /// Withdraws a customer's consent to the use of shared data.
+    WithdrawConsent "withdraw_consent" OpenAccounts Never {
+        action: AgreementAction::WithdrawConsent { .. } => 0,
+        area: CreditDecisions, routing: Account,
+        fields: &["consent"],
+        example: r#""account_id":1,"consent":5"#,
+    }
+    /// Changes the value date of a transfer on a deposit, with the resulting interest correction.
+    ValueTransfer "value_transfer" Lend AboveAmount {
+        action: AgreementAction::ValueTransfer { correction, .. } => correction.map_or(0, Correction::gross),
+        area: Deposits, routing: Account,
+        fields: &["transfer_id", "value_on", "interest", "tax"],
+        example: r#""account_id":1,"transfer_id":50,"value_on":"2026-03-02""#,
+        note: "value_on is the new value date; see docs/deposits.md for interest and tax",
+    }
+    /// Sets up a day-end sweep of excess funds to another account of the same customer.
+    SetSweep "set_sweep" OpenAccounts Never {
+        action: AgreementAction::SetSweep(_) => 0,
+        area: Deposits, routing: Account,
+        fields: &["to", "ceiling", "floor"],
+        example: r#""account_id":1,"to":2,"ceiling":"100000""#,
+    }
+    /// Ends a sweep.
+    EndSweep "end_sweep" OpenAccounts Never {
+        action: AgreementAction::EndSweep => 0,
+        area: Deposits, routing: Account,
+        fields: &[],
+        example: r#""account_id":1"#,
+    }
+    /// Reactivates a dormant account.
+    ReactivateDeposit "reactivate_deposit" OpenAccounts Always {
+        action: AgreementAction::Reactivate => 0,
+        area: Deposits, routing: Account,
+        fields: &[],
+        example: r#""account_id":1"#,
+        state_change: Some(("dormant: outgoing payments blocked", "active")),
+    }
+    /// Sets the state and limits that apply to all of a customer's accounts.
+    SetCustomer "set_customer" OpenAccounts Never {
+        action: AgreementAction::SetCustomer(_) => 0,
+        area: Restrictions, routing: Account,
+        fields: &[
+            "state", "level", "ledger", "day_max", "year_max", "balance_max", "owed_max", "shares_facts",
+            "reference",
+        ],
+        example: r#""account_id":1,"level":2"#,
+        note: "once for each account of the customer",
+    }
+    /// Closes a month or quarter to further value dates.
+    ClosePeriod "close_period" RunNodes Never {
+        action: AgreementAction::ClosePeriod { .. } => 0,
+        area: Periods, routing: AllShards,
+        fields: &["through"],
+        example: r#""through":"2026-01-31""#,
+    }
+    /// Reopens a closed period.
+    ReopenPeriod "reopen_period" RunNodes Always {
+        action: AgreementAction::ReopenPeriod { .. } => 0,
+        area: Periods, routing: AllShards,
+        fields: &["from"],
+        example: r#""from":"2026-01-01""#,
+    }
+    /// Confirms that one account owes another an amount by a due date.
+    ConfirmReceivable "confirm_receivable" Lend AboveAmount {
+        action: receivable!(ReceivableAction::Confirm { amount, .. }) => amount.get(),
+        area: Receivables, routing: Account,
+        fields: &[
+            "debtor_account_id", "supplier_account_id", "amount", "due_on", "penalty_rate",
+            "overdue_product_id",
+        ],
+        example: r#""id":200,"debtor_account_id":1,"supplier_account_id":2,"amount":"9000","due_on":"2026-06-30""#,
+    }
+    /// Assigns part of a receivable.
+    PassReceivable "pass_receivable" Pay AboveAmount {
+        action: receivable!(ReceivableAction::Pass(assignment)) => assignment.amount.get(),
+        area: Receivables, routing: Receivable,
+        fields: &["receivable_id", "debtor_account_id", "from_account_id", "to_account_id", "amount", "recourse"],
+        example: r#""id":201,"receivable_id":200,"from_account_id":2,"to_account_id":3,"amount":"1000""#,
+        note: "debtor_account_id is optional",
+    }
+    /// Sells a part of a receivable.
+    SellReceivable "sell_receivable" Lend AboveAmount {
+        // `Settle` is the second step of a sale across shards. Only the cluster itself submits it.
+        action: receivable!(step @ (ReceivableAction::Sell { .. } | ReceivableAction::Settle { .. }))
+            => step.passing().map_or(0, |assignment| assignment.amount.get()),
+        area: Receivables, routing: Receivable,
+        fields: &[
+            "receivable_id", "debtor_account_id", "from_account_id", "to_account_id", "amount", "price",
+            "recourse",
+        ],
+        example: r#""id":202,"receivable_id":200,"from_account_id":2,"to_account_id":3,"amount":"1000","price":"990""#,
+        note: "debtor_account_id is optional",
+    }
+}
+
+    } };
+}

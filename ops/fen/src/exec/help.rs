@@ -1,0 +1,125 @@
+//! The help of `fen exec`. The lines for write operations come from the table in [`fen_book::operations`].
+
+use fen_book::operations::{OperationArea, OperationSpec, RoutingKey, WriteOperation};
+
+/// The placeholders in [`TEMPLATE`], each with the area whose operations replace it.
+const SECTIONS: [(&str, OperationArea); 6] = [
+    ("<loans>", OperationArea::Loans),
+    ("<deposits>", OperationArea::Deposits),
+    ("<restrictions>", OperationArea::Restrictions),
+    ("<periods>", OperationArea::Periods),
+    ("<decisions>", OperationArea::CreditDecisions),
+    ("<receivables>", OperationArea::Receivables),
+];
+
+/// The width above which a note goes on a line of its own.
+const LINE_WIDTH_MAX: usize = 150;
+
+/// Returns the text that follows the options.
+pub(super) fn text() -> String {
+    SECTIONS.into_iter().fold(TEMPLATE.to_owned(), |text, (placeholder, area)| {
+        let specs = WriteOperation::ALL.iter().map(|operation| operation.spec());
+        let lines: Vec<String> = specs.filter(|spec| spec.area == area).map(line).collect();
+        text.replace(placeholder, &lines.join("\n"))
+    })
+}
+
+/// Formats an operation's name, fields and note.
+fn line(spec: &OperationSpec) -> String {
+    // The heading for loans lists their common fields, and a bank-wide operation ignores them.
+    let has_key = spec.area != OperationArea::Loans && spec.routing != RoutingKey::AllShards;
+    let key = spec.area.common_fields().first().filter(|_| has_key);
+    let fields: Vec<&str> = key.into_iter().chain(spec.fields).copied().collect();
+    let fields = if fields.is_empty() { "no further fields".to_owned() } else { fields.join(", ") };
+    let line = format!("  {}: {fields}", spec.name);
+    match spec.note {
+        "" => line,
+        note if line.len() + note.len() > LINE_WIDTH_MAX => format!("{line}\n    ({note})"),
+        note => format!("{line} ({note})"),
+    }
+}
+
+const TEMPLATE: &str = r#"Example:
+  fen exec <<'END'
+  {"op": "create_accounts", "events": [{"id": 1, "ledger": 156, "code": 1}, {"id": 2, "ledger": 156, "code": 1}]}
+  {"op": "create_transfers", "events": [{"id": 9, "debit_account_id": 1, "credit_account_id": 2, "amount": "100", "ledger": 156, "code": 1}]}
+  {"op": "lookup_accounts", "ids": ["1", "2"]}
+  END
+
+Ids, amounts, balances and user_data_128 are printed as strings, other integers as numbers; both forms are accepted everywhere. With --numbers text
+stamps and user_data_64 are strings, too, for languages whose numbers are doubles. Ids can also be 0x hexadecimal or UUIDs. Amounts are in minor units; "max" is 2^128 - 1. Dates are like 2026-03-02. A missing field is 0.
+
+Accounts and transfers:
+  create_accounts, create_transfers: events
+  lookup_accounts, lookup_transfers: ids
+  get_account_transfers, get_account_balances, query_accounts, query_transfers: filter. What it leaves out does not narrow it
+  create_accounts, more fields of an event: limit (how far the balance may exceed what the account's flag allows), opening_balance {side: debit|credit,
+    amount, contra_account_id, transfer_id}. At most 4,094 events then. If the opening balance is refused, the account is not opened, and the result
+    has the transfer's status as "opening_balance".
+  create_transfers with "balances": true: results also have debit_balances and credit_balances, null if refused
+  set_limits: events [{account_id, limit}]
+  post_pending_chains, void_pending_chains: events [{id, pending_id}], at most 64. Post or void all open pending transfers of the linked chain that
+    pending_id belongs to, or none, by transfers with the ids id, id + 1, ...
+  lookup_positions: ids. Account, limit and open pending transfers, all as of one moment
+  tick: nanoseconds. Advances the clock; only in memory
+
+Loans (fields in the line, or several events in "events"; every event has id, loan_id and effective_on):
+  put_product: id, ledger, terms as in `fen schedule`, allocation {order, direction}, in_advance, prepayment,
+    interest_on, settlement_day_bears_interest, penalty_multiple, amount_min, amount_max, periods_min, periods_max,
+    rate_min, rate_max, rate_per year|day, auto_debit, partial_collection, classification {special_mention, substandard, doubtful,
+    loss, non_accrual} (more days past due than), stages {stage_2, stage_3} (days), provisioning {normal, ...} (per cent),
+    limits {borrowers, exposure, exposure_per_borrower, regions, ends_on}, funders [{id, share}], stopped,
+    fees {disbursement {amount, percent}, instalment {amount, percent}, late {amount, percent, after_days}},
+    holidays {roll following|modified_following|preceding, weekend [DAY], days [DATE], working_days [DATE]},
+    line revolving|closed_end, draws_max, write_off_after_days, subsidy {party, points, share_max, per_borrower},
+    compensation {party, share, per_loan}, watch {months, class, stage}. Default of penalty_multiple: 1.5; "0" charges no penalty interest
+<loans>
+  lookup_loans, lookup_products: ids
+  lookup_loans_to_watch: those that are past due, or restructured and watched
+  get_account_loans: account_id
+  day_end: through
+
+Deposits:
+  put_deposit_product: id, ledger, terms as in `fen interest`, dormant_after_months, charges {opening, monthly, payment, free_payments, overdraft_day,
+    overdraft_month_max, may_overdraw}
+<deposits>
+  lookup_deposits: ids of accounts
+  lookup_deposit_products: all of them, with the terms in force
+
+Spending rules, holds, customers:
+<restrictions>
+  lookup_rules: ids of accounts. Rule, holds and customer record
+
+Accounting periods:
+<periods>
+
+Credit decisions:
+  decide: policy (a file), id, features, account, amount, customer, shared, first_time_borrower, disburse (a product: pays out at once if approved)
+<decisions>
+  lookup_decisions: ids
+  lookup_models: how each scoring model performs
+  lookup_referred: applications that wait for a person
+
+Receivables:
+<receivables>
+  lookup_receivables: ids
+  get_account_receivables: account_id
+
+A line that is not a valid command, or for which the disk has no room, gets the answer {"error": {"line", "field", "reason"}} and changes nothing.
+Without --data or --endpoint the ledger is in memory. Its clock starts at 2020-01-01T00:00Z, and advances by one nanosecond per event and by tick.
+Exit codes: 0 every line was carried out or refused by a status, 1 a line got an error, 3 the ledger cannot be opened, or stopped."#;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn help_lists_every_write_operation() {
+        let text = text();
+        for operation in WriteOperation::ALL {
+            assert!(text.contains(&format!("\n  {}: ", operation.name())), "{}", operation.name());
+        }
+        assert!(text.contains("\n  set_sweep: account_id, to, ceiling, floor\n"));
+        assert!(text.contains("\n  close_period: through\n"));
+    }
+}
