@@ -5,6 +5,8 @@
 
 use crate::error::ServeError;
 use fen_access::check::NEEDS_APPROVAL_SUFFIX;
+use fen_api::ErrorCode;
+use fen_api::compat_0_2_0_3::rejection_code;
 
 /// Encodes a denial so that it ends with the suffix if and only if approval can overcome it.
 pub(crate) fn encode_denial(message: &str, needs_approval: bool) -> String {
@@ -26,6 +28,15 @@ pub(crate) fn decode_denial(encoded: String) -> ServeError {
     }
 }
 
+/// Decodes the reason for which the cluster directory rejected a change. Its leader may run any release.
+pub(crate) fn decode_directory_rejection(reason: String) -> ServeError {
+    if rejection_code(&reason, ErrorCode::InvalidRequest) == ErrorCode::PermissionDenied {
+        ServeError::Forbidden(reason)
+    } else {
+        ServeError::Rejected(reason)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -35,9 +46,24 @@ mod tests {
     #[test]
     fn kind_of_denial_does_not_depend_on_its_message() {
         for message in ["", "any wording", RELEASED, &format!("{RELEASED} ")] {
-            assert_eq!(decode_denial(encode_denial(message, true)).code(), "approval_required");
-            assert_eq!(decode_denial(encode_denial(message, false)).code(), "permission_denied");
+            assert_eq!(decode_denial(encode_denial(message, true)).code().name(), "approval_required");
+            assert_eq!(decode_denial(encode_denial(message, false)).code().name(), "permission_denied");
         }
+    }
+
+    #[test]
+    fn released_clients_recognise_current_denials() {
+        use fen_access::{Operation, Rejection};
+        let (principal, operation): (fen_access::Principal, _) = ("li".parse().unwrap(), Operation::Grant);
+        let decode = |message: &str| rejection_code(message, ErrorCode::InvalidRequest);
+        let missing = Rejection::MissingRole { principal: principal.clone(), operation };
+        let out_of_scope = Rejection::OutOfScope { principal, operation, subject: String::new() };
+        for denial in [missing, out_of_scope] {
+            assert_eq!(decode_directory_rejection(denial.to_string()).code(), ErrorCode::PermissionDenied);
+        }
+        assert_eq!(decode(&encode_denial("", true)), ErrorCode::ApprovalRequired);
+        let pending = fen_access::proposal::pending_message(RELEASED, 7);
+        assert_eq!(decode(&pending), ErrorCode::AwaitingApproval { proposal: 7 });
     }
 
     #[test]

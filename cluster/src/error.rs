@@ -1,8 +1,9 @@
 //! Errors of a node.
 
 use axum::http::{HeaderMap, HeaderValue};
+use fen_api::ErrorCode;
 use fen_net::{NetError, NodeId};
-use fen_raft::GroupError;
+use fen_raft::{GroupError, GroupId};
 use fen_store::wal::WalError;
 use std::io;
 use thiserror::Error;
@@ -11,7 +12,7 @@ use thiserror::Error;
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ServeError {
     /// Another node is the leader, or there is currently no leader.
-    #[error("another node leads this shard")]
+    #[error("this node is not the leader of the shard")]
     NotLeader(Option<NodeId>),
     /// The node's queue is full. The request was not executed.
     #[error("node is overloaded: retry shortly")]
@@ -22,6 +23,14 @@ pub enum ServeError {
     /// No response is available now. The request may or may not have been executed.
     #[error("{0}")]
     Unavailable(String),
+    /// A shard had no leader or no quorum within the timeout. The request may or may not have been executed.
+    #[error("shard {shard} is unavailable: {reason}")]
+    ShardUnavailable {
+        /// The shard's number.
+        shard: u32,
+        /// The last error from the shard's replicas.
+        reason: String,
+    },
     /// The caller lacks permission. The request was not executed.
     #[error("{0}")]
     Forbidden(String),
@@ -43,27 +52,55 @@ pub enum ServeError {
 
 impl ServeError {
     /// Returns the stable code that clients receive. `docs/reference/error-codes.md` lists the codes.
-    pub const fn code(&self) -> &'static str {
+    pub const fn code(&self) -> ErrorCode {
         match self {
-            Self::NotLeader(_) | Self::Unavailable(_) => "unavailable",
-            Self::Busy => "overloaded",
-            Self::DiskFull(_) => "disk_full",
-            Self::Forbidden(_) => "permission_denied",
-            Self::NeedsApproval(_) => "approval_required",
-            Self::AwaitingApproval { .. } => "awaiting_approval",
-            Self::Rejected(_) => "invalid_request",
+            Self::NotLeader(_) | Self::Unavailable(_) => ErrorCode::Unavailable,
+            Self::ShardUnavailable { shard, .. } => ErrorCode::ShardUnavailable { shard: *shard },
+            Self::Busy => ErrorCode::Overloaded,
+            Self::DiskFull(_) => ErrorCode::DiskFull,
+            Self::Forbidden(_) => ErrorCode::PermissionDenied,
+            Self::NeedsApproval(_) => ErrorCode::ApprovalRequired,
+            Self::AwaitingApproval { proposal, .. } => ErrorCode::AwaitingApproval { proposal: *proposal },
+            Self::Rejected(_) => ErrorCode::InvalidRequest,
         }
     }
 
-    /// Returns the code and its fields, as HTTP headers or gRPC metadata.
-    pub(crate) fn headers(&self) -> HeaderMap {
-        let mut headers = HeaderMap::new();
-        headers.insert(fen_api::ERROR_CODE_KEY, HeaderValue::from_static(self.code()));
-        if let Self::AwaitingApproval { proposal, .. } = self {
-            headers.insert(fen_api::PROPOSAL_KEY, HeaderValue::from(*proposal));
-        }
-        headers
+    /// Returns whether there was no response, so that the request may or may not have been executed.
+    pub(crate) const fn is_unavailable(&self) -> bool {
+        matches!(self, Self::NotLeader(_) | Self::Unavailable(_) | Self::ShardUnavailable { .. })
     }
+
+    /// Attributes a missing response to a shard, once the router has stopped retrying. Other errors are unchanged.
+    pub(crate) fn in_shard(self, group: GroupId) -> Self {
+        let reason = if let Self::Unavailable(reason) = self {
+            reason
+        } else if matches!(self, Self::NotLeader(_)) {
+            "it has no leader".to_owned()
+        } else {
+            return self;
+        };
+        Self::ShardUnavailable { shard: group.0, reason }
+    }
+}
+
+/// Returns a code and its fields, as HTTP headers or gRPC metadata.
+pub(crate) fn code_headers(code: ErrorCode) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    headers.insert(fen_api::ERROR_CODE_KEY, HeaderValue::from_static(code.name()));
+    if let Some(proposal) = code.proposal() {
+        headers.insert(fen_api::PROPOSAL_KEY, HeaderValue::from(proposal));
+    }
+    if let Some(shard) = code.shard() {
+        headers.insert(fen_api::SHARD_KEY, HeaderValue::from(shard));
+    }
+    headers
+}
+
+/// Returns the message that a client receives. In a debug build, `FEN_TEST_CODES_AS_MESSAGES` replaces it with
+/// the code, so that tests can show that no client depends on the wording.
+pub(crate) fn client_message(code: ErrorCode, message: &str) -> &str {
+    let is_replaced = cfg!(debug_assertions) && std::env::var_os("FEN_TEST_CODES_AS_MESSAGES").is_some();
+    if is_replaced { code.name() } else { message }
 }
 
 impl From<GroupError> for ServeError {
@@ -130,10 +167,12 @@ mod tests {
     #[test]
     fn code_and_fields_do_not_depend_on_the_message() {
         for message in ["", "; it waits as proposal 9: fen approve 9"] {
-            let headers = ServeError::AwaitingApproval { proposal: 7, message: message.to_owned() }.headers();
+            let headers = code_headers(
+                ServeError::AwaitingApproval { proposal: 7, message: message.to_owned() }.code(),
+            );
             assert_eq!(headers["fen-error-code"], "awaiting_approval");
             assert_eq!(headers["fen-proposal"], "7");
-            let headers = ServeError::Forbidden(message.to_owned()).headers();
+            let headers = code_headers(ServeError::Forbidden(message.to_owned()).code());
             assert_eq!(headers["fen-error-code"], "permission_denied");
             assert!(!headers.contains_key("fen-proposal"));
         }

@@ -72,7 +72,7 @@ mod verify;
 
 pub(crate) use execute::ExecuteError;
 
-use crate::error::ServeError;
+use crate::error::{ServeError, client_message, code_headers};
 use crate::node::NodeContext;
 use fen_api::{AGE_KEY, LEADER_KEY, READ_KEY, RETRY_KEY};
 use fen_net::NodeId;
@@ -117,7 +117,13 @@ impl Call {
     /// Creates a call from gRPC metadata.
     fn from_metadata(metadata: &MetadataMap) -> Self {
         let text = |key: &str| metadata.get(key).and_then(|value| value.to_str().ok());
-        Self::with_timeout(text("grpc-timeout").and_then(parse_timeout), text(READ_KEY) == Some("member"))
+        let shortened =
+            text(fen_api::TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
+        let shortened = shortened.map(|timeout| timeout.min(DEFAULT_TIMEOUT));
+        Self::with_timeout(
+            text("grpc-timeout").and_then(parse_timeout).or(shortened),
+            text(READ_KEY) == Some("member"),
+        )
     }
 
     /// Returns a call with the same deadline that only leaders serve.
@@ -207,18 +213,22 @@ fn malformed_response() -> ServeError {
     ServeError::Unavailable("cannot decode a shard's response".to_owned())
 }
 
+#[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
 fn status(error: ServeError) -> Status {
-    let metadata = tonic::metadata::MetadataMap::from_headers(error.headers());
-    let mut status = match error {
-        ServeError::NotLeader(_) | ServeError::Unavailable(_) => Status::unavailable(error.to_string()),
-        ServeError::Rejected(reason) => Status::invalid_argument(reason),
-        ServeError::Forbidden(reason)
-        | ServeError::NeedsApproval(reason)
-        | ServeError::AwaitingApproval { message: reason, .. } => Status::permission_denied(reason),
-        ServeError::DiskFull(reason) => Status::failed_precondition(reason),
-        ServeError::Busy => Status::resource_exhausted(error.to_string()),
+    let (code, message) = (error.code(), error.to_string());
+    let grpc_code = match error {
+        ServeError::NotLeader(_) | ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. } => {
+            tonic::Code::Unavailable
+        }
+        ServeError::Rejected(_) => tonic::Code::InvalidArgument,
+        ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. } => {
+            tonic::Code::PermissionDenied
+        }
+        ServeError::DiskFull(_) => tonic::Code::FailedPrecondition,
+        ServeError::Busy => tonic::Code::ResourceExhausted,
     };
-    *status.metadata_mut() = metadata;
+    let metadata = tonic::metadata::MetadataMap::from_headers(code_headers(code));
+    let mut status = Status::with_metadata(grpc_code, client_message(code, &message), metadata);
     if status.code() == tonic::Code::ResourceExhausted {
         let retry = RETRY_MS.to_string().parse().expect("digits are a valid metadata value");
         status.metadata_mut().insert(RETRY_KEY, retry);

@@ -356,7 +356,8 @@ pub(crate) fn encode_response_at(log_time: Option<u64>, response: &Result<Bytes,
             bytes.put_u8(6);
             bytes.put_slice(encode_denial(reason, true).as_bytes());
         }
-        Err(ServeError::Unavailable(reason)) => {
+        // The receiving router adds the shard itself.
+        Err(ServeError::Unavailable(reason) | ServeError::ShardUnavailable { reason, .. }) => {
             bytes.put_u8(4);
             bytes.put_slice(reason.as_bytes());
         }

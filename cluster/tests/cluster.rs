@@ -246,8 +246,9 @@ async fn full_disk_rejects_writes_serves_reads_and_recovers() {
     assert!(matches!(&full_error, ClientError::NoRoom(reason) if reason.contains("is full")), "{full_error}");
     let balance = test_cluster.balance(anna).await;
     assert!(balance == full * 8_000 || balance == (full + 1) * 8_000, "{balance} after {full} batches");
-    let more = test_cluster.client.create_transfers(&batch(full + 1)).await;
-    assert!(matches!(more, Err(ClientError::NoRoom(_))), "the write must be rejected immediately");
+    let more = fen_api::with_code(test_cluster.client.create_transfers(&batch(full + 1))).await.unwrap_err();
+    assert!(matches!(more.error, ClientError::NoRoom(_)), "the write must be rejected immediately");
+    assert_eq!(more.code, fen_api::ErrorCode::DiskFull);
     for disk in &test_cluster.disks {
         disk.set_capacity(None);
     }

@@ -26,12 +26,7 @@ pub fn pending_message(reason: &str, id: u64) -> String {
     format!("{reason}{PENDING_MARKER}{id}: fen approve {id}")
 }
 
-/// Extracts the proposal id from such a message, if it is one.
-pub fn proposal_id_in(message: &str) -> Option<u64> {
-    let (_, rest) = message.split_once(PENDING_MARKER)?;
-    rest.split(':').next()?.parse().ok()
-}
-
+/// The phrase by which clients of releases 0.2.0 and 0.3.0 recognise such a message.
 const PENDING_MARKER: &str = "; it waits as proposal ";
 
 /// The state of a proposal.
@@ -320,12 +315,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn proposal_id_is_parsed_from_pending_message() {
-        let message = pending_message(
-            "write_off: it always needs maker-checker approval: a second person has to release it",
-            7,
-        );
-        assert_eq!(proposal_id_in(&message), Some(7), "{message}");
-        assert_eq!(proposal_id_in("write_off: person/li lacks the role loan_officer"), None);
+    fn pending_message_keeps_the_released_format() {
+        assert_eq!(pending_message("why", 7), "why; it waits as proposal 7: fen approve 7");
     }
 }

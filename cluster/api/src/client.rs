@@ -5,7 +5,7 @@
 //! should therefore treat `exists` as success.
 
 use crate::batching::{self, BatchSender, Batcher, MergedAttempt, Submitted};
-use crate::error::ClientError;
+use crate::error::{ClientError, ErrorCode, code_of};
 use crate::liveness::{FirstContact, PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, detect_hang, message, responds};
 use crate::nodes::Nodes;
 use crate::records::{self, PackedResult};
@@ -486,9 +486,11 @@ impl Client {
         let started = Instant::now();
         let deadline = started + timeout;
         let (mut backoff, mut probe_timeout) = (BACKOFF_INITIAL, PROBE_TIMEOUT);
+        let mut unavailable_shard = None;
         loop {
-            let (index, connection) = self.preferred_node();
+            let (index, mut connection) = self.preferred_node();
             let remaining = deadline.saturating_duration_since(Instant::now());
+            connection.node_timeout = node_timeout(remaining);
             let attempt_future = async {
                 // A repeated request may get a different response, so first probe a node that has not
                 // responded yet.
@@ -514,7 +516,7 @@ impl Client {
                 () = self.shared.first_response.wait_for_timeout(&connection, started) => None,
             };
             self.shared.first_response.record(result.as_ref());
-            let last_error = match result {
+            let (code, last_error) = match result {
                 Some(Ok(response)) => {
                     self.record_response(index, response.metadata());
                     self.report_staleness(response.metadata());
@@ -525,7 +527,7 @@ impl Client {
                         return Err(ClientError::NoRoom(status.message().to_owned()));
                     }
                     if !is_retryable(status.code()) {
-                        return Err(ClientError::Refused(status.message().to_owned()));
+                        return Err(ClientError::from_rejection(&status));
                     }
                     let hint = self.apply_hints(status.metadata());
                     if status.code() == Code::ResourceExhausted {
@@ -537,21 +539,28 @@ impl Client {
                         }
                         self.nodes(|nodes| nodes.mark_failed(index));
                     }
-                    message(&status)
+                    let error = (code_of(&status), message(&status));
+                    unavailable_shard = error.0.shard().map(|_| error.clone());
+                    error
                 }
                 None => {
                     self.nodes(|nodes| nodes.mark_unreachable(index));
                     self.nodes(|nodes| nodes.mark_failed(index));
                     (attempt_timeout, probe_timeout) =
                         (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
-                    "timed out".to_owned()
+                    // The deadline usually cuts the last attempt short, which must not hide the known cause.
+                    unavailable_shard
+                        .clone()
+                        .unwrap_or_else(|| (ErrorCode::Unavailable, "timed out".to_owned()))
                 }
             };
             if Instant::now() + backoff >= deadline || self.shared.first_response.is_timed_out(started) {
                 let last_error = self.diagnose_rejection().await.unwrap_or(last_error);
                 let endpoints = self.nodes(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
-                return Err(ClientError::Unreachable { endpoints, seconds, last: last_error });
+                return Err(
+                    ClientError::Unreachable { endpoints, seconds, last: last_error }.recorded_as(code)
+                );
             }
             tokio::time::sleep(backoff).await;
             backoff = (backoff * 2).min(BACKOFF_MAX);
@@ -576,7 +585,15 @@ impl Client {
 
     fn preferred_node(&self) -> (usize, AuthChannel) {
         let (index, channel) = self.nodes(Nodes::choose);
-        (index, AuthChannel { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() })
+        (
+            index,
+            AuthChannel {
+                channel,
+                token: self.shared.token.clone(),
+                reason: self.shared.reason.clone(),
+                node_timeout: None,
+            },
+        )
     }
 
     fn record_response(&self, index: usize, metadata: &tonic::metadata::MetadataMap) {
@@ -642,6 +659,12 @@ impl BatchSender for Client {
             MergedAttempt::Succeeded(Submitted { results, was_retried })
         })
     }
+}
+
+/// Returns the timeout for the node: slightly less than the client has left, so that the node's error, which
+/// names the cause, arrives in time. The last moments of a call are not shortened further.
+fn node_timeout(remaining: Duration) -> Option<Duration> {
+    (remaining >= Duration::from_secs(1)).then(|| remaining.mul_f64(0.95))
 }
 
 /// Returns whether a retry, on another node or later on the same one, may give a different result.

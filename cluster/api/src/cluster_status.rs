@@ -6,7 +6,7 @@
 #[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Answer;
 
-use crate::wire;
+use crate::{compat_0_2_0_3, wire};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One node's response: its status, and its health if its release reports that.
@@ -39,13 +39,12 @@ pub fn name(group: u32) -> String {
 
 /// Returns the prefix of the message with which a node reports that its replica of a group has stopped.
 pub fn has_stopped(group: u32) -> String {
-    format!("{} has stopped there", name(group))
+    compat_0_2_0_3::stopped_prefix(group)
 }
 
 /// Returns a node's message about its stopped replica of a group, if any.
 pub fn stop_of(health: &wire::HealthReply, group: u32) -> Option<&String> {
-    let prefix = has_stopped(group);
-    health.refusals.iter().find(|reason| reason.starts_with(&prefix))
+    health.refusals.iter().find(|entry| compat_0_2_0_3::is_stopped_replica(entry, group))
 }
 
 impl ClusterStatus {
@@ -114,9 +113,7 @@ impl ClusterStatus {
     /// Returns the nodes that are unresponsive or rejected by their peers.
     pub(crate) fn lost_nodes(&self) -> BTreeSet<u64> {
         let rejected = self.healths.iter().flat_map(|health| &health.refused);
-        // Each reason starts with the node that it concerns.
-        let rejected =
-            rejected.filter_map(|reason| reason.strip_prefix("node ")?.split(' ').next()?.parse().ok());
+        let rejected = rejected.filter_map(|entry| compat_0_2_0_3::rejected_node(entry));
         self.silent.iter().map(|(node, _)| *node).chain(rejected).collect()
     }
 

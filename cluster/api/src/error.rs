@@ -1,12 +1,19 @@
-//! Errors returned by the client.
+//! Errors returned by the client, and their stable codes.
+//!
+//! Programs match [`ClientError`] exhaustively, so its variants cannot gain a field for the code. The client
+//! records the code in a task-local scope instead, and [`with_code`] returns it together with the error.
 
+use crate::{ERROR_CODE_KEY, PROPOSAL_KEY, SHARD_KEY, compat_0_2_0_3};
+pub use fen_connection::ErrorCode;
+use std::cell::RefCell;
 use thiserror::Error;
+use tonic::Status;
 
 /// A failed call. Unless the variant states otherwise, the outcome is unknown: retry with the same ids.
 #[derive(Clone, Debug, Error)]
 pub enum ClientError {
     /// No node responded before the timeout.
-    #[error("no node of {endpoints} answered within {seconds} s; the last said: {last}")]
+    #[error("no node of {endpoints} responded within {seconds} s; last error: {last}")]
     Unreachable {
         /// The nodes that were tried.
         endpoints: String,
@@ -19,7 +26,7 @@ pub enum ClientError {
     #[error("rejected: {0}")]
     Refused(String),
     /// A node's disk is full, and it accepts no writes until space is freed. The request had no effect.
-    #[error("no room: {0}")]
+    #[error("disk full: {0}")]
     NoRoom(String),
     /// An address, certificate or key is unusable.
     #[error("{0}")]
@@ -29,6 +36,169 @@ pub enum ClientError {
     Garbled(&'static str),
 }
 
+/// A failed call with its stable code.
+#[derive(Clone, Debug, Error)]
+#[error("{error}")]
+#[non_exhaustive]
+pub struct CodedError {
+    /// The kind of error and its fields.
+    pub code: ErrorCode,
+    /// The error that the call returned.
+    pub error: ClientError,
+}
+
+tokio::task_local! {
+    /// The most recent error that a node caused in this scope.
+    static LAST_ERROR: RefCell<Option<CodedError>>;
+}
+
+/// Runs a call and returns its error together with the code that the node sent.
+///
+/// ```no_run
+/// # async fn example(client: fen_api::Client, transfers: &[fen_book::Transfer]) {
+/// if let Err(error) = fen_api::with_code(client.create_transfers(transfers)).await
+///     && let fen_api::ErrorCode::AwaitingApproval { proposal } = error.code
+/// {
+///     println!("stored as proposal {proposal}");
+/// }
+/// # }
+/// ```
+///
+/// # Errors
+/// Returns the call's error.
+pub async fn with_code<T>(call: impl Future<Output = Result<T, ClientError>>) -> Result<T, CodedError> {
+    record_codes(async { call.await.map_err(CodedError::from) }).await
+}
+
+/// Runs work that makes many calls. Inside it, `CodedError::from` finds the code of the call that failed last.
+/// Tasks that the work spawns need their own scope.
+pub fn record_codes<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    LAST_ERROR.scope(RefCell::default(), work)
+}
+
+/// Like [`record_codes`], for a thread that blocks on its calls.
+pub fn record_codes_blocking<T>(work: impl FnOnce() -> T) -> T {
+    LAST_ERROR.sync_scope(RefCell::default(), work)
+}
+
+/// Adds the recorded code. Without one, the code is derived as for a node that sends none.
+impl From<ClientError> for CodedError {
+    fn from(error: ClientError) -> Self {
+        let recorded = LAST_ERROR.try_with(|last| {
+            let last = last.borrow();
+            last.as_ref().filter(|last| last.error.to_string() == error.to_string()).map(|last| last.code)
+        });
+        let code = recorded.ok().flatten().unwrap_or_else(|| match &error {
+            ClientError::Refused(message) => {
+                compat_0_2_0_3::rejection_code(message, ErrorCode::InvalidRequest)
+            }
+            ClientError::NoRoom(_) => ErrorCode::DiskFull,
+            ClientError::Setup(_) => ErrorCode::InvalidRequest,
+            ClientError::Unreachable { .. } | ClientError::Garbled(_) => ErrorCode::Unavailable,
+        });
+        Self { code, error }
+    }
+}
+
+impl ClientError {
+    /// Records the error's code in the current scope, if there is one.
+    pub(crate) fn recorded_as(self, code: ErrorCode) -> Self {
+        let _outside_a_scope =
+            LAST_ERROR.try_with(|last| last.replace(Some(CodedError { code, error: self.clone() })));
+        self
+    }
+
+    /// Converts a status that a retry cannot change.
+    pub(crate) fn from_rejection(status: &Status) -> Self {
+        Self::Refused(status.message().to_owned()).recorded_as(code_of(status))
+    }
+}
+
+/// Returns the code that a status carries, or else the one that its gRPC status and message imply.
+pub(crate) fn code_of(status: &Status) -> ErrorCode {
+    let text = |key: &str| status.metadata().get(key).and_then(|value| value.to_str().ok());
+    let proposal = text(PROPOSAL_KEY).and_then(|id| id.parse().ok());
+    let shard = text(SHARD_KEY).and_then(|shard| shard.parse().ok());
+    let by_status = default_code(status.code());
+    match text(ERROR_CODE_KEY) {
+        Some(name) => ErrorCode::from_parts(name, proposal, shard).unwrap_or(by_status),
+        None if matches!(by_status, ErrorCode::InvalidRequest | ErrorCode::PermissionDenied) => {
+            compat_0_2_0_3::rejection_code(status.message(), by_status)
+        }
+        None => by_status,
+    }
+}
+
+/// Returns the code of an error of which only the gRPC status is known.
+pub const fn default_code(status: tonic::Code) -> ErrorCode {
+    use tonic::Code;
+    match status {
+        Code::InvalidArgument | Code::AlreadyExists | Code::OutOfRange => ErrorCode::InvalidRequest,
+        Code::Unauthenticated => ErrorCode::Unauthenticated,
+        Code::PermissionDenied => ErrorCode::PermissionDenied,
+        Code::NotFound => ErrorCode::NotFound,
+        Code::Unimplemented => ErrorCode::Unsupported,
+        Code::ResourceExhausted => ErrorCode::Overloaded,
+        Code::FailedPrecondition => ErrorCode::DiskFull,
+        Code::Ok
+        | Code::Cancelled
+        | Code::Unknown
+        | Code::DeadlineExceeded
+        | Code::Aborted
+        | Code::Internal
+        | Code::Unavailable
+        | Code::DataLoss => ErrorCode::Unavailable,
+    }
+}
+
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::ClientError as ClientFault;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RELEASED: &str =
+        "write_off: a second person has to release it; it waits as proposal 9: fen approve 9";
+
+    fn denied(message: &str, metadata: &[(&'static str, &'static str)]) -> Status {
+        let mut status = Status::permission_denied(message);
+        for (key, value) in metadata {
+            status.metadata_mut().insert(*key, value.parse().unwrap());
+        }
+        status
+    }
+
+    #[test]
+    fn code_takes_precedence_over_the_message() {
+        let awaiting = [(ERROR_CODE_KEY, "awaiting_approval"), (PROPOSAL_KEY, "7")];
+        for message in ["", RELEASED] {
+            assert_eq!(code_of(&denied(message, &awaiting)), ErrorCode::AwaitingApproval { proposal: 7 });
+            for name in ["permission_denied", "of_a_later_release", "awaiting_approval"] {
+                assert_eq!(code_of(&denied(message, &[(ERROR_CODE_KEY, name)])), ErrorCode::PermissionDenied);
+            }
+        }
+    }
+
+    #[test]
+    fn responses_of_released_nodes_are_decoded() {
+        assert_eq!(code_of(&denied(RELEASED, &[])), ErrorCode::AwaitingApproval { proposal: 9 });
+        let invalid = |message: &str| code_of(&Status::invalid_argument(message));
+        assert_eq!(invalid("grant: person/li lacks the role security_officer"), ErrorCode::PermissionDenied);
+        assert_eq!(invalid("invalid access command: unknown variant `revoked`"), ErrorCode::Unsupported);
+        assert_eq!(invalid("a batch of 127 bytes"), ErrorCode::InvalidRequest);
+    }
+
+    #[test]
+    fn recorded_code_belongs_to_its_own_error_only() {
+        record_codes_blocking(|| {
+            let error = ClientError::from_rejection(&denied("any wording", &[]));
+            assert_eq!(
+                CodedError::from(ClientError::Refused("other".to_owned())).code,
+                ErrorCode::InvalidRequest
+            );
+            assert_eq!(CodedError::from(error).code, ErrorCode::PermissionDenied);
+        });
+    }
+}

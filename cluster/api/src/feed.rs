@@ -109,7 +109,7 @@ impl Feed {
                     return Ok(Some(page));
                 }
                 Err(status) if is_retryable(status.code()) => self.stream = None,
-                Err(status) => return Err(ClientError::Refused(status.message().to_owned())),
+                Err(status) => return Err(ClientError::from_rejection(&status)),
             }
         }
     }

@@ -12,6 +12,8 @@ mod batching_delay;
 mod calls;
 mod client;
 pub mod cluster_status;
+#[doc(hidden)]
+pub mod compat_0_2_0_3;
 mod customers;
 mod deprecated;
 mod drain;
@@ -78,7 +80,7 @@ pub use client::{Client, ClientFuture, ClientOptions};
 pub use cluster_status::ClusterStatus;
 #[allow(deprecated, reason = "programs written for earlier releases use these names")]
 pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
-pub use error::ClientError;
+pub use error::{ClientError, CodedError, ErrorCode, with_code};
 pub use feed::Feed;
 pub use network::Network;
 pub use security::ClientSecurity;
@@ -99,6 +101,13 @@ pub const ERROR_CODE_KEY: &str = "fen-error-code";
 
 /// The metadata key under which a node returns the id of the proposal that a request was stored as.
 pub const PROPOSAL_KEY: &str = "fen-proposal";
+
+/// The metadata key under which a node returns the number of an unavailable shard.
+pub const SHARD_KEY: &str = "fen-shard";
+
+/// The request metadata key with which a caller shortens the node's timeout, in milliseconds. Unlike with
+/// `grpc-timeout`, the caller keeps waiting and so receives the node's error.
+pub const TIMEOUT_KEY: &str = "fen-timeout-ms";
 
 /// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch
 /// into an approval request: it rejects the batch, and the client sends each call alone.

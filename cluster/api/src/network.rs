@@ -3,14 +3,16 @@
 //! **Invariants.** The client retries with the same ids until it gets a response, so `exists` may mean that
 //! the first attempt succeeded. Queries for many ids are split into chunks that each fit into one response.
 
+use crate::error::record_codes_blocking;
 use crate::texts::BlockingTextNodes;
-use crate::{Client, ClientError, export, replies};
+use crate::{Client, ClientError, CodedError, export, replies, with_code};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::batches::BatchOrder;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{EVENTS_MAX, Reply};
 use fen_connection::{
-    Answer, Connection, ConnectionError, ExportResponse, PendingReply, Query, RemoteReply, StoredProduct,
+    Answer, Connection, ConnectionError, ExportResponse, PendingReply, Query, RejectedRequest, RemoteReply,
+    StoredProduct,
     TextNodes,
 };
 use fen_ledger::Body;
@@ -44,11 +46,20 @@ pub struct Network {
 
 impl From<ClientError> for ConnectionError {
     fn from(error: ClientError) -> Self {
+        CodedError::from(error).into()
+    }
+}
+
+impl From<CodedError> for ConnectionError {
+    fn from(CodedError { code, error }: CodedError) -> Self {
         match error {
-            ClientError::Refused(reason) => Self::Rejected(reason),
+            ClientError::Refused(message) => Self::Rejected(RejectedRequest { code, message }),
             ClientError::Setup(reason) => Self::Config(reason),
             ClientError::NoRoom(_) => Self::DiskFull(error.to_string()),
-            ClientError::Unreachable { .. } | ClientError::Garbled(_) => Self::Unreachable(error.to_string()),
+            ClientError::Unreachable { ref last, .. } => {
+                Self::Unavailable { code, message: error.to_string(), cause: last.clone() }
+            }
+            ClientError::Garbled(_) => Self::Unreachable(error.to_string()),
         }
     }
 }
@@ -122,59 +133,7 @@ impl Network {
         Ok(found)
     }
 
-    fn export_page(
-        &self,
-        request: &fen_ledger::export::ExportRequest,
-        after: &str,
-    ) -> Result<ExportResponse, ConnectionError> {
-        let page = self.block_on(self.client().export(request, after))?;
-        let lines: Result<_, String> = page.lines.iter().map(export::export_line).collect();
-        Ok(ExportResponse {
-            lines: lines.map_err(ConnectionError::Unreachable)?,
-            next: Some(page.next).filter(|next| !next.is_empty()),
-            errors: page.faults,
-        })
-    }
-
-    fn batches(&self, message_id: &str) -> Result<Vec<fen_book::batches::BatchEntry>, ConnectionError> {
-        let mut all = Vec::new();
-        let mut after = 0;
-        loop {
-            let (page, _) = self.block_on(self.client().batches(after, message_id))?;
-            match page.last() {
-                Some(previous_done) => after = previous_done.file.key,
-                None => return Ok(all),
-            }
-            all.extend(page);
-        }
-    }
-}
-
-impl Connection for Network {
-    fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
-        let (sender, receiver) = ReplySender::pair();
-        let is_small =
-            matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL_COMMAND_TRANSFERS_MAX);
-        let client = if is_small { self.clients[0].clone() } else { self.client().clone() };
-        let ordering = self.previous_done.as_ref().map(|previous_done| {
-            let (done, done_rx) = oneshot::channel();
-            (previous_done.lock().unwrap_or_else(PoisonError::into_inner).replace(done_rx), done)
-        });
-        self.runtime.spawn(async move {
-            let (previous, done) = ordering.unzip();
-            if let Some(previous) = previous.flatten() {
-                // A failed command also releases the next one, which then either fails too or gets a result
-                // for the actual state.
-                drop(previous.await);
-            }
-            sender.complete(send(&client, &command).await.map_err(ConnectionError::from));
-            // There may be no command waiting behind this one.
-            let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
-        });
-        Ok(PendingReply::Remote(Box::new(receiver)))
-    }
-
-    fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
+    fn run_query(&self, query: Query) -> Result<Answer, ConnectionError> {
         let client = self.client();
         Ok(match query {
             Query::Accounts { ids } => {
@@ -256,8 +215,65 @@ impl Connection for Network {
         })
     }
 
+    fn export_page(
+        &self,
+        request: &fen_ledger::export::ExportRequest,
+        after: &str,
+    ) -> Result<ExportResponse, ConnectionError> {
+        let page = self.block_on(self.client().export(request, after))?;
+        let lines: Result<_, String> = page.lines.iter().map(export::export_line).collect();
+        Ok(ExportResponse {
+            lines: lines.map_err(ConnectionError::Unreachable)?,
+            next: Some(page.next).filter(|next| !next.is_empty()),
+            errors: page.faults,
+        })
+    }
+
+    fn batches(&self, message_id: &str) -> Result<Vec<fen_book::batches::BatchEntry>, ConnectionError> {
+        let mut all = Vec::new();
+        let mut after = 0;
+        loop {
+            let (page, _) = self.block_on(self.client().batches(after, message_id))?;
+            match page.last() {
+                Some(previous_done) => after = previous_done.file.key,
+                None => return Ok(all),
+            }
+            all.extend(page);
+        }
+    }
+}
+
+impl Connection for Network {
+    fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
+        let (sender, receiver) = ReplySender::pair();
+        let is_small =
+            matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL_COMMAND_TRANSFERS_MAX);
+        let client = if is_small { self.clients[0].clone() } else { self.client().clone() };
+        let ordering = self.previous_done.as_ref().map(|previous_done| {
+            let (done, done_rx) = oneshot::channel();
+            (previous_done.lock().unwrap_or_else(PoisonError::into_inner).replace(done_rx), done)
+        });
+        self.runtime.spawn(async move {
+            let (previous, done) = ordering.unzip();
+            if let Some(previous) = previous.flatten() {
+                // A failed command also releases the next one, which then either fails too or gets a result
+                // for the actual state.
+                drop(previous.await);
+            }
+            sender
+                .complete(with_code(Box::pin(send(&client, &command))).await.map_err(ConnectionError::from));
+            // There may be no command waiting behind this one.
+            let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
+        });
+        Ok(PendingReply::Remote(Box::new(receiver)))
+    }
+
+    fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
+        record_codes_blocking(|| self.run_query(query))
+    }
+
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
-        Ok(self.block_on(self.client().execute(line))?)
+        Ok(self.block_on(with_code(self.client().execute(line)))?)
     }
 
     fn shards(&self) -> Option<usize> {

@@ -9,6 +9,7 @@ pub use crate::deprecated::Trouble;
 pub use crate::cluster_status::name;
 
 use crate::cluster_status::ClusterStatus;
+use crate::compat_0_2_0_3::rejected_node;
 use crate::wire;
 use fen_terms::shown::{count, plural};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,7 +71,7 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
     let rejected = rejected_nodes(status);
     // For a rejected node, its peers' reason explains why it does not respond and that starting it will not
     // help.
-    let is_rejected = |node: &u64| rejected.iter().any(|reason| reason.starts_with(&format!("node {node} ")));
+    let is_rejected = |node: &u64| rejected.iter().any(|reason| rejected_node(reason) == Some(*node));
     let rejection_problems = rejected.iter().map(|reason| {
         Problem::new(
             (*reason).clone(),

@@ -79,19 +79,22 @@ impl TextNodes for BlockingTextNodes {
         );
         let TextsChunk { key, has_loans, offset, content, size } = chunk;
         let chunk = wire::TextsPiece { key: halves(key), has_loans, offset, content, size };
-        Ok(self.runtime.block_on(self.client.keep_texts(&chunk))?.missing)
+        Ok(self.runtime.block_on(crate::with_code(self.client.keep_texts(&chunk)))?.missing)
     }
 
     fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError> {
-        Ok(self.runtime.block_on(self.client.read_texts(key, offset, length))?)
+        Ok(self.runtime.block_on(crate::with_code(self.client.read_texts(key, offset, length)))?)
     }
 
     fn keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError> {
-        Ok(self.runtime.block_on(self.client.list_texts(loans_only))?)
+        Ok(self.runtime.block_on(crate::with_code(self.client.list_texts(loans_only)))?)
     }
 
     fn erase(&self, key: u128, part: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError> {
-        Ok(self.runtime.block_on(self.client.erase_texts(key, part.unwrap_or_default()))?.missing)
+        Ok(self
+            .runtime
+            .block_on(crate::with_code(self.client.erase_texts(key, part.unwrap_or_default())))?
+            .missing)
     }
 }
 

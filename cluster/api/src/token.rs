@@ -138,6 +138,8 @@ pub(crate) struct AuthChannel {
     pub(crate) token: Option<Token>,
     /// See [`REASON_KEY`].
     pub(crate) reason: Option<HeaderValue>,
+    /// See [`crate::TIMEOUT_KEY`].
+    pub(crate) node_timeout: Option<std::time::Duration>,
 }
 
 impl Service<Request<Body>> for AuthChannel {
@@ -155,6 +157,11 @@ impl Service<Request<Body>> for AuthChannel {
         }
         if let Some(reason) = &self.reason {
             request.headers_mut().insert(REASON_KEY, reason.clone());
+        }
+        if let Some(timeout_ms) =
+            self.node_timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok())
+        {
+            request.headers_mut().insert(crate::TIMEOUT_KEY, HeaderValue::from(timeout_ms));
         }
         Service::call(&mut self.channel, request)
     }

@@ -24,7 +24,6 @@ use axum::http::header::{self, HeaderMap, HeaderValue};
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
-use fen_access::proposal;
 use maud::{DOCTYPE, Markup, html};
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
@@ -171,7 +170,7 @@ async fn authenticate_and_run(State(site): State<Site>, mut request: Request, ne
             };
             request.extensions_mut().insert(Seed(seed.clone()));
             request.extensions_mut().insert(session.clone());
-            let response = next.run(request).await;
+            let response = fen_api::error::record_codes(next.run(request)).await;
             names::fill(&session, wrap_error_page(&session, response)).await
         }
     };
@@ -221,7 +220,7 @@ fn wrap_error_page(session: &Session, response: Response) -> Response {
 /// Renders an error with its remedy, or a notice that the request awaits maker-checker approval.
 fn error_page(session: &Session, error: &Error) -> Markup {
     let words = session.messages();
-    if let Some(id) = proposal::proposal_id_in(error.message()) {
+    if let Some(id) = error.proposal() {
         let body = html! {
             p { (words.errors.awaiting_approval) " " a href=(format!("/console/proposals#{id}")) { (words.errors.proposal) " " (id) } }
             p.quiet { (error.message()) }

@@ -1,13 +1,13 @@
 //! Converts errors into pages that explain what to do.
 //!
-//! A handler returns `Result<_, Fault>`. The page around the message is rendered by `auth::enter`, which
+//! A handler returns `Result<_, Error>`. The page around the message is rendered by `auth::enter`, which
 //! knows the current user.
 
 use crate::i18n::{Errors, MessageCatalog};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use fen_api::ClientError;
-use fen_connection::ConnectionError;
+use fen_connection::{ConnectionError, ErrorCode, RejectedRequest};
 
 /// An error message with a suggested remedy.
 #[derive(Clone, Debug)]
@@ -17,6 +17,8 @@ pub(crate) struct Error {
     /// Technical detail for operators. Empty if it adds nothing.
     detail: String,
     help: Help,
+    /// The proposal that the request was stored as, if it awaits maker-checker approval.
+    proposal: Option<u64>,
 }
 
 /// The remedy, as a key into the translation table.
@@ -36,7 +38,7 @@ enum Help {
 
 impl Error {
     fn new(status: StatusCode, message: impl Into<String>, help: Help) -> Self {
-        Self { status, message: message.into(), detail: String::new(), help }
+        Self { status, message: message.into(), detail: String::new(), help, proposal: None }
     }
 
     /// Creates an error for invalid input.
@@ -76,18 +78,22 @@ impl Error {
 
     /// Creates an unavailability error with a message for staff and the client's reason as detail.
     fn unavailable(cause: &str) -> Self {
-        let reason = cause.rsplit_once("the last said: ").map_or(cause, |(_, last)| last);
         Self {
-            detail: reason.to_owned(),
+            detail: cause.to_owned(),
             ..Self::unreachable(MessageCatalog::current().errors.ledger_unavailable)
         }
     }
 
-    fn rejected(message: String) -> Self {
-        if message.contains("lacks the role") || message.contains("does not reach") {
+    fn rejected(RejectedRequest { code, message }: RejectedRequest) -> Self {
+        if code == ErrorCode::PermissionDenied {
             return Self::forbidden(message);
         }
-        Self::bad_request(message)
+        Self { proposal: code.proposal(), ..Self::bad_request(message) }
+    }
+
+    /// Returns the id of the proposal that the request was stored as, if any.
+    pub(crate) fn proposal(&self) -> Option<u64> {
+        self.proposal
     }
 
     /// Returns the error message.
@@ -134,10 +140,11 @@ impl IntoResponse for Error {
 impl From<ConnectionError> for Error {
     fn from(error: ConnectionError) -> Self {
         match error {
-            ConnectionError::Rejected(message) => Self::rejected(message),
+            ConnectionError::Rejected(rejected) => Self::rejected(rejected),
             ConnectionError::Cursor(_) => Self::bad_request(MessageCatalog::current().errors.cursor),
             ConnectionError::Config(message)
             | ConnectionError::Unreachable(message)
+            | ConnectionError::Unavailable { cause: message, .. }
             | ConnectionError::DiskFull(message) => Self::unavailable(&message),
             ConnectionError::Ledger(error) => Self::unavailable(&error.to_string()),
         }
@@ -146,12 +153,21 @@ impl From<ConnectionError> for Error {
 
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Self {
-        match error {
-            ClientError::Refused(message) => Self::rejected(message),
-            ClientError::Setup(message) => Self::unavailable(&message),
-            ClientError::Unreachable { .. } | ClientError::NoRoom(_) | ClientError::Garbled(_) => {
-                Self::unavailable(&error.to_string())
-            }
+        ConnectionError::from(error).into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_disk_and_timeout_suggest_a_retry_whatever_the_message() {
+        let timeout =
+            ClientError::Unreachable { endpoints: "a:1".to_owned(), seconds: 1, last: "cause".to_owned() };
+        assert_eq!(Error::from(timeout.clone()).detail(), "cause");
+        for error in [timeout, ClientError::NoRoom("disk_full".to_owned())].map(Error::from) {
+            assert_eq!((error.status, error.help), (StatusCode::SERVICE_UNAVAILABLE, Help::Retry));
         }
     }
 }

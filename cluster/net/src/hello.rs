@@ -1,6 +1,7 @@
 //! The handshake: the first frame on every connection names the sender, the recipient, the cluster and the
 //! protocol version.
 
+use crate::compat_0_2_0_3::{decode_rejection, encode_rejection};
 use crate::frame::{self, Frame, FrameBody, Kind, StreamKind, Writer};
 use crate::ids::{ClusterId, NodeId};
 use crate::known_peers::Incarnation;
@@ -81,9 +82,7 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let body = response.body.into_bytes();
     if response.kind == Kind::REJECTED {
         let reason = String::from_utf8_lossy(&body);
-        // The reason arrives prefixed with its error kind.
-        let reason = reason.strip_prefix("refused: ").unwrap_or(&reason);
-        return Err(peer_versions.parse_rejection((hello.from, hello.to), reason));
+        return Err(peer_versions.parse_rejection((hello.from, hello.to), decode_rejection(&reason)));
     }
     let reply = Hello::decode(&body)?;
     let protocol = peer_versions.negotiate(reply.release)?;
@@ -136,7 +135,7 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
             kind: Kind::REJECTED,
             group: 0,
             id: 0,
-            body: FrameBody::from(error.to_string().into_bytes()),
+            body: FrameBody::from(encode_rejection(error).into_bytes()),
         },
     };
     let mut writer = Writer::new(&mut *stream, StreamKind::Control);

@@ -17,6 +17,7 @@
 //! unknown peers.
 
 mod authority;
+mod compat_0_2_0_3;
 mod connection;
 mod credentials;
 mod error;
@@ -33,6 +34,7 @@ mod stale_disk;
 mod transport;
 
 pub use authority::{CERTIFICATE_DAYS, CertificateAuthority};
+pub use compat_0_2_0_3::OVERLOADED_REASON;
 pub use credentials::{
     CertificateId, ClientAuth, Credentials, Pem, certificate_expiry, newest_crls, revoked_certificates,
 };

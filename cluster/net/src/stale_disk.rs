@@ -12,6 +12,7 @@
 //! information and ignores it on receipt.
 
 use crate::NodeId;
+use crate::compat_0_2_0_3::{is_stale_disk, stale_disk_prefix};
 use crate::known_peers::{Incarnation, data_dir_mismatch_message};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -74,11 +75,6 @@ pub(crate) enum StaleDisk {
     Local(String),
     /// The peer's disk is stale.
     Peer(String),
-}
-
-/// Returns the prefix of every stale-disk rejection message.
-fn stale_disk_prefix(node: NodeId) -> String {
-    format!("{node} runs on an older copy of its disk")
 }
 
 fn rejection_message(node: NodeId, cause: &str) -> String {
@@ -226,10 +222,10 @@ impl LocalDisk {
 
     /// Determines whether a peer's rejection concerns a stale disk, and if so, which node's.
     pub(crate) fn parse_rejection(&self, (local, peer): (NodeId, NodeId), reason: &str) -> Option<StaleDisk> {
-        if reason.starts_with(&stale_disk_prefix(local)) {
+        if is_stale_disk(reason, local) {
             return Some(self.mark_stale(reason.to_owned()));
         }
-        reason.starts_with(&stale_disk_prefix(peer)).then(|| StaleDisk::Peer(reason.to_owned()))
+        is_stale_disk(reason, peer).then(|| StaleDisk::Peer(reason.to_owned()))
     }
 }
 

@@ -241,7 +241,7 @@ impl PeerSession {
 
     fn forward(&self, group: GroupId, message: Bytes, reply: Reply) {
         let Ok(permit) = self.groups.forwarded.clone().try_acquire_owned() else {
-            tokio::spawn(async move { reply.fail("busy").await });
+            tokio::spawn(async move { reply.fail(fen_net::OVERLOADED_REASON).await });
             return;
         };
         let serving = self.groups.serve.serve(group, message);

@@ -294,7 +294,10 @@ fn reconcile(parts: &Parts, applied_steps: &AppliedSteps) -> (u64, Vec<(u128, St
     let (mut count, mut errors) = (0, Vec::new());
     for (id, Sides { debits, credits, sent, arrived }) in &accounts {
         let (source, target) = shard_pair(*id);
-        let name = format!("clearing account {id} from shard {source} to shard {target}");
+        let name = format!(
+            "{} from shard {source} to shard {target}",
+            fen_api::compat_0_2_0_3::clearing_error_prefix(*id)
+        );
         if debits != credits {
             let message = format!(
                 "{name}: its parts were debited {debits} and credited {credits}, but no transfer is \

@@ -195,7 +195,12 @@ impl Gateway {
                 | ServeError::AwaitingApproval { .. }
                 | ServeError::DiskFull(_),
             ) => Vec::new(),
-            Err(ServeError::Busy | ServeError::Unavailable(_) | ServeError::NotLeader(_)) => return,
+            Err(
+                ServeError::Busy
+                | ServeError::Unavailable(_)
+                | ServeError::ShardUnavailable { .. }
+                | ServeError::NotLeader(_),
+            ) => return,
         };
         self.release_unapplied(allowed, &outcomes, call).await;
     }

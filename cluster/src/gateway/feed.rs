@@ -139,7 +139,7 @@ impl Gateway {
                     continue;
                 }
                 // In follow mode, keep retrying: a leader will be elected.
-                Err(ServeError::Unavailable(_) | ServeError::NotLeader(_)) if request.follow => {
+                Err(error) if error.is_unavailable() && request.follow => {
                     tokio::time::sleep(RETRY_DELAY).await;
                     continue;
                 }

@@ -91,6 +91,7 @@ impl GatewayListener {
             grpc.into_axum_router().merge(rest::routes(gateway.clone())).merge(monitoring.clone().routes());
         let services = services.fallback(rest::not_found);
         let services = services.layer(middleware::from_fn_with_state(gateway.clone(), admission::admit));
+        let services = services.layer(middleware::map_response(add_default_code));
         let console_routes =
             ConsoleRoutes { context: gateway.context(), services: services.clone(), names: names.clone() };
         let is_secure = tls_acceptor.is_some();
@@ -204,6 +205,18 @@ async fn record_call_metrics(request: Request, next: Next) -> Response {
     let outcome = outcome(&response);
     traces::record_outcome(&span, outcome);
     metrics_page::count_call(if outcome == UNKNOWN { "other".to_owned() } else { call }, started, outcome);
+    response
+}
+
+/// Adds the code that its status implies to a gRPC error that has none.
+async fn add_default_code(mut response: Response) -> Response {
+    let status =
+        response.headers().get("grpc-status").map(|status| tonic::Code::from_bytes(status.as_bytes()));
+    if let Some(status) = status.filter(|status| *status != tonic::Code::Ok)
+        && !response.headers().contains_key(fen_api::ERROR_CODE_KEY)
+    {
+        response.headers_mut().extend(crate::error::code_headers(fen_api::error::default_code(status)));
+    }
     response
 }
 

@@ -16,7 +16,7 @@ mod reports;
 pub(super) mod routes;
 
 use crate::config::REQUEST_MB_MAX;
-use crate::error::ServeError;
+use crate::error::{ServeError, client_message, code_headers};
 use crate::gateway::{Call, ExecuteError, Gateway, RETRY_MS};
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
@@ -26,7 +26,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use body::FullBody;
-use fen_api::{AGE_KEY, READ_KEY};
+use fen_api::{AGE_KEY, ErrorCode, READ_KEY, TIMEOUT_KEY};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
 use fen_json::{FieldError, Json, Path as Place, parse, quote_large_numbers, write_text};
 use futures_util::TryStreamExt as _;
@@ -36,8 +36,6 @@ use routes::Parameter;
 use std::time::Duration;
 
 const BODY_BYTES_MAX: usize = REQUEST_MB_MAX << 20;
-/// The header that sets the caller's timeout, in milliseconds.
-const TIMEOUT_KEY: &str = "fen-timeout-ms";
 /// The header that requests integers that can exceed 2^53 as strings.
 const NUMBERS_KEY: &str = "fen-numbers";
 /// The default number of account entries returned.
@@ -131,14 +129,37 @@ fn json(status: StatusCode, body: String) -> Response {
     (status, [(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 
-/// Builds an error response: `{"error": {"field", "reason"}}`.
+/// Builds an error response with the code that the HTTP status implies.
 pub(crate) fn error(status: StatusCode, field: &str, reason: &str) -> Response {
+    let code = match status.as_u16() {
+        401 => ErrorCode::Unauthenticated,
+        403 => ErrorCode::PermissionDenied,
+        404 => ErrorCode::NotFound,
+        429 => ErrorCode::Overloaded,
+        408 | 500.. => ErrorCode::Unavailable,
+        _ => ErrorCode::InvalidRequest,
+    };
+    coded_error(status, code, field, reason)
+}
+
+/// Builds an error response: `{"error": {"field", "reason", "code"}}` and the code's own field, if any.
+fn coded_error(status: StatusCode, code: ErrorCode, field: &str, reason: &str) -> Response {
     let mut body = "{\"error\":{\"field\":".to_owned();
     write_text(&mut body, field);
     body.push_str(",\"reason\":");
-    write_text(&mut body, reason);
+    write_text(&mut body, client_message(code, reason));
+    body.push_str(",\"code\":");
+    write_text(&mut body, code.name());
+    if let Some((name, value)) = code.field() {
+        body.push(',');
+        write_text(&mut body, name);
+        body.push(':');
+        body.push_str(&value.to_string());
+    }
     body.push_str("}}");
-    json(status, body)
+    let mut response = json(status, body);
+    response.headers_mut().extend(code_headers(code));
+    response
 }
 
 /// Handles an unknown path. gRPC calls get a gRPC status instead of JSON.
@@ -156,37 +177,33 @@ pub(crate) async fn not_found(headers: HeaderMap) -> Response {
 pub(super) struct Overloaded;
 
 fn error_response(failure: &ExecuteError) -> Response {
-    let mut response = error_without_code(failure);
-    response.headers_mut().extend(match failure {
-        ExecuteError::Invalid(invalid) => ServeError::Rejected(invalid.reason.clone()).headers(),
-        ExecuteError::Serve(error) => error.headers(),
-    });
-    response
-}
-
-fn error_without_code(failure: &ExecuteError) -> Response {
-    match failure {
-        ExecuteError::Invalid(invalid) => error(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason),
-        ExecuteError::Serve(ServeError::Rejected(reason)) => error(StatusCode::BAD_REQUEST, "", reason),
-        ExecuteError::Serve(
-            ServeError::Forbidden(reason)
-            | ServeError::NeedsApproval(reason)
-            | ServeError::AwaitingApproval { message: reason, .. },
-        ) => error(StatusCode::FORBIDDEN, "", reason),
-        ExecuteError::Serve(ServeError::DiskFull(reason)) => {
-            error(StatusCode::INSUFFICIENT_STORAGE, "", reason)
+    let failure = match failure {
+        ExecuteError::Invalid(invalid) => {
+            return error(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason);
         }
-        ExecuteError::Serve(fault) => {
-            let mut response = error(StatusCode::SERVICE_UNAVAILABLE, "", &fault.to_string());
-            // `Retry-After` has a resolution of seconds, so a second header gives the precise delay.
-            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
-            response.headers_mut().insert(fen_api::RETRY_KEY, HeaderValue::from(RETRY_MS));
-            if *fault == ServeError::Busy {
-                response.extensions_mut().insert(Overloaded);
-            }
-            response
+        ExecuteError::Serve(failure) => failure,
+    };
+    let status = match failure {
+        ServeError::Rejected(_) => StatusCode::BAD_REQUEST,
+        ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. } => {
+            StatusCode::FORBIDDEN
         }
+        ServeError::DiskFull(_) => StatusCode::INSUFFICIENT_STORAGE,
+        ServeError::Busy
+        | ServeError::NotLeader(_)
+        | ServeError::Unavailable(_)
+        | ServeError::ShardUnavailable { .. } => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    let mut response = coded_error(status, failure.code(), "", &failure.to_string());
+    if status == StatusCode::SERVICE_UNAVAILABLE {
+        // `Retry-After` has a resolution of seconds, so a second header gives the precise delay.
+        response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        response.headers_mut().insert(fen_api::RETRY_KEY, HeaderValue::from(RETRY_MS));
     }
+    if *failure == ServeError::Busy {
+        response.extensions_mut().insert(Overloaded);
+    }
+    response
 }
 
 /// Executes a command and converts its reply line to a response with `render`.
@@ -455,6 +472,6 @@ mod tests {
     fn overload_rejections_are_counted_as_busy() {
         let outcome = |error| crate::gateway::outcome::outcome(&error_response(&ExecuteError::Serve(error)));
         assert_eq!(outcome(ServeError::Busy), "busy");
-        assert_eq!(outcome(ServeError::Unavailable("nobody leads".to_owned())), "unavailable");
+        assert_eq!(outcome(ServeError::Unavailable("no leader".to_owned())), "unavailable");
     }
 }

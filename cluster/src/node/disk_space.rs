@@ -75,7 +75,7 @@ async fn transfer_leadership<M: StateMachine>(
             tracing::warn!(
                 group = group.id().0,
                 to = to.0,
-                "no room on the disk: another member is asked to lead"
+                "disk full: transferring leadership to another replica"
             );
             transferred_at.insert(group.id(), Instant::now());
             return group.transfer_leadership(to).await.is_ok();

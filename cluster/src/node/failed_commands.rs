@@ -1,14 +1,17 @@
 //! Reports to the cluster directory the commands on which this node's shard replicas have halted, and reports
 //! skipped commands to operators.
 //!
-//! See `shard/passed_over.rs` for the consequences. Until every node supports these cluster directory
+//! See `shard/skipped.rs` for the consequences. Until every node supports these cluster directory
 //! changes, a replica that fails stays halted.
+//!
+//! Two failures are the same if their log position, command and quarantined item are. The directory counts
+//! only identical reports, and must keep doing so to agree with replicas of release 0.3.0, whose assertion
+//! messages differ. A node therefore also confirms every report of its own failure in the other node's wording.
 
-use crate::directory::DirectoryChange;
+use crate::directory::{Directory, DirectoryChange};
 use crate::node::NodeContext;
 use crate::shard::skipped::FailedCommand;
 use fen_book::Behaviour;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,11 +29,24 @@ pub(crate) fn inject_failures() {
     ids.split(',').filter_map(|id| id.parse().ok()).for_each(fen_book::planted::plant);
 }
 
+/// Returns the reports to send: this node's failures by shard, and other nodes' reports of the same failures.
+fn reports_for(directory: &Directory, own: Vec<(u32, FailedCommand)>) -> Vec<(u32, FailedCommand)> {
+    let mut reports = Vec::new();
+    for (group, failed) in own {
+        let reported =
+            directory.failures.iter().filter(|other| other.group == group).map(|other| &other.failed);
+        let same = reported.filter(|other| other.is_same_failure(&failed) && other.digest == failed.digest);
+        reports.extend(same.filter(|other| **other != failed).map(|other| (group, other.clone())));
+        reports.push((group, failed));
+    }
+    reports
+}
+
 /// Runs until the node stops.
 pub(crate) async fn watch(context: Arc<NodeContext>) {
     let router = &context.router;
     let (mut failed, mut changes) = (router.failures().changes(), router.directory_changes());
-    let mut reported: BTreeMap<u32, FailedCommand> = BTreeMap::new();
+    let mut reported: Vec<(u32, FailedCommand)> = Vec::new();
     let mut known_count = None;
     loop {
         failed.mark_unchanged();
@@ -42,19 +58,20 @@ pub(crate) async fn watch(context: Arc<NodeContext>) {
         }
         known_count = Some(skipped_count);
         let mut all_reported = true;
-        for (group, failed) in router.failures().failed() {
-            if reported.get(&group) == Some(&failed)
-                || !Behaviour::new(directory.behaviour).skips_failed_commands()
-            {
+        let due = reports_for(&directory, router.failures().failed());
+        reported.retain(|report| due.contains(report));
+        for report in due {
+            if reported.contains(&report) || !Behaviour::new(directory.behaviour).skips_failed_commands() {
                 continue;
             }
+            let (group, failed) = report;
             let change = DirectoryChange::CommandFailed {
                 group,
                 node: context.node.0,
                 failed: Box::new(failed.clone()),
             };
             match router.change(&change, Instant::now() + REPORT_TIMEOUT).await {
-                Ok(()) => drop(reported.insert(group, failed)),
+                Ok(()) => reported.push((group, failed)),
                 Err(error) => {
                     tracing::warn!(group, fault = %error, "cannot report to the cluster directory the command on which a shard halted");
                     all_reported = false;
@@ -75,5 +92,41 @@ pub(crate) async fn watch(context: Arc<NodeContext>) {
         if changed.is_err() {
             return;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::NodeEntry;
+
+    /// Node 1 reports first and only once, as release 0.3.0 does. Returns how many commands are skipped after
+    /// node 2 has failed at `entry`.
+    fn skipped_after_failure_at(entry: u64) -> usize {
+        let node =
+            |id: u64| (id, NodeEntry { peer_address: format!("h:{id}"), client_address: format!("h:{id}1") });
+        let mut directory = Directory::default();
+        let nodes = (1..=3).map(node).collect();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 1, replicas: 0 }).unwrap();
+        let failed = |entry, reason: &str| FailedCommand {
+            entry,
+            command: 0,
+            op: "write_off".to_owned(),
+            reason: reason.to_owned(),
+            set_aside: None,
+            digest: String::new(),
+        };
+        let report =
+            |node, failed| DirectoryChange::CommandFailed { group: 1, node, failed: Box::new(failed) };
+        directory.apply_change(report(1, failed(8, "released wording"))).unwrap();
+        for (_, failed) in reports_for(&directory, vec![(1, failed(entry, "current wording"))]) {
+            directory.apply_change(report(2, failed)).unwrap();
+        }
+        directory.skipped_in(1).len()
+    }
+
+    #[test]
+    fn quorum_depends_on_the_log_position_and_not_on_the_message() {
+        assert_eq!((skipped_after_failure_at(8), skipped_after_failure_at(9)), (1, 0));
     }
 }

@@ -16,6 +16,7 @@ use crate::peer_request::PeerRequest;
 use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::cluster_status::has_stopped;
+use fen_api::compat_0_2_0_3::encode_rejected_node;
 use fen_api::wire;
 use fen_net::Credentials;
 use fen_raft::GroupId;
@@ -133,7 +134,12 @@ impl NodeContext {
                 )
                 .collect(),
             memory_bytes: memory_bytes(),
-            refused: self.router.rejected_peers().into_iter().map(|(_, reason)| reason).collect(),
+            refused: self
+                .router
+                .rejected_peers()
+                .into_iter()
+                .map(|(node, reason)| encode_rejected_node(node, reason))
+                .collect(),
             backup_at_ms: backup.map(|backup| backup.at_ms),
             backup_is_checked: backup.is_some_and(|backup| backup.is_checked),
             archives: self.archives(),
@@ -223,6 +229,7 @@ fn health_of(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
     let error = match result {
         // A busy group is still making progress.
         Ok(()) | Err(ServeError::Busy) => String::new(),
+        Err(ServeError::ShardUnavailable { reason, .. }) => reason,
         Err(
             error @ (ServeError::DiskFull(_)
             | ServeError::NotLeader(_)

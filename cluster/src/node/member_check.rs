@@ -94,7 +94,7 @@ impl NodeContext {
     fn unreachable_message(&self, node: NodeId, address: &str, error: &ServeError) -> String {
         let reason = self.router.last_error(node).unwrap_or_else(|| error.to_string());
         format!(
-            "{node} does not answer at {address}: {reason}. Nothing was changed: start the node (fen \
+            "{node} does not respond at {address}: {reason}. Nothing was changed: start the node (fen \
              start --config FILE), check the cluster id, node id, address and certificate in its \
              configuration, and retry"
         )

@@ -150,7 +150,7 @@ impl Round<'_> {
         let step = next_step(&status, desired, learners);
         let Some(description) = step.describe(group) else { return true };
         if let Some(unresponsive) = self.unresponsive_new_voter(&step, &status).await {
-            self.steps.push(format!("{description}: node {unresponsive} does not answer"));
+            self.steps.push(format!("{description}: node {unresponsive} does not respond"));
             return false;
         }
         let ids = |ids: Vec<u64>| wire::NodeIds { ids };

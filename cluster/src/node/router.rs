@@ -14,6 +14,7 @@ use super::payer_texts::TextStore;
 use super::plan::Plan;
 use super::standby::state::SiteState;
 use crate::clock::ProposalClock;
+use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::{Directory, DirectoryChange, DirectoryMachine};
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
@@ -23,7 +24,7 @@ use crate::shard::skipped::FailureRegistry;
 use crate::traces;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;
-use fen_net::{Incarnation, Links, NetError, NodeId, StreamKind};
+use fen_net::{Incarnation, Links, NodeId, StreamKind};
 use fen_raft::{GroupError, GroupId, ReplicationGroup, StateMachine};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -292,6 +293,7 @@ impl Router {
                     | ServeError::Forbidden(_)
                     | ServeError::NeedsApproval(_)
                     | ServeError::AwaitingApproval { .. }
+                    | ServeError::ShardUnavailable { .. }
                     | ServeError::Unavailable(_) => error,
                 });
             }
@@ -409,27 +411,21 @@ impl Router {
                     hint = Some(*leader);
                     Duration::ZERO
                 }
-                ServeError::NotLeader(_) | ServeError::Unavailable(_) => match self.quorum_rejection(group) {
-                    Some(rejected) => return Err(rejected),
+                ServeError::NotLeader(_)
+                | ServeError::Unavailable(_)
+                | ServeError::ShardUnavailable { .. } => match self.quorum_rejection(group) {
+                    Some(rejected) => return Err(rejected.in_shard(group)),
                     None => RETRY_DELAY,
                 },
             };
             if Instant::now() + delay >= deadline {
-                return Err(match error {
-                    ServeError::NotLeader(_) => ServeError::Unavailable("the shard has no leader".to_owned()),
-                    ServeError::Busy
-                    | ServeError::DiskFull(_)
-                    | ServeError::Rejected(_)
-                    | ServeError::Forbidden(_)
-                    | ServeError::NeedsApproval(_)
-                    | ServeError::AwaitingApproval { .. }
-                    | ServeError::Unavailable(_) => error,
-                });
+                return Err(error.in_shard(group));
             }
             // A follower redirects at once. A late `NotLeader` comes from a deposed leader, which may have
             // replicated the command.
             let may_be_applied =
-                matches!(error, ServeError::Unavailable(_)) || sent_at.elapsed() >= LEADER_POLL_INTERVAL;
+                matches!(error, ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. })
+                    || sent_at.elapsed() >= LEADER_POLL_INTERVAL;
             if may_be_applied && matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_)) {
                 Caller::record_retry();
             }
@@ -464,7 +460,7 @@ impl Router {
             if matches!(error, ServeError::Busy | ServeError::Rejected(_))
                 || Instant::now() + RETRY_DELAY >= deadline
             {
-                return Err(error);
+                return Err(error.in_shard(group));
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }
@@ -670,7 +666,7 @@ impl Router {
         let request = self.encode_request_for(&with_caller(request), link.protocol());
         match fen_raft::forward(&link, group, request, timeout).await {
             Ok(response) => self.decode_response(response),
-            Err(NetError::Rejected(reason)) if reason == "busy" => Err(ServeError::Busy),
+            Err(error) if error.is_overloaded() => Err(ServeError::Busy),
             Err(error) => Err(ServeError::Unavailable(error.to_string())),
         }
     }
@@ -680,5 +676,5 @@ fn rejection_to_result(reason: &Bytes) -> Result<(), ServeError> {
     if reason.is_empty() {
         return Ok(());
     }
-    Err(ServeError::Rejected(String::from_utf8_lossy(reason).into_owned()))
+    Err(decode_directory_rejection(String::from_utf8_lossy(reason).into_owned()))
 }

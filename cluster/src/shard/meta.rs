@@ -1,7 +1,7 @@
 //! Stores the metadata of a shard's state machine.
 
 use fen_ledger::shard::CheckpointHeader;
-use fen_raft::{LogPosition, SnapshotMark};
+use fen_raft::SnapshotMark;
 use std::io;
 
 /// Writes the log position after the book's header in a checkpoint: a one-byte presence flag, the term, the
@@ -11,7 +11,7 @@ pub(super) fn write_meta(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
     let position = meta.position.unwrap_or_default();
     #[cfg(feature = "planted")]
     let position = if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::AppliedTwice) {
-        LogPosition { index: position.index.saturating_sub(1), ..position }
+        fen_raft::LogPosition { index: position.index.saturating_sub(1), ..position }
     } else {
         position
     };

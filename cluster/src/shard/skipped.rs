@@ -1,8 +1,8 @@
 //! Commands that fail an assertion on a shard's replicas, and the list of those that are skipped.
 //!
 //! A replica that fails stops at that command, so state left half-modified by the panic is never read again.
-//! It reports the log position and the reason. If a quorum fails identically, the cluster directory lists the
-//! command (`directory/passed_over.rs`); the replicas then reopen from their checkpoints and skip it, as does
+//! It reports the log position and the reason. If a quorum fails at the same position, the cluster directory lists the
+//! command (`directory/skipped.rs`); the replicas then reopen from their checkpoints and skip it, as does
 //! every later reader of that log. For an end-of-day command, only the failing loan or deposit is
 //! quarantined. A failing cross-shard step is not applied, so its payment stays open until the payer's shard
 //! aborts it (`node/cross_shard_driver.rs`). A replica that fails alone stays stopped, because its memory or

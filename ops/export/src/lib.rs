@@ -156,11 +156,11 @@ impl ExportError {
 impl From<ConnectionError> for ExportError {
     fn from(error: ConnectionError) -> Self {
         match error {
-            ConnectionError::Rejected(reason) => Self::Value(reason),
+            ConnectionError::Rejected(rejected) => Self::Value(rejected.message),
             ConnectionError::Config(reason) | ConnectionError::Cursor(reason) => Self::Usage(reason),
-            ConnectionError::Unreachable(reason) | ConnectionError::DiskFull(reason) => {
-                Self::Unreachable(reason)
-            }
+            ConnectionError::Unreachable(reason)
+            | ConnectionError::Unavailable { message: reason, .. }
+            | ConnectionError::DiskFull(reason) => Self::Unreachable(reason),
             ConnectionError::Ledger(error) => Self::Unreachable(error.to_string()),
         }
     }

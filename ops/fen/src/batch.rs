@@ -320,7 +320,9 @@ fn file_failure(name: &Path, error: FilesError) -> Failure {
         FilesError::Rejected(status) => status_failure(status),
         FilesError::Unknown => unknown_file(&name.display().to_string()),
         // The caller is not authorised, and nothing was executed.
-        FilesError::Books(LedgerError::Rejected(reason)) => Failure::rejected(reason),
+        FilesError::Books(LedgerError::Rejected(rejected)) => {
+            Failure::rejected(rejected.message).with_code(rejected.code)
+        }
         FilesError::Books(error) => Failure::unreachable(error.to_string())
             .help("completed work is saved; run the same command again"),
         FilesError::Stopped(error) => {

@@ -159,12 +159,7 @@ fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
 
 /// Converts a client error to a command failure.
 pub(crate) fn failure(error: ClientError) -> Failure {
-    match error {
-        ClientError::Refused(reason) => Failure::rejected(reason),
-        ClientError::Setup(reason) => Failure::usage(reason),
-        ClientError::NoRoom(_) => disk_full_failure(error.to_string()),
-        ClientError::Unreachable { .. } | ClientError::Garbled(_) => unreachable_failure(error.to_string()),
-    }
+    fen_connection::ConnectionError::from(error).into()
 }
 
 /// Returns the failure for a cluster that is unreachable or sent an unexpected response.

@@ -187,8 +187,8 @@ impl<'b> LineDecider<'b> {
     ) -> Result<Result<(String, bool), LineErrors>, Failure> {
         let (decision, recorded) = match self.credit.decide(case, scratch) {
             Ok(decided) => decided,
-            Err(OrderError::Books(ConnectionError::Rejected(reason))) => {
-                return Ok(Err(LineErrors::new(number, "", reason)));
+            Err(OrderError::Books(ConnectionError::Rejected(rejected))) => {
+                return Ok(Err(LineErrors::new(number, "", rejected.message)));
             }
             Err(error) => return Err(error.into()),
         };

@@ -82,15 +82,19 @@ pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
 /// Converts an error from a local or remote ledger.
 impl From<ConnectionError> for Failure {
     fn from(error: ConnectionError) -> Self {
-        match error {
-            ConnectionError::Rejected(reason) => Self::rejected(reason),
+        let code = error.code();
+        let failure = match error {
+            ConnectionError::Rejected(rejected) => Self::rejected(rejected),
             ConnectionError::Cursor(reason) => Self::usage(format!("--after: {reason}"))
                 .help("pass the cursor that the previous page printed"),
             ConnectionError::Config(reason) => Self::usage(reason),
             ConnectionError::DiskFull(reason) => crate::connect::disk_full_failure(reason),
-            ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
+            ConnectionError::Unreachable(reason) | ConnectionError::Unavailable { message: reason, .. } => {
+                crate::connect::unreachable_failure(reason)
+            }
             ConnectionError::Ledger(error) => ledger_failure(&error),
-        }
+        };
+        failure.with_code(code)
     }
 }
 
@@ -120,5 +124,20 @@ impl From<OrderError> for Failure {
             OrderError::Field { .. } => Self::rejected(error.to_string()),
             OrderError::InvalidResponse(_) => Self::unreachable(error.to_string()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::connect::failure;
+    use crate::exit::Exit;
+    use fen_api::ClientError;
+
+    #[test]
+    fn full_disk_is_reported_whatever_the_message() {
+        let full = failure(ClientError::NoRoom(String::new()));
+        assert_eq!(full.exit(), Exit::Unreachable);
+        assert_eq!(full.to_json()["error"]["code"], "disk_full");
+        assert!(full.to_string().contains("free space on the disk"), "{full}");
     }
 }

@@ -145,7 +145,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
     match books.execute_parsed(line, command) {
         Ok(reply) => Ok(Ok(reply)),
         // A single ledger would accept this but a sharded cluster cannot. It is an error for this line only.
-        Err(ConnectionError::Rejected(reason)) => Ok(Err(Path::Root.error(reason))),
+        Err(ConnectionError::Rejected(rejected)) => Ok(Err(Path::Root.error(rejected.message))),
         Err(ConnectionError::Ledger(end @ LedgerError::ClockAtItsEnd)) => {
             Ok(Err(Path::Root.error(format!("{end}; nothing more can be posted"))))
         }
@@ -158,6 +158,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
             error @ (ConnectionError::Cursor(_)
             | ConnectionError::Config(_)
             | ConnectionError::DiskFull(_)
+            | ConnectionError::Unavailable { .. }
             | ConnectionError::Unreachable(_)),
         ) => Err(error.into()),
     }

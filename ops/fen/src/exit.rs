@@ -1,6 +1,7 @@
 //! Exit codes of `fen` commands, and the error message written to stderr.
 
 use crate::i18n::translate_error;
+use fen_connection::ErrorCode;
 use std::fmt;
 use std::process::ExitCode;
 
@@ -55,13 +56,15 @@ pub(crate) struct Failure {
     exit: Exit,
     message: String,
     help: Option<String>,
+    /// The code, if a request to the ledger failed.
+    code: Option<ErrorCode>,
 }
 
 impl Failure {
     /// Creates a failure, translating text that did not come from `translate!`: fixed strings and messages
     /// from lower layers.
     fn new(exit: Exit, message: &str) -> Self {
-        Self { exit, message: translate_error(message), help: None }
+        Self { exit, message: translate_error(message), help: None, code: None }
     }
 
     /// Creates a failure for invalid or rejected input.
@@ -93,6 +96,35 @@ impl Failure {
             help.replace(&format!("`fen {command}`"), &format!("`fen {command}{books}`"))
         };
         Self { help: self.help.map(|help| COMPLETE_COMMANDS.iter().fold(help, complete)), ..self }
+    }
+
+    /// Adds the code of the failed request.
+    #[must_use]
+    pub(crate) fn with_code(self, code: ErrorCode) -> Self {
+        Self { code: Some(code), ..self }
+    }
+
+    /// Returns the code of the failed request, or `None` if the command itself failed.
+    pub(crate) fn code(&self) -> Option<ErrorCode> {
+        self.code
+    }
+
+    /// Returns the line that `--json` adds to standard error. Without a request's code, the exit code is named.
+    pub(crate) fn to_json(&self) -> serde_json::Value {
+        let by_exit = match self.exit {
+            Exit::Done | Exit::Rejected => "rejected",
+            Exit::Usage => "usage",
+            Exit::Unreachable => "unreachable",
+        };
+        let mut error =
+            serde_json::json!({"code": self.code.map_or(by_exit, ErrorCode::name), "reason": self.message});
+        if let Some((name, value)) = self.code.and_then(ErrorCode::field) {
+            error[name] = value.into();
+        }
+        if let Some(help) = &self.help {
+            error["help"] = help.as_str().into();
+        }
+        serde_json::json!({"error": error})
     }
 
     /// Returns the exit code for this failure.

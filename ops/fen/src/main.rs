@@ -195,11 +195,16 @@ fn main() -> ExitCode {
     if !matches!(fen.command, Command::Start(_)) {
         log::init_ledger_warnings();
     }
-    match run(&fen) {
+    match fen_api::error::record_codes_blocking(|| run(&fen)) {
         Ok(exit) => exit.into(),
         Err(_broken_pipe) if fen_export::is_pipe_closed() => Exit::Done.into(),
         Err(failure) => {
-            eprintln!("fen: {}", failure.clone().with_ledger_arguments(&ledger_arguments()));
+            let failure = failure.with_ledger_arguments(&ledger_arguments());
+            eprintln!("fen: {failure}");
+            if fen.json {
+                // Standard output may already hold a complete JSON document.
+                eprintln!("{}", failure.to_json());
+            }
             failure.exit().into()
         }
     }

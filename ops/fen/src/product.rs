@@ -157,7 +157,7 @@ fn put(
                 | LedgerError::TooLarge { .. }
                 | LedgerError::Unreadable(_),
             )),
-        ) => Err(rejected(&error.to_string())),
+        ) => Err(rejected(&error.to_string()).with_code(error.code())),
         Err(error) => return Err(error.into()),
     })
 }

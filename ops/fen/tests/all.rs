@@ -14,6 +14,7 @@ mod decisions;
 mod deploy;
 mod deposits;
 mod documents;
+mod error_codes;
 mod exec;
 mod export;
 mod feed;

@@ -64,6 +64,16 @@ impl Bank {
 
     /// Starts a bank on one or two nodes with the given number of shards.
     pub(crate) fn with_nodes(count: u64, shards: u32) -> Self {
+        Self::with_environment(count, shards, &[])
+    }
+
+    /// Kills a node.
+    pub(crate) fn kill(&mut self, node: u64) {
+        self.nodes.kill(node);
+    }
+
+    /// Like [`Bank::with_nodes`], with environment variables for the nodes.
+    pub(crate) fn with_environment(count: u64, shards: u32, variables: &[(&str, &str)]) -> Self {
         let mut nodes = Nodes::new();
         (1..=count).for_each(|node| nodes.write_config(node, "c0ffee"));
         let console = format!("127.0.0.1:{}", free_port());
@@ -80,7 +90,7 @@ impl Bank {
         let files = files.iter().map(String::as_str);
         let issue = ["cluster", "issue", "--authority", "authority", "--client", "root"];
         nodes.run_ok(&issue.into_iter().chain(files.clone()).collect::<Vec<_>>());
-        (1..=count).for_each(|node| nodes.start(node));
+        (1..=count).for_each(|node| nodes.start_with(node, &[], variables));
         let shards = shards.to_string();
         nodes.run_ok(&["cluster", "init", "--shards", &shards].into_iter().chain(files).collect::<Vec<_>>());
         let mut addresses = nodes.endpoints(&(1..=count).collect::<Vec<_>>()).into_iter();

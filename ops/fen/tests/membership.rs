@@ -209,7 +209,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
         &nodes,
         &["cluster", "add-node", "node-2.toml", endpoint_arguments[0], endpoint_arguments[1]],
     );
-    assert!(stderr.contains("node 2 does not answer") && stderr.contains("Nothing was changed"), "{stderr}");
+    assert!(stderr.contains("node 2 does not respond") && stderr.contains("Nothing was changed"), "{stderr}");
     nodes.write_config(3, "feed");
     nodes.start(3);
     let stderr = rejected(

@@ -42,7 +42,7 @@ fn now_ms() -> u64 {
 /// If a form's request is now awaiting approval, attaches the form's reason to the proposal and redirects to
 /// it.
 pub(super) async fn attach_reason(session: &Session, rejected: &Error, reason: &str) -> Option<Response> {
-    let id = fen_access::proposal::proposal_id_in(rejected.message()).filter(|_| !reason.is_empty())?;
+    let id = rejected.proposal().filter(|_| !reason.is_empty())?;
     // If this fails, the proposal still exists, and its page prompts for the reason.
     send_request(cluster(session)?, &Request::Reason { id, reason: reason.to_owned() }).await.ok()?;
     let messages = session.messages();

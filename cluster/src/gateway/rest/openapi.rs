@@ -108,6 +108,19 @@ fn schemas() -> Value {
     let error = object([
         ("field", "Path of the invalid field, such as events[0].flags[1]", text(), ""),
         ("reason", "", text(), ""),
+        (
+            "code",
+            "Stable error code, such as permission_denied. Absent in release 0.3.0 and earlier",
+            text(),
+            "skip_serializing_if",
+        ),
+        (
+            "proposal",
+            "With awaiting_approval: the id of the proposal",
+            value!({"type": "integer", "format": "int64"}),
+            "skip_serializing_if",
+        ),
+        ("shard", "With shard_unavailable: the number of the shard", u32::schema(), "skip_serializing_if"),
     ]);
     let data =
         value!({"user_data_128": text(), "user_data_64": u64::schema(), "user_data_32": u32::schema()});

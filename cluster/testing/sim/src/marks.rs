@@ -12,7 +12,7 @@ use tracing::{Event, Metadata, Subscriber};
 const LOG_MARKS: &[(&str, &str)] = &[
     ("shard moved away from this node", "a shard left a node"),
     ("membership", "a step from members that are to members that are wanted"),
-    ("no room on the disk: another member is asked to lead", "a leader without room handed over"),
+    ("disk full: transferring leadership to another replica", "a leader without room handed over"),
     (
         "clock skew on this node: transferring leadership to another replica",
         "a leader whose clock was off handed over",

@@ -66,8 +66,7 @@ impl Connection for Ledger {
     }
 
     fn execute_line(&self, line: &str) -> ConnectionResult<String> {
-        let invalid_command =
-            |reason: String| ConnectionError::Rejected(format!("invalid command: {reason}"));
+        let invalid_command = |reason: String| ConnectionError::invalid(format!("invalid command: {reason}"));
         let json = fen_json::parse(line).map_err(|error| invalid_command(error.to_string()))?;
         let command = fen_json::command::parse_command(&json)
             .map_err(|rejection| invalid_command(format!("{}: {}", rejection.field, rejection.reason)))?;

@@ -10,11 +10,13 @@
 
 mod commands;
 mod embedded;
+mod error_code;
 mod lines;
 mod products;
 mod query;
 mod texts;
 
+pub use error_code::{ErrorCode, RejectedRequest};
 pub use fen_json::report::{Report, question};
 pub use lines::execute_command;
 pub use products::StoredProduct;
@@ -87,7 +89,7 @@ pub trait Connection: Send + Sync {
 pub enum ConnectionError {
     /// The query or command was rejected. A retry will be rejected too.
     #[error("{0}")]
-    Rejected(String),
+    Rejected(RejectedRequest),
     /// The cursor is not valid for this query.
     #[error("{0}")]
     Cursor(String),
@@ -97,12 +99,51 @@ pub enum ConnectionError {
     /// There was no response, or it was malformed. Retry with the same ids.
     #[error("{0}")]
     Unreachable(String),
+    /// The cluster did not complete the request within the timeout. Retry with the same ids.
+    #[error("{message}")]
+    Unavailable {
+        /// The kind of the last error, which may name an unavailable shard.
+        code: ErrorCode,
+        /// The nodes that were tried, the time spent, and the cause.
+        message: String,
+        /// The error from the last node tried.
+        cause: String,
+    },
     /// A disk of the cluster is full. The request had no effect and can be retried once space is freed.
     #[error("{0}")]
     DiskFull(String),
     /// An error from the embedded ledger.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
+}
+
+impl ConnectionError {
+    /// Creates the error for an invalid request.
+    pub fn invalid(message: impl Into<String>) -> Self {
+        Self::Rejected(RejectedRequest { code: ErrorCode::InvalidRequest, message: message.into() })
+    }
+
+    /// Returns the stable code, on which callers can branch.
+    pub const fn code(&self) -> ErrorCode {
+        match self {
+            Self::Rejected(RejectedRequest { code, .. }) | Self::Unavailable { code, .. } => *code,
+            Self::DiskFull(_) | Self::Ledger(LedgerError::DiskFull(_)) => ErrorCode::DiskFull,
+            Self::Cursor(_)
+            | Self::Config(_)
+            | Self::Ledger(
+                LedgerError::Cursor(_)
+                | LedgerError::TooManyEvents { .. }
+                | LedgerError::TooLarge { .. }
+                | LedgerError::Unreadable(_)
+                | LedgerError::ClockIsNotOurs
+                | LedgerError::ClockAtItsEnd,
+            ) => ErrorCode::InvalidRequest,
+            Self::Unreachable(_)
+            | Self::Ledger(LedgerError::Open(_) | LedgerError::Stopped(_) | LedgerError::Damaged(_)) => {
+                ErrorCode::Unavailable
+            }
+        }
+    }
 }
 
 /// A handle to the reply to an in-flight command.

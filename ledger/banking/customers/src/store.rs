@@ -178,7 +178,7 @@ impl CustomerStore {
 impl CustomerFile for CustomerStore {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
         if let Some(error) = request.validation_error() {
-            return Err(ConnectionError::Rejected(error));
+            return Err(ConnectionError::invalid(error));
         }
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let result = self
@@ -187,7 +187,7 @@ impl CustomerFile for CustomerStore {
             .and_then(|_| self.query(&request));
         result.map_err(|error| {
             if error.kind() == io::ErrorKind::InvalidInput {
-                ConnectionError::Rejected(error.to_string())
+                ConnectionError::invalid(error.to_string())
             } else {
                 ConnectionError::Unreachable(format!("customer file: {error}"))
             }

@@ -22,16 +22,18 @@ use std::ops::Deref;
 /// An error from a request to the ledger.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LedgerError {
-    /// The caller is not authorised. A retry is rejected again.
-    Rejected(String),
+    /// The request is invalid or the caller is not authorised. A retry is rejected again.
+    Rejected(fen_connection::RejectedRequest),
     /// Any other error.
     Other(String),
 }
 
 impl fmt::Display for LedgerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Rejected(reason) | Self::Other(reason)) = self;
-        f.write_str(reason)
+        f.write_str(match self {
+            Self::Rejected(rejected) => &rejected.message,
+            Self::Other(reason) => reason,
+        })
     }
 }
 

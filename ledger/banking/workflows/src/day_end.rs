@@ -94,7 +94,7 @@ fn chunk(connection: &dyn Connection, through: BusinessDate) -> Result<DayEndRep
     match connection.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })? {
         LoanReply::DayEnd(reply) => Ok(reply),
         LoanReply::Product(outcome) => {
-            Err(ConnectionError::Rejected(format!("the day was not closed: {}", outcome.status.name())))
+            Err(ConnectionError::invalid(format!("the day was not closed: {}", outcome.status.name())))
         }
         LoanReply::Orders(_) => Err(ConnectionError::Unreachable(
             "unexpected response from the ledger to a day-end command".to_owned(),

@@ -123,7 +123,7 @@ fn try_reverse(
     rejected_attempts: u64,
 ) -> Result<(u128, CommandOutcome), OrderError> {
     if let Some(reason) = irreversible_reason(payment) {
-        return Err(ConnectionError::Rejected(reason.to_owned()).into());
+        return Err(ConnectionError::invalid(reason).into());
     }
     if let Some(legs) = exchange::reversal_chain(books, payment, rejected_attempts).map_err(books_error)? {
         return Ok((legs.first().map_or(0, |leg| leg.id.get()), pay(books, &legs)?));
@@ -185,7 +185,7 @@ fn books_error(error: AccountingError) -> ConnectionError {
     match error {
         AccountingError::Books(error) => error,
         AccountingError::Rejected { .. } | AccountingError::Corrupt(_) => {
-            ConnectionError::Rejected(error.to_string())
+            ConnectionError::invalid(error.to_string())
         }
     }
 }

@@ -142,7 +142,7 @@ fn fetch_cluster_crls(options: &Revoke) -> Result<String, Failure> {
     match block_on(async { send_request(&connection.client()?, &Request::Revoked).await }) {
         Ok(AccessReply::Revoked { lists: crls }) => Ok(crls),
         Ok(_) => Err(unexpected_reply()),
-        Err(error) if error.to_string().contains("unknown variant") => Ok(String::new()),
+        Err(error) if error.code() == Some(fen_api::ErrorCode::Unsupported) => Ok(String::new()),
         Err(error) => Err(error),
     }
 }

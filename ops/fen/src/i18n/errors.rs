@@ -10,7 +10,7 @@ pub(super) const ERROR_TEMPLATES: [&str; 56] = [
     "cannot open the ledger: {}",
     "{} is in use by process {}: stop it, or choose another directory",
     "{} is not a directory: give the path of a directory, new or existing",
-    "no node of {} answered within {} s; the last said: {}",
+    "no node of {} responded within {} s; last error: {}",
     "history cannot be read: {}",
     "invalid cursor: {}",
     "the disk is full: {}; free up space and retry the same command",

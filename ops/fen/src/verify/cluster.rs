@@ -30,7 +30,11 @@ const ONE_SIDED_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONLY ONE SID
      report the problem.";
 
 fn advice(errors: &[String]) -> &'static str {
-    if errors.iter().any(|error| error.starts_with("clearing account ")) { ONE_SIDED_ADVICE } else { ADVICE }
+    if errors.iter().any(|error| fen_api::compat_0_2_0_3::is_clearing_error(error)) {
+        ONE_SIDED_ADVICE
+    } else {
+        ADVICE
+    }
 }
 
 /// Runs the command.

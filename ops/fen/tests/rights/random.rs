@@ -11,9 +11,10 @@ use super::{Expected, HeldRole, Interface, Observed, adjust_for_interface, cells
 use crate::bank::{Bank, CNY, USD};
 
 use fen_access::access::{AccessCommand, Scope};
-use fen_access::proposal::proposal_id_in;
 use fen_access::request::{AccessReply, Request};
 use fen_access::{Operation, Role};
+use fen_api::ErrorCode;
+use fen_api::compat_0_2_0_3::rejection_code;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -236,7 +237,9 @@ impl Bank {
         commands.extend(roles.iter().map(grant));
         for command in commands {
             let pending = self.access_request("sun", &Request::Order(command)).await.unwrap_err();
-            let id = proposal_id_in(&pending).unwrap_or_else(|| panic!("{pending}"));
+            let id = rejection_code(&pending, ErrorCode::InvalidRequest)
+                .proposal()
+                .unwrap_or_else(|| panic!("{pending}"));
             let Ok(AccessReply::Proposals(all)) = self.access_request("wu", &Request::Proposals).await else {
                 panic!("expected a list of proposals")
             };

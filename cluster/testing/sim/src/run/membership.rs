@@ -83,7 +83,7 @@ impl SimRun {
             // A node involved in the change may currently be down or partitioned. The operator waits for that
             // to be fixed and retries.
             for _retry in 0..RETRIES_MAX {
-                if !result.as_ref().is_err_and(|reason| reason.contains("does not answer")) {
+                if !result.as_ref().is_err_and(|reason| reason.contains("does not respond")) {
                     break;
                 }
                 operator.context.trace.cover("a change was refused while a node was silent");

@@ -38,8 +38,11 @@ impl FilesError {
     /// Returns whether this is an authorisation error: the caller lacks a role, or the role's scope is too
     /// narrow. Another user may succeed.
     pub fn is_permission_denied(&self) -> bool {
-        let message = self.to_string();
-        message.contains("lacks the role") || message.contains("does not reach")
+        matches!(
+            self,
+            Self::Books(LedgerError::Rejected(rejected)) | Self::Stopped(RunError::Ledger(LedgerError::Rejected(rejected)))
+                if rejected.code == fen_connection::ErrorCode::PermissionDenied
+        )
     }
 }
 

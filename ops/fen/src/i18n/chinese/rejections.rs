@@ -209,7 +209,7 @@ pub(super) const REMEDIES: Translations = &[
     ("cannot open the ledger: {}", "无法打开账务：{}"),
     ("{} is in use by process {}: stop it, or choose another directory", "{} 正由进程 {} 使用：请先停止它，或换一个目录"),
     ("{} is not a directory: give the path of a directory, new or existing", "{} 不是目录：请指定一个目录，新建或已有均可"),
-    ("no node of {} answered within {} s; the last said: {}", "{} 的节点在 {} 秒内都没有应答；最后的原因：{}"),
+    ("no node of {} responded within {} s; last error: {}", "{} 的节点在 {} 秒内都没有应答；最后的原因：{}"),
     ("history cannot be read: {}", "无法读取历史：{}"),
     ("invalid cursor: {}", "游标无效：{}"),
     ("the disk is full: {}; free up space and retry the same command", "磁盘已满：{}；请腾出空间后再次执行同一命令"),

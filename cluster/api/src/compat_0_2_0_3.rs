@@ -1,0 +1,77 @@
+//! The fixed phrases by which releases 0.2.0 and 0.3.0 mark the kind of an error or finding.
+//!
+//! Their nodes send no error codes, and their health and verification replies have only text fields. The
+//! phrases are therefore part of the protocol and must not be reworded. This is the only module of the client
+//! that reads them, and an error that has a code is never decoded here.
+
+use fen_connection::ErrorCode;
+
+const PROPOSAL_MARKER: &str = "; it waits as proposal ";
+const NEEDS_APPROVAL_SUFFIX: &str = ": a second person has to release it";
+const DENIAL_MARKERS: [&str; 2] = ["lacks the role", "does not reach"];
+const UNKNOWN_COMMAND_PREFIX: &str = "invalid access command: unknown variant";
+const CLEARING_PREFIX: &str = "clearing account ";
+
+/// Returns the code of a rejection that arrived without one, or `default` if the message has no marker.
+pub fn rejection_code(message: &str, default: ErrorCode) -> ErrorCode {
+    let proposal =
+        message.split_once(PROPOSAL_MARKER).and_then(|(_, rest)| rest.split(':').next()?.parse().ok());
+    if let Some(proposal) = proposal {
+        ErrorCode::AwaitingApproval { proposal }
+    } else if message.ends_with(NEEDS_APPROVAL_SUFFIX) {
+        ErrorCode::ApprovalRequired
+    } else if DENIAL_MARKERS.iter().any(|marker| message.contains(marker)) {
+        ErrorCode::PermissionDenied
+    } else if message.starts_with(UNKNOWN_COMMAND_PREFIX) {
+        ErrorCode::Unsupported
+    } else {
+        default
+    }
+}
+
+/// Returns the prefix of the entry in `HealthReply::refusals` that reports a stopped replica of a group.
+pub(crate) fn stopped_prefix(group: u32) -> String {
+    if group == 0 {
+        "directory has stopped there".to_owned()
+    } else {
+        format!("shard {group} has stopped there")
+    }
+}
+
+/// Returns whether an entry of `HealthReply::refusals` reports a stopped replica of this group.
+pub(crate) fn is_stopped_replica(entry: &str, group: u32) -> bool {
+    entry.starts_with(&stopped_prefix(group))
+}
+
+/// Encodes an entry of `HealthReply::refused` so that it starts with the rejected node, whatever the reason.
+pub fn encode_rejected_node(node: u64, reason: String) -> String {
+    if rejected_node(&reason) == Some(node) { reason } else { format!("node {node} is rejected: {reason}") }
+}
+
+/// Returns the node that an entry of `HealthReply::refused` concerns.
+pub(crate) fn rejected_node(entry: &str) -> Option<u64> {
+    entry.strip_prefix("node ")?.split(' ').next()?.parse().ok()
+}
+
+/// Returns the start of an entry of `VerifyReply::faults` that reports an unbalanced clearing account.
+pub fn clearing_error_prefix(account: u128) -> String {
+    format!("{CLEARING_PREFIX}{account}")
+}
+
+/// Returns whether an entry of `VerifyReply::faults` reports an unbalanced clearing account.
+pub fn is_clearing_error(entry: &str) -> bool {
+    entry.starts_with(CLEARING_PREFIX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rejected_node_does_not_depend_on_the_reason() {
+        for reason in ["", "any wording", "node 4 has seen a later start", "node 3 was replaced"] {
+            assert_eq!(rejected_node(&encode_rejected_node(3, reason.to_owned())), Some(3));
+        }
+        assert_eq!(encode_rejected_node(3, "node 3 was replaced".to_owned()), "node 3 was replaced");
+    }
+}

@@ -1,0 +1,109 @@
+//! Stable error codes. Programs branch on a code and its fields, never on the text of a message.
+//!
+//! `docs/reference/error-codes.md` lists the codes with their gRPC and HTTP statuses.
+
+use thiserror::Error;
+
+/// The kind of a failed request, with the fields that belong to that kind.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum ErrorCode {
+    /// The request is invalid. It was not executed.
+    InvalidRequest,
+    /// The caller's credentials are invalid or have expired.
+    Unauthenticated,
+    /// The caller lacks permission, or the site is read-only. The request was not executed.
+    PermissionDenied,
+    /// The request needs maker-checker approval. It was neither executed nor stored as a proposal.
+    ApprovalRequired,
+    /// The request is stored as a proposal for a second person to approve.
+    AwaitingApproval {
+        /// The proposal's id.
+        proposal: u64,
+    },
+    /// The path or record does not exist.
+    NotFound,
+    /// The node's release does not implement the request.
+    Unsupported,
+    /// The node is overloaded. The request was not executed.
+    Overloaded,
+    /// A disk is full. The request was not executed.
+    DiskFull,
+    /// There was no usable response. The outcome is unknown: retry with the same ids.
+    Unavailable,
+    /// One shard had no leader or no quorum within the timeout. The outcome is unknown.
+    ShardUnavailable {
+        /// The shard's number.
+        shard: u32,
+    },
+}
+
+impl ErrorCode {
+    /// Returns the name under which the code appears in headers and JSON.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::InvalidRequest => "invalid_request",
+            Self::Unauthenticated => "unauthenticated",
+            Self::PermissionDenied => "permission_denied",
+            Self::ApprovalRequired => "approval_required",
+            Self::AwaitingApproval { .. } => "awaiting_approval",
+            Self::NotFound => "not_found",
+            Self::Unsupported => "unsupported",
+            Self::Overloaded => "overloaded",
+            Self::DiskFull => "disk_full",
+            Self::Unavailable => "unavailable",
+            Self::ShardUnavailable { .. } => "shard_unavailable",
+        }
+    }
+
+    /// Returns the code with this name, or `None` if the name is unknown or a field that it needs is missing.
+    pub fn from_parts(name: &str, proposal: Option<u64>, shard: Option<u32>) -> Option<Self> {
+        let without_fields = [
+            Self::InvalidRequest,
+            Self::Unauthenticated,
+            Self::PermissionDenied,
+            Self::ApprovalRequired,
+            Self::NotFound,
+            Self::Unsupported,
+            Self::Overloaded,
+            Self::DiskFull,
+            Self::Unavailable,
+        ];
+        (without_fields.into_iter())
+            .chain(proposal.map(|proposal| Self::AwaitingApproval { proposal }))
+            .chain(shard.map(|shard| Self::ShardUnavailable { shard }))
+            .find(|code| code.name() == name)
+    }
+
+    /// Returns the id of the proposal that the request was stored as.
+    pub const fn proposal(self) -> Option<u64> {
+        if let Self::AwaitingApproval { proposal } = self { Some(proposal) } else { None }
+    }
+
+    /// Returns the number of the unavailable shard.
+    pub const fn shard(self) -> Option<u32> {
+        if let Self::ShardUnavailable { shard } = self { Some(shard) } else { None }
+    }
+
+    /// Returns the code's field, if it has one, as a JSON name and a value.
+    pub fn field(self) -> Option<(&'static str, u64)> {
+        let proposal = self.proposal().map(|proposal| ("proposal", proposal));
+        proposal.or_else(|| self.shard().map(|shard| ("shard", u64::from(shard))))
+    }
+}
+
+/// A request that was not executed and that would be rejected again.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[error("{message}")]
+pub struct RejectedRequest {
+    /// The kind of rejection.
+    pub code: ErrorCode,
+    /// The explanation for a person.
+    pub message: String,
+}
+
+impl From<RejectedRequest> for String {
+    fn from(rejected: RejectedRequest) -> Self {
+        rejected.message
+    }
+}
