@@ -491,7 +491,8 @@ impl Client {
             let (index, mut connection) = self.preferred_node();
             let remaining = deadline.saturating_duration_since(Instant::now());
             connection.node_timeout = node_timeout(remaining);
-            let attempt_future = async {
+            // Boxed, because callers embed this function's future in their own.
+            let attempt_future = Box::pin(async {
                 // A repeated request may get a different response, so first probe a node that has not
                 // responded yet.
                 if !self.nodes(|nodes| nodes.is_responsive(index))
@@ -509,7 +510,7 @@ impl Client {
                     result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
                     () = detect_hang(connection.clone(), other), if has_other => None,
                 }
-            };
+            });
             let result = tokio::select! {
                 biased;
                 result = attempt_future => result,
@@ -555,7 +556,7 @@ impl Client {
                 }
             };
             if Instant::now() + backoff >= deadline || self.shared.first_response.is_timed_out(started) {
-                let last_error = self.diagnose_rejection().await.unwrap_or(last_error);
+                let last_error = Box::pin(self.diagnose_rejection()).await.unwrap_or(last_error);
                 let endpoints = self.nodes(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
                 return Err(

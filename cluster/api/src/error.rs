@@ -66,8 +66,10 @@ tokio::task_local! {
 ///
 /// # Errors
 /// Returns the call's error.
-pub async fn with_code<T>(call: impl Future<Output = Result<T, ClientError>>) -> Result<T, CodedError> {
-    record_codes(async { call.await.map_err(CodedError::from) }).await
+pub fn with_code<T>(
+    call: impl Future<Output = Result<T, ClientError>>,
+) -> impl Future<Output = Result<T, CodedError>> {
+    record_codes(futures_util::TryFutureExt::map_err(call, CodedError::from))
 }
 
 /// Runs work that makes many calls. Inside it, `CodedError::from` finds the code of the call that failed last.

@@ -194,7 +194,7 @@ impl DirectoryChange {
 impl Directory {
     /// Applies a change, or returns the reason for rejecting it. After a rejection, this directory value must
     /// be discarded.
-    pub(super) fn apply_change(&mut self, change: DirectoryChange) -> Result<(), String> {
+    pub(crate) fn apply_change(&mut self, change: DirectoryChange) -> Result<(), String> {
         if !matches!(change, DirectoryChange::Found { .. }) && !self.is_initialised() {
             return Err("the cluster has not been initialised yet: run fen cluster init".to_owned());
         }
