@@ -12,8 +12,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{EVENTS_MAX, Reply};
 use fen_connection::{
     Answer, Connection, ConnectionError, ExportResponse, PendingReply, Query, RejectedRequest, RemoteReply,
-    StoredProduct,
-    TextNodes,
+    StoredProduct, TextNodes,
 };
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
