@@ -93,9 +93,9 @@ async fn shard_without_a_quorum_is_named() {
             assert!(head.contains("fen-shard: 1"), "{head}");
         });
         scope.spawn(|| {
-            // The command's timeout may expire before the node's response arrives.
-            let error = error_in(&bank.fen("anna", &["account", "1001", "--json"]));
-            assert!(error["code"] == "unavailable" || error["shard"] == 1, "{error}");
+            // This command reads the cluster directory. Those that read a shard retry for two minutes.
+            let error = error_in(&bank.fen("anna", &["proposals", "--json"]));
+            assert_eq!(error["code"], "unavailable", "{error}");
         });
         scope.spawn(|| assert_eq!(bank.browse("anna", "GET", "/console/accounts/1001", "").0, 503));
         scope.spawn(|| {
