@@ -24,7 +24,7 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, Locator, expect, sync_playwright
 
-WORDS = Path(__file__).parent.parent / "src/i18n"
+LOCALES = Path(__file__).parents[3] / "ledger/api/messages/locales"
 EXAMPLES = Path(__file__).parents[3] / "ops/examples"
 PICTURES = Path("target/screenshots")
 CLICKS_MAX = 4
@@ -36,24 +36,16 @@ QUIET = [
     "--no-first-run",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 ]
-# A language, the files of its words, and how a browser asks for it.
-LANGUAGES = {
-    "en-US": ["frame.rs", "staff.rs", "people.rs"],
-    "zh-CN": ["chinese/frame.rs", "chinese.rs", "chinese/people.rs"],
-}
+# The language that a browser requests, and its directory in the message catalogue.
+LANGUAGES = {"en-US": "en", "zh-CN": "zh-Hans"}
 
 
-def words_of(files: list[str]) -> dict[str, str]:
-    """The console's words by table and name, such as `staff.pay`."""
-    words, table = {}, ""
-    for file in files:
-        for line in (WORDS / file).read_text().splitlines():
-            begins = re.search(r"\b(Frame|Errors|Operators|Staff|People) \{$", line)
-            entry = re.match(r'\s+(\w+): "(.*)",$', line)
-            if begins:
-                table = begins.group(1).lower()
-            elif entry and table:
-                words[f"{table}.{entry.group(1)}"] = entry.group(2)
+def words_of(tag: str) -> dict[str, str]:
+    """The console's one-line messages by area and name, such as `staff.pay`, with `{}` for each argument."""
+    words = {}
+    for file in (LOCALES / tag / "console").glob("*.ftl"):
+        for name, text in re.findall(rf"^console-{file.stem}-([\w-]+) = (.*)$", file.read_text(), re.MULTILINE):
+            words[f"{file.stem}.{name.replace('-', '_')}"] = re.sub(r"\{ \$\w+ \}", "{}", text)
     return words
 
 

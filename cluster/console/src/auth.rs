@@ -262,7 +262,7 @@ fn resubmit_page(action: &str, fields: &[(String, String)]) -> Markup {
     let words = MessageCatalog::current();
     html! {
         (DOCTYPE)
-        html lang=(words.language) {
+        html lang=(words.language.tag()) {
             (layout::head(words.frame.logged_out))
             body { main #main {
                 h1 { (words.frame.logged_out) }
@@ -290,7 +290,7 @@ fn login_page(site: &Site, token: &str, reason: Option<&str>) -> Markup {
     let words = MessageCatalog::current();
     html! {
         (DOCTYPE)
-        html lang=(words.language) {
+        html lang=(words.language.tag()) {
             (layout::head(words.frame.log_in))
             body { main #main {
                 h1 { "Fen" }
@@ -328,7 +328,7 @@ async fn choose_language(
     set_cookie(
         &mut response,
         LANGUAGE_COOKIE,
-        MessageCatalog::negotiate(&language).language,
+        MessageCatalog::negotiate(&language).language.tag(),
         site.host.is_secure(),
     );
     response
@@ -361,7 +361,11 @@ async fn login_with_token(State(site): State<Site>, request: Request) -> Respons
     let token = text("token");
     let is_token = token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~+/=".contains(&byte));
     let auth_result = if token.len() > TOKEN_BYTES_MAX {
-        Err(fill(MessageCatalog::current().frame.token_too_long, &[&token.len(), &TOKEN_BYTES_MAX]))
+        Err(fill!(
+            MessageCatalog::current().frame.token_too_long,
+            token = token.len(),
+            token_bytes_max = TOKEN_BYTES_MAX
+        ))
     } else if is_token {
         site.host.refresh_keys(token).await;
         site.host.authenticate(&connection, Credential::Token(token)).map(|_| ())
@@ -399,7 +403,7 @@ fn logged_in_response(site: &Site, login: &str) -> Response {
     let words = MessageCatalog::current();
     let page = html! {
         (DOCTYPE)
-        html lang=(words.language) {
+        html lang=(words.language.tag()) {
             head {
                 meta charset="utf-8";
                 meta http-equiv="refresh" content="0;url=/console/";

@@ -8,6 +8,7 @@ use crate::i18n::MessageCatalog;
 use crate::menu::menu;
 use crate::session::Session;
 use fen_access::role::Permission;
+use fen_messages::Language;
 use maud::{DOCTYPE, Markup, html};
 use uuid::Uuid;
 
@@ -32,7 +33,7 @@ pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
     let messages = session.messages();
     html! {
         (DOCTYPE)
-        html lang=(messages.language) {
+        html lang=(messages.language.tag()) {
             (head(title))
             body {
                 a.skip href="#main" { (messages.frame.skip) }
@@ -72,11 +73,11 @@ pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
 
 /// Renders links to the page in the other languages.
 pub(crate) fn languages(current: &MessageCatalog) -> Markup {
-    let others = MessageCatalog::ALL.iter().filter(|messages| messages.language != current.language);
+    let others = Language::ALL.into_iter().filter(|language| *language != current.language);
     html! {
-        p.quiet { @for messages in others {
-            a href=(format!("/console/login/in/{}", messages.language)) lang=(messages.language) hreflang=(messages.language) {
-                (messages.native_name)
+        p.quiet { @for language in others {
+            a href=(format!("/console/login/in/{}", language.tag())) lang=(language.tag()) hreflang=(language.tag()) {
+                (language.native_name())
             }
         } }
     }

@@ -10,7 +10,7 @@
 //! | `auth` | authentication by connection, token or one-time link; CSRF protection |
 //! | `session`, `posted` | the user's session; a submitted form |
 //! | `layout`, `menu`, `charts` | page layout, tables, forms and metrics; SVG charts |
-//! | `i18n` | all user-facing text, in one table |
+//! | `i18n` | the language of a request, and its messages |
 //! | `names` | inserts customer names into every page |
 //! | `jobs`, `recent_customers` | the user's job and recently viewed customers, for the start page |
 //! | `query`, `sum_cache` | ledger queries; cached totals over all accounts |
@@ -28,7 +28,7 @@ mod cookies;
 mod embedded;
 mod error;
 mod host;
-pub mod i18n;
+mod i18n;
 mod jobs;
 mod layout;
 mod logins;

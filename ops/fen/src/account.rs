@@ -5,7 +5,6 @@ mod open;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
 use crate::ids::id;
 use crate::print::{self, Column};
 use crate::statement;
@@ -57,7 +56,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let account_id = AccountId::new(arguments.account.unwrap_or_default());
     let Some(position) = connection.position(account_id)? else {
-        return Err(Failure::rejected(translate!("account {} does not exist", account_id)));
+        return Err(Failure::rejected(translate!("cli-common-account-does-not-exist", account = account_id)));
     };
     let filter = AccountFilter {
         account_id,
@@ -121,45 +120,45 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
     let account = &position.account;
     let ledger = account.ledger.get();
     let money = |amount: u128| print::unsigned_money(ledger, amount);
-    let closed = if account.flags.contains(AccountFlags::CLOSED) { translate(", closed") } else { "" };
-    let mut out = translate!(
-        "account {} in {}, code {}{}\n",
-        print::id(account.id.get()),
-        print::currency(ledger),
-        account.code.get(),
+    let closed = if account.flags.contains(AccountFlags::CLOSED) { text!("cli-account-closed") } else { "" };
+    let mut out = translate_line!(
+        "cli-account-account-in-code",
+        account = print::id(account.id.get()),
+        currency = print::currency(ledger),
+        code = account.code.get(),
         closed
     );
     let show_callers = callers.has_named_caller();
     if show_callers {
-        out += &translate!("opened by: {}\n", statement::format_requester(callers.account.as_deref()));
+        out += &translate_line!(
+            "cli-account-opened-by-requester",
+            requester = statement::format_requester(callers.account.as_deref())
+        );
     }
     out.push('\n');
     let facts = [
-        ("balance", print::balance(account)),
-        ("debits posted", money(account.debits_posted.get())),
-        ("credits posted", money(account.credits_posted.get())),
-        ("debits reserved", money(account.debits_pending.get())),
-        ("credits reserved", money(account.credits_pending.get())),
-        ("overdraft limit", money(position.limit.get())),
-        ("open reservations", position.pendings.len().to_string()),
+        (text!("cli-common-balance"), print::balance(account)),
+        (text!("cli-account-debits-posted"), money(account.debits_posted.get())),
+        (text!("cli-account-credits-posted"), money(account.credits_posted.get())),
+        (text!("cli-account-debits-reserved"), money(account.debits_pending.get())),
+        (text!("cli-account-credits-reserved"), money(account.credits_pending.get())),
+        (text!("cli-account-overdraft-limit"), money(position.limit.get())),
+        (text!("cli-account-open-reservations"), position.pendings.len().to_string()),
     ];
     let columns = [Column::Text(""), Column::Number("")];
-    out += &print::table(
-        &columns,
-        facts.into_iter().map(|(name, value)| vec![translate(name).to_owned(), value]),
-    );
+    out += &print::table(&columns, facts.into_iter().map(|(name, value)| vec![name.to_owned(), value]));
     if entries.is_empty() {
-        return out + &translate!("\nno entries\n");
+        return out + &translate_paragraph!("cli-account-no-entries");
     }
     let mut columns = vec![
-        Column::Text("what"),
-        Column::Text("transfer"),
-        Column::Number("debit"),
-        Column::Number("credit"),
-        Column::Text("other account"),
+        Column::Text(text!("cli-common-what")),
+        Column::Text(text!("cli-common-transfer")),
+        Column::Number(text!("cli-common-debit")),
+        Column::Number(text!("cli-common-credit")),
+        Column::Text(text!("cli-account-other-account")),
     ];
     if show_callers {
-        columns.push(Column::Text("requested by"));
+        columns.push(Column::Text(text!("cli-common-requested-by")));
     }
     let rows = entries.iter().zip(&callers.entries).map(|(entry, requested_by)| {
         let is_debit = entry.debit_account_id == account.id;
@@ -179,5 +178,5 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         }
         row
     });
-    out + &translate!("\nlatest entries, newest first\n") + &print::table(&columns, rows)
+    out + &translate_paragraph!("cli-account-latest-entries-newest-first") + &print::table(&columns, rows)
 }

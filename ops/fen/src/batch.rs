@@ -19,7 +19,7 @@ mod submit;
 pub(crate) use location::{Bank, BatchLocation};
 
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, translate, translate_error};
+use crate::i18n;
 use crate::ids::person;
 use crate::progress;
 use clap::{Args, Subcommand, ValueEnum};
@@ -103,7 +103,7 @@ fn parse_message_id(text: &str) -> Result<String, String> {
     if (1..=35).contains(&text.chars().count()) {
         return Ok(text.to_owned());
     }
-    Err(translate!("must be 1 to 35 characters, the limit of the pain.002 status report"))
+    Err(translate!("cli-batch-must-be-1-to-35-characters"))
 }
 
 /// Show submitted files, or one of them.
@@ -236,25 +236,25 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn unknown_file(id: &str) -> Failure {
-    Failure::rejected(translate!("no file with the message id '{}' was submitted", id))
-        .help("`fen batch status` lists the submitted files")
+    Failure::rejected(translate!("cli-batch-no-file-with-message-id-was-submitted", id))
+        .help(text!("cli-batch-fen-batch-status-lists-submitted-files"))
 }
 
 /// Loads the processing rules for a file.
 pub(crate) fn rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
     let Some(path) = path else { return Ok(LoadedRules::default()) };
     let bytes = fs::read(path).map_err(|error| {
-        Failure::unreachable(translate!("{}: cannot be read: {}", path.display(), error))
-            .help("check the path of the rules file")
+        Failure::unreachable(translate!("cli-batch-cannot-be-read", path = path.display(), error))
+            .help(text!("cli-batch-check-path-of-rules-file"))
     })?;
     LoadedRules::parse(&bytes).map_err(|reason| {
         Failure::usage(format!("{}: {reason}", path.display()))
-            .help("ops/examples/batch.toml explains every key")
+            .help(text!("cli-batch-ops-examples-batch-toml-explains-every-key"))
     })
 }
 
 fn progress_bar_for(path: &Path) -> ProgressBar {
-    progress::bytes("checking", fs::metadata(path).map_or(0, |metadata| metadata.len()))
+    progress::bytes(text!("cli-common-checking"), fs::metadata(path).map_or(0, |metadata| metadata.len()))
 }
 
 /// Displays the progress of an operation on a file.
@@ -267,13 +267,10 @@ fn show_progress(bar: &ProgressBar, step: FileEvent<'_>) {
         }
         FileEvent::NotReplicated(missing) => bar.suspend(|| {
             let error = Failure::unreachable(translate!(
-                "payer names and remittance information were not stored on every node: {}",
+                "cli-batch-payer-names-and-remittance-information-were-not",
                 missing
             ));
-            eprintln!(
-                "fen: {}",
-                error.help("a node that was down fetches them from the others when it returns")
-            );
+            eprintln!("fen: {}", error.help(text!("cli-batch-node-that-was-down-fetches-them")));
         }),
     }
 }
@@ -282,13 +279,13 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
     match error {
         FileStoreError::Rejected(error) => {
             let failure = Failure::rejected(translate!(
-                "{}: rejected: {}",
-                path.display(),
-                translate_error(&error.to_string())
+                "cli-batch-path-rejected-reason",
+                path = path.display(),
+                reason = i18n::payment_error(&error.location, &error.message, error.reason)
             ));
             match error.help {
-                Some(help) => failure.help(help),
-                None => failure.help("nothing was executed; correct the file and submit it again"),
+                Some(help) => failure.help(i18n::render(&help)),
+                None => failure.help(text!("cli-batch-nothing-was-executed")),
             }
         }
         FileStoreError::Io(path, error) => Failure::unreachable(format!("{}: {error}", path.display())),
@@ -297,17 +294,16 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
 
 fn status_failure(status: BatchStatus) -> Failure {
     let failure = Failure::rejected(translate!(
-        "not executed: {}",
-        i18n::rejection(status.name()).unwrap_or(status.name())
+        "cli-batch-not-executed-status",
+        status = i18n::rejection(status.name()).unwrap_or(status.name())
     ));
     if matches!(status, BatchStatus::SubmitterMustBeNamed | BatchStatus::ReleaserMustBeNamed) {
-        return failure.help("specify your name with --by");
+        return failure.help(text!("cli-batch-specify-your-name-with-by"));
     }
     if status == BatchStatus::ReleaserMustNotBeSubmitter {
-        return failure
-            .help("maker-checker rule: the file must be approved by someone other than its submitter");
+        return failure.help(text!("cli-batch-maker-checker-rule"));
     }
-    failure.help("`fen batch status` shows the file's state")
+    failure.help(text!("cli-batch-fen-batch-status-shows-file-state"))
 }
 
 /// Converts an error about a file, identified by path or message id, to a command failure.
@@ -323,21 +319,24 @@ fn file_failure(name: &Path, error: FilesError) -> Failure {
         FilesError::Books(LedgerError::Rejected(rejected)) => {
             Failure::rejected(rejected.message).with_code(rejected.code)
         }
-        FilesError::Books(error) => Failure::unreachable(error.to_string())
-            .help("completed work is saved; run the same command again"),
-        FilesError::Stopped(error) => {
-            Failure::unreachable(translate!("'{}' was interrupted: {}", name.display(), error))
-                .help("completed work is saved; submit the file again or run `fen batch run` to resume it")
+        FilesError::Books(error) => {
+            Failure::unreachable(error.to_string()).help(text!("cli-batch-completed-work-is-saved-run"))
         }
+        FilesError::Stopped(error) => Failure::unreachable(translate!(
+            "cli-batch-name-was-interrupted-error",
+            name = name.display(),
+            error
+        ))
+        .help(text!("cli-batch-completed-work-is-saved")),
         FilesError::Write(error) => {
-            Failure::unreachable(translate!("the result cannot be written: {}", error))
+            Failure::unreachable(translate!("cli-batch-result-cannot-be-written", error))
         }
     }
 }
 
 /// Converts an error that concerns no particular file to a command failure.
 fn failure(error: FilesError) -> Failure {
-    file_failure(Path::new(translate("payment files")), error)
+    file_failure(Path::new(text!("cli-batch-payment-files")), error)
 }
 
 /// Converts an error about a registered file, which may be stored on another machine, to a command failure.
@@ -347,10 +346,7 @@ fn entry_failure(entry: &BatchEntry, error: FilesError) -> Failure {
     if !is_not_stored_here {
         return failure;
     }
-    failure.help(
-        "a file is stored where it was submitted: specify its directory with --files, or submit the \
-         file again from here",
-    )
+    failure.help(text!("cli-batch-file-is-stored-where-it-was-submitted"))
 }
 
 fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Failure> {
@@ -367,12 +363,12 @@ fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Fa
     match found.next() {
         None => Ok(first),
         Some(second) => Err(Failure::usage(translate!(
-            "message id '{}' is used by both '{}' and '{}'",
+            "cli-batch-message-id-is-used-by-both-and",
             id,
-            first.file.initiator,
-            second.file.initiator
+            initiator = first.file.initiator,
+            file = second.file.initiator
         ))
-        .help("specify the initiator's full name with --initiator")),
+        .help(text!("cli-batch-specify-initiator-full-name-with-initiator"))),
     }
 }
 
@@ -384,7 +380,7 @@ fn resume(bank: &Bank, entry: &BatchEntry, json: bool) -> Result<Exit, Failure> 
 /// Executes the due items of a new file. JSON output also lists the items booked on a different day than
 /// requested.
 fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value>) -> Result<Exit, Failure> {
-    let (started, bar) = (Instant::now(), progress::items("items", entry.file.items));
+    let (started, bar) = (Instant::now(), progress::items(text!("cli-batch-items"), entry.file.items));
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
     let files = bank.files().with_progress(&on_step);
     let outcome = files.resume(entry).and_then(|outcome| Ok((outcome, files.reload(entry)?)));
@@ -392,14 +388,8 @@ fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value
     let (outcome, current) = match outcome {
         // A user who may submit files is not necessarily allowed to pay.
         Err(error) if error.is_permission_denied() && moved.is_some() => {
-            eprintln!("{}", translate!("submitted but not executed yet: {}", error));
-            eprintln!(
-                "  {}",
-                translate(
-                    "a user with the releaser role can execute it where the file is stored: fen batch \
-                     run, or fen day-end run"
-                )
-            );
+            eprintln!("{}", translate!("cli-batch-submitted-but-not-executed-yet", error));
+            eprintln!("  {}", text!("cli-batch-user-with-releaser-role-can-execute-it"));
             let current = files.reload(entry).map_err(|error| entry_failure(entry, error))?;
             print_stdout(&if json {
                 output::json(std::slice::from_ref(&current))
@@ -472,8 +462,8 @@ pub(crate) fn run_files(
         let entry = match due {
             Due::File(entry) => entry,
             Due::Standing(error) => {
-                eprintln!("{}", translate!("due standing instructions were skipped: {}", error));
-                eprintln!("  {}", translate("a user with the releaser role can execute them: fen batch run"));
+                eprintln!("{}", translate!("cli-batch-due-standing-instructions-were-skipped", error));
+                eprintln!("  {}", text!("cli-batch-user-with-releaser-role-can-execute-them"));
                 exit = Exit::Rejected;
                 return;
             }
@@ -481,11 +471,14 @@ pub(crate) fn run_files(
         let file_exit = if bank.files().is_stored_locally(entry) {
             resume(bank, entry, json)
         } else {
-            Err(Failure::rejected("the file is not stored here")
-                .help("specify its directory with --files, or run `fen batch run` where it is stored"))
+            Err(Failure::rejected(text!("cli-batch-file-is-not-stored-here"))
+                .help(text!("cli-batch-specify-its-directory-with-files")))
         };
         let file_exit = file_exit.unwrap_or_else(|failure| {
-            eprintln!("{}", translate!("payment file '{}' was skipped: {}", entry.file.message_id, failure));
+            eprintln!(
+                "{}",
+                translate!("cli-batch-payment-file-was-skipped", message_id = entry.file.message_id, failure)
+            );
             Exit::Rejected
         });
         exit = if file_exit == Exit::Done { exit } else { file_exit };

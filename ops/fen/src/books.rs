@@ -48,7 +48,7 @@ fn warn_stale(age: Duration) {
     static WARNED: Once = Once::new();
     let seconds = age.as_millis().div_ceil(1_000);
     WARNED.call_once(|| {
-        eprintln!("fen: {}", translate!("this site is a standby: its data is {} s old", seconds));
+        eprintln!("fen: {}", translate!("cli-common-this-site-is-standby", seconds));
     });
 }
 

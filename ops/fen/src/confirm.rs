@@ -15,7 +15,8 @@ pub(crate) fn prompt_yes_no(prompt: &str) -> Result<bool, Failure> {
 
 /// Prompts for a line of input.
 pub(crate) fn prompt_line(prompt: &str) -> Result<String, Failure> {
-    let input_error = |error| Failure::unreachable(translate!("cannot read standard input: {}", error));
+    let input_error =
+        |error| Failure::unreachable(translate!("cli-common-cannot-read-standard-input", error));
     let mut terminal = std::io::stderr().lock();
     terminal
         .write_all(format!("{prompt} ").as_bytes())

@@ -152,8 +152,7 @@ fn security(dir: &Path, has_token: bool) -> Result<ClientSecurity, String> {
 fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
     let has_token = token().map_err(failure)?.is_some();
     security(dir, has_token).map_err(|reason| {
-        Failure::unreachable(reason)
-            .help("specify the directory that contains authority.pem, client.pem and client.key")
+        Failure::unreachable(reason).help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
     })
 }
 
@@ -164,18 +163,12 @@ pub(crate) fn failure(error: ClientError) -> Failure {
 
 /// Returns the failure for a cluster that is unreachable or sent an unexpected response.
 pub(crate) fn unreachable_failure(reason: String) -> Failure {
-    Failure::unreachable(reason).help(
-        "check that the cluster is running, that this is its client address, and that the \
-         certificates belong to it",
-    )
+    Failure::unreachable(reason).help(text!("cli-connect-check-that-cluster-is-running"))
 }
 
 /// Returns the failure for a cluster whose disk is full.
 pub(crate) fn disk_full_failure(reason: String) -> Failure {
-    Failure::unreachable(reason).help(
-        "free space on the disk that `fen cluster status` reports; the request had no effect and can \
-         be retried",
-    )
+    Failure::unreachable(reason).help(text!("cli-connect-free-space-on-disk-that-fen-cluster"))
 }
 
 /// Creates the async runtime for network calls.
@@ -183,7 +176,7 @@ pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
-        .map_err(|error| Failure::unreachable(translate!("cannot start a thread: {}", error)))
+        .map_err(|error| Failure::unreachable(translate!("cli-connect-cannot-start-thread", error)))
 }
 
 /// Runs a future to completion on a new runtime.

@@ -6,7 +6,7 @@ mod file;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, sense, translate};
+use crate::i18n;
 use crate::ids::id;
 use crate::loan::{LoanResponse, format_price};
 use crate::order::{agree, amount};
@@ -136,17 +136,16 @@ impl Changes {
             ..before
         };
         if let Some(code) = &self.currency {
-            let currency = Currency::from_code(&code.to_uppercase()).ok_or_else(|| {
-                Failure::usage(translate!("'{}' is not an ISO 4217 code such as CNY", code))
-            })?;
+            let currency = Currency::from_code(&code.to_uppercase())
+                .ok_or_else(|| Failure::usage(translate!("cli-customer-is-not-iso-4217-code-such", code)))?;
             record.ledger = LedgerCode::new(currency.number());
         }
         if self.has_limits() && record.ledger.is_zero() {
             let ledger = accounts.first().map(|account| account.ledger);
             let ledger = ledger.filter(|ledger| accounts.iter().all(|account| account.ledger == *ledger));
             record.ledger = ledger.ok_or_else(|| {
-                Failure::usage("the customer's accounts are in several currencies")
-                    .help("specify the currency of the limits with --currency")
+                Failure::usage(text!("cli-customer-customer-accounts-are-in-several-currencies"))
+                    .help(text!("cli-customer-specify-currency-of-limits-with-currency"))
             })?;
         }
         let limits =
@@ -236,16 +235,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     // Nodes of an earlier release have no customer file.
     let details = customer_file.details(customer).unwrap_or_default();
     if accounts.is_empty() && details.is_none() {
-        return Err(Failure::rejected(translate!("customer {} does not exist", customer))
-            .help("`fen search accounts` lists accounts"));
+        return Err(Failure::rejected(translate!("cli-customer-customer-does-not-exist", customer))
+            .help(text!("cli-customer-fen-search-accounts-lists-accounts")));
     }
     let mut rules = agreed(connection.as_ref(), &accounts)?;
     if let Some(record) = arguments.changes.apply_to(record_of(&rules), &accounts)? {
         if arguments.changes.state.as_deref() == Some("closed") {
             // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
             if let Some(unsettled_item) = customer::unsettled(connection.as_ref(), &accounts)? {
-                return Err(file::unsettled(&unsettled_item)
-                    .help("settle the balance first; `fen loan repay` repays a loan"));
+                return Err(file::unsettled(&unsettled_item).help(text!("cli-customer-settle-balance-first")));
             }
         }
         store_record(connection.as_ref(), &accounts, &record)?;
@@ -267,7 +265,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn parse_json(text: &str) -> Result<Value, Failure> {
     serde_json::from_str(text)
-        .map_err(|error| Failure::unreachable(translate!("cannot parse the response: {}", error)))
+        .map_err(|error| Failure::unreachable(translate!("cli-customer-cannot-parse-response", error)))
 }
 
 /// A customer's details, accounts, deposits and loans.
@@ -330,19 +328,24 @@ impl CustomerReport {
             Some(format!("{} {}", print::unsigned_money(ledger, minor?.0), print::currency(ledger)))
         };
         let fields = [
-            ("state", Some(sense(&format!("{} (a customer)", record.state)).to_owned())),
-            ("identification level", Some(record.level.to_string())),
-            ("daily payment limit", money(record.day_max)),
-            ("paid today", money(record.day_max.and(Some(record.paid_today)))),
-            ("yearly payment limit", money(record.year_max)),
-            ("paid this year", money(record.year_max.and(Some(record.paid_this_year)))),
-            ("maximum balance", money(record.balance_max)),
-            ("maximum debt", money(record.owed_max)),
-            ("data sharing allowed", record.shares_facts.then(|| translate!("yes"))),
-            ("reference", Some(record.reference.clone()).filter(|reference| reference != "0")),
+            (text!("cli-common-state"), Some(i18n::customer_state(&record.state).to_owned())),
+            (text!("cli-customer-identification-level"), Some(record.level.to_string())),
+            (text!("cli-customer-daily-payment-limit"), money(record.day_max)),
+            (text!("cli-customer-paid-today"), money(record.day_max.and(Some(record.paid_today)))),
+            (text!("cli-customer-yearly-payment-limit"), money(record.year_max)),
+            (text!("cli-customer-paid-this-year"), money(record.year_max.and(Some(record.paid_this_year)))),
+            (text!("cli-customer-maximum-balance"), money(record.balance_max)),
+            (text!("cli-customer-maximum-debt"), money(record.owed_max)),
+            (
+                text!("cli-customer-data-sharing-allowed"),
+                record.shares_facts.then(|| translate!("cli-customer-yes")),
+            ),
+            (
+                text!("cli-common-reference"),
+                Some(record.reference.clone()).filter(|reference| reference != "0"),
+            ),
         ];
-        let rows =
-            fields.into_iter().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
+        let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
         print::table(&[Column::Text(""), Column::Number("")], rows) + "\n"
     }
 
@@ -351,12 +354,12 @@ impl CustomerReport {
             return String::new();
         }
         let columns = [
-            Column::Text("deposit"),
-            Column::Text("product"),
-            Column::Text("matures on"),
-            Column::Number("interest-bearing balance"),
-            Column::Number("interest posted"),
-            Column::Number("accrued interest"),
+            Column::Text(text!("cli-customer-deposit")),
+            Column::Text(text!("cli-common-product")),
+            Column::Text(text!("cli-common-matures-on")),
+            Column::Number(text!("cli-common-interest-bearing-balance")),
+            Column::Number(text!("cli-common-interest-posted")),
+            Column::Number(text!("cli-common-accrued-interest")),
         ];
         let rows = self.deposits.iter().map(|deposit| {
             let account = self.accounts.iter().find(|account| account.id.to_string() == deposit.account_id);
@@ -376,11 +379,11 @@ impl CustomerReport {
     fn to_text(&self) -> String {
         let Self { customer, accounts, loans, .. } = self;
         let columns = [
-            Column::Text("account"),
-            Column::Text("currency"),
-            Column::Number("balance"),
-            Column::Number("reserved"),
-            Column::Number("held"),
+            Column::Text(text!("cli-common-account")),
+            Column::Text(text!("cli-common-currency")),
+            Column::Number(text!("cli-common-balance")),
+            Column::Number(text!("cli-common-reserved")),
+            Column::Number(text!("cli-customer-held")),
         ];
         let rows = accounts.iter().zip(&self.rules).map(|(account, rules)| {
             let ledger = account.ledger.get();
@@ -393,25 +396,30 @@ impl CustomerReport {
             ]
         });
         let name = self.details.get(DetailField::Name);
-        let name = if name.is_empty() { String::new() } else { format!("{}{name}", translate(", ")) };
-        let mut out = translate!("customer {}{}\n\n", customer, name)
+        let name = if name.is_empty() {
+            String::new()
+        } else {
+            format!("{}{name}", text!("cli-common-list-separator"))
+        };
+        let mut out = translate_line!("cli-customer-customer-customer-name", customer, name)
+            + "\n"
             + &self.contacts()
             + &self.record()
             + &print::table(&columns, rows)
             + &self.deposits();
         if loans.is_empty() {
-            return out + &translate!("\nno loans\n");
+            return out + &translate_paragraph!("cli-customer-no-loans");
         }
         let columns = [
-            Column::Text("loan"),
-            Column::Text("product"),
-            Column::Text("state"),
-            Column::Text("rate"),
-            Column::Number("drawn"),
-            Column::Number("principal owed"),
-            Column::Number("past due"),
-            Column::Text("next due"),
-            Column::Number("amount"),
+            Column::Text(text!("cli-common-loan")),
+            Column::Text(text!("cli-common-product")),
+            Column::Text(text!("cli-common-state")),
+            Column::Text(text!("cli-customer-rate")),
+            Column::Number(text!("cli-common-drawn")),
+            Column::Number(text!("cli-common-principal-owed")),
+            Column::Number(text!("cli-common-past-due")),
+            Column::Text(text!("cli-common-next-due")),
+            Column::Number(text!("cli-common-amount")),
         ];
         let mut rows = Vec::new();
         for (ledger, loan) in loans {
@@ -440,6 +448,6 @@ fn format_holds(agreed: &AgreementsResponse, ledger: u32) -> String {
     match agreed.holds.iter().map(HoldResponse::minor).sum::<Option<u128>>() {
         Some(0) => String::new(),
         Some(sum) => print::unsigned_money(ledger, sum),
-        None => translate!("all"),
+        None => translate!("cli-common-all"),
     }
 }

@@ -101,28 +101,26 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
     let status = bank.books.day_end_status()?;
     let through = match (through, status.business_date) {
         (Some(day), _) if day.number() <= 0 => {
-            return Err(Failure::rejected(translate!(
-                "{} is before 1970-01-02, the earliest business date",
-                day
-            ))
-            .help("check the year"));
+            return Err(Failure::rejected(translate!("cli-day-end-is-before-1970-01-02", day))
+                .help(text!("cli-day-end-check-year")));
         }
         (Some(day), _) => BusinessDate::new(day.number()),
         (None, Some(current_date)) => current_date,
         (None, None) => {
-            return Err(Failure::rejected("the ledger has no business date yet")
-                .help("specify the day to close: --through DATE"));
+            return Err(Failure::rejected(text!("cli-common-ledger-has-no-business-date-yet"))
+                .help(text!("cli-day-end-specify-day-to-close")));
         }
     };
     if confirm::is_interactive()
         && let Some(question) = question(through, calendar::today())
         && !confirm::prompt_yes_no(&question)?
     {
-        return Err(Failure::rejected("no day was closed").help("specify another day: --through DATE"));
+        return Err(Failure::rejected(text!("cli-day-end-no-day-was-closed"))
+            .help(text!("cli-day-end-specify-another-day")));
     }
     let first = status.business_date.map_or(through.get(), BusinessDate::get);
     let days = |until: BusinessDate| u64::try_from(until.get() - first).unwrap_or(0);
-    let progress = progress::items("day-end", days(through) + 1);
+    let progress = progress::items(text!("cli-day-end-day-end"), days(through) + 1);
     let mut totals = (0_u64, 0_u64);
     let files = |_: &mut _| Ok::<_, Failure>(progress.suspend(|| run_files(bank, rules, json))?.1);
     let last = close_days(&*bank.books, through, &mut totals, files, |(loans, chunks), chunk| {
@@ -141,12 +139,11 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
             chunks,
         })?)?;
     } else if is_closed(&last) {
-        print_stdout(&translate!(
-            "Closed through {}: {} {} changed. The business date is {}.\n",
-            date(through),
+        print_stdout(&translate_line!(
+            "cli-day-end-closed-through-changed-business-date-is",
+            through = date(through),
             loans,
-            crate::print::plural(loans, "loan", "loans"),
-            date(last.business_date)
+            business_date = date(last.business_date)
         ))?;
     } else {
         return Err(rejection(through, &last));
@@ -162,14 +159,7 @@ fn is_closed(chunk: &DayEndReply) -> bool {
 /// Returns the confirmation prompt for closing future days, if one is needed.
 fn question(through: BusinessDate, today: BusinessDate) -> Option<String> {
     let ahead = through.get().checked_sub(today.get()).filter(|days| *days > 0)?;
-    let days = crate::print::plural(u64::from(ahead.unsigned_abs()), "day", "days");
-    Some(translate!(
-        "{} is {} {} after today, {}. A closed day cannot be reopened. Close all days up to then?",
-        date(through),
-        ahead,
-        days,
-        date(today)
-    ))
+    Some(translate!("cli-day-end-is-after-today", through = date(through), ahead, today = date(today)))
 }
 
 /// Returns the error that explains why a day was not closed.
@@ -180,34 +170,36 @@ fn rejection(through: BusinessDate, last: &DayEndReply) -> Failure {
     if last.outcome.status == LoanStatus::DayMustFollowBusinessDate {
         let ahead = through.get() - last.business_date.get();
         return Failure::rejected(translate!(
-            "{} is {} days after the business date {}, but at most {} days can be closed at once ({})",
+            "cli-day-end-is-days-after-business-date",
             day,
             ahead,
             business_date,
-            DAYS_AT_ONCE_MAX,
+            days_at_once_max = DAYS_AT_ONCE_MAX,
             status
         ))
-        .help("check the year; if it is correct, close the days in several steps");
+        .help(text!("cli-day-end-check-year-if-it-is-correct-close"));
     }
-    Failure::rejected(format!("{day}: {status}")).help(translate!("the business date is {}", business_date))
+    Failure::rejected(format!("{day}: {status}"))
+        .help(translate!("cli-day-end-business-date-is-business-date", business_date))
 }
 
 fn format_status(status: &DayEndStatus) -> String {
     match (status.business_date, status.last_closed) {
-        (None, _) => translate!("There is no business date yet: the first loan event or day-end sets it.\n"),
+        (None, _) => translate_line!("cli-day-end-there-is-no-business-date-yet"),
         (Some(today), None) => {
-            translate!("The business date is {}, the first day of this ledger.\n", date(today))
+            translate_line!("cli-day-end-business-date-is-first", today = date(today))
         }
         (Some(today), Some((closed, _))) => {
-            translate!("The business date is {}. Closed through {}.\n", date(today), date(closed))
+            translate_line!("cli-day-end-business-date-is", today = date(today), closed = date(closed))
         }
     }
 }
 
 fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
     let text = serde_json::to_string(value);
-    text.map(|text| text + "\n")
-        .map_err(|error| Failure::rejected(translate!("cannot serialize the response as JSON: {}", error)))
+    text.map(|text| text + "\n").map_err(|error| {
+        Failure::rejected(translate!("cli-day-end-cannot-serialize-response-as-json", error))
+    })
 }
 
 #[cfg(test)]

@@ -3,7 +3,6 @@
 use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
 use crate::ids::id;
 use crate::order::{
     CommandOutcome, account, agree, amount, money, next_step, print_outcome, require_success, to_json_line,
@@ -142,7 +141,12 @@ fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
     let ids = [("account_id", request.account)];
     let Some(to) = request.to else {
         let outcome = agree(connection.as_ref(), request.account, AgreementAction::EndSweep)?;
-        return print_outcome(&outcome, &ids, &translate!("Account {} is no longer swept.", name), json);
+        return print_outcome(
+            &outcome,
+            &ids,
+            &translate!("cli-deposit-account-is-no-longer-swept", account = name),
+            json,
+        );
     };
     let ledger = account(connection.as_ref(), request.account)?.ledger.get();
     let parse = |text: Option<&str>| text.map(|text| amount(text, ledger).map(Amount::new)).transpose();
@@ -151,12 +155,23 @@ fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
     let outcome = agree(connection.as_ref(), request.account, action)?;
     let (sum, to) = (|amount: Amount| money(ledger, amount.get()), print::id(to));
     let message_parts = [
-        ceiling.map(|ceiling| translate!("the balance above {} is moved to account {}", sum(ceiling), to)),
-        floor.map(|floor| translate!("a balance below {} is topped up from account {}", sum(floor), to)),
+        ceiling.map(|ceiling| {
+            translate!("cli-deposit-balance-above-is-moved-to-account", ceiling = sum(ceiling), account = to)
+        }),
+        floor.map(|floor| {
+            translate!(
+                "cli-deposit-balance-below-is-topped-up-from-account",
+                floor = sum(floor),
+                account = to
+            )
+        }),
     ];
     let message_parts: Vec<String> = message_parts.into_iter().flatten().collect();
-    let message_parts =
-        translate!("At the end of each day, for account {}: {}.", name, message_parts.join(translate(", ")));
+    let message_parts = translate!(
+        "cli-deposit-at-end-of-each-day",
+        account = name,
+        message_parts = message_parts.join(text!("cli-common-list-separator"))
+    );
     print_outcome(&outcome, &ids, &message_parts, json)
 }
 
@@ -179,11 +194,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             };
             let outcome = require_success(execute_agreement_command(connection.as_ref(), order)?)?;
             let name = print::id(*account);
-            let next = next_step("to view it", &format!("deposit show {name}"), books);
+            let next = next_step(text!("cli-common-to-view-it"), &format!("deposit show {name}"), books);
             print_outcome(
                 &outcome,
                 &[("account_id", *account)],
-                &translate!("Account {} earns interest from today.\n{}", name, next),
+                &translate!("cli-deposit-account-earns-interest-from-today", account = name, next),
                 json,
             )
         }
@@ -191,11 +206,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let connection = books.open()?;
             let outcome = agree(connection.as_ref(), *account, AgreementAction::CloseDeposit)?;
             let name = print::id(*account);
-            let next = next_step("to see what was posted", &format!("statement {name}"), books);
+            let next =
+                next_step(text!("cli-deposit-to-see-what-was-posted"), &format!("statement {name}"), books);
             print_outcome(
                 &outcome,
                 &[("account_id", *account)],
-                &translate!("Account {} no longer earns interest.\n{}", name, next),
+                &translate!("cli-deposit-account-no-longer-earns-interest", account = name, next),
                 json,
             )
         }
@@ -207,14 +223,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 fen_workflows::interest::correction(connection.as_ref(), account_id, transfer_id, *on).ok();
             let action = AgreementAction::ValueTransfer { transfer_id, value_on: *on, correction };
             let outcome = agree(connection.as_ref(), *account, action)?;
-            let message = translate!("{} now has the value date {}.", print::id(*transfer), on);
+            let message = translate!("cli-deposit-now-has-value-date", transfer = print::id(*transfer), on);
             print_outcome(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &message, json)
         }
         Action::Sweep(request) => sweep(request, json),
         Action::Reactivate { account, books } => {
             let connection = books.open()?;
             let outcome = agree(connection.as_ref(), *account, AgreementAction::Reactivate)?;
-            let message = translate!("Account {} is active again.", print::id(*account));
+            let message = translate!("cli-deposit-account-is-active-again", account = print::id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
         Action::Interest(request) => request.run(json),
@@ -229,7 +245,7 @@ fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Resul
     for (file, product) in files.iter().zip(products) {
         let outcome = connection.put_deposit_product(read_deposit_product(&product)?)?;
         let outcome = require_success(CommandOutcome::from(&outcome))?;
-        print_outcome(&outcome, &[], &translate!("{} is active", file.display()), json)?;
+        print_outcome(&outcome, &[], &translate!("cli-deposit-file-is-active", file = file.display()), json)?;
     }
     Ok(Exit::Done)
 }
@@ -237,8 +253,11 @@ fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Resul
 fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let id = AccountId::new(account);
     let Some(deposit) = connection.run_report(question::Deposits(vec![id]))?.pop().flatten() else {
-        return Err(Failure::rejected(translate!("account {} is not a deposit account", print::id(account)))
-            .help("`fen deposit open` makes it a deposit account"));
+        return Err(Failure::rejected(translate!(
+            "cli-deposit-account-is-not-deposit-account",
+            account = print::id(account)
+        ))
+        .help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")));
     };
     if json {
         print_stdout(&to_json_line(&deposit)?)?;
@@ -252,32 +271,32 @@ fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         Some(format!(
             "{}{}{} {}",
             print::unsigned_money(ledger, minor),
-            translate(", "),
-            translate(direction),
+            text!("cli-common-list-separator"),
+            direction,
             print::id(to)
         ))
     };
-    let head = translate!(
-        "account {} in {}, product {} (version {})\n\n",
-        print::id(account),
-        print::currency(ledger),
-        deposit.product_id,
-        deposit.product_version
-    );
+    let head = translate_line!(
+        "cli-deposit-account-in-product-version",
+        account = print::id(account),
+        currency = print::currency(ledger),
+        product = deposit.product_id,
+        version = deposit.product_version
+    ) + "\n";
     let fields = [
-        ("opened on", Some(deposit.opened_on.clone())),
-        ("matures on", deposit.matures_on.clone()),
-        ("closed on", deposit.closed_on.clone()),
-        ("interest-bearing balance", money(deposit.earning)),
-        ("interest posted", money(deposit.interest)),
-        ("tax withheld", money(deposit.tax)),
-        ("accrued interest", money(deposit.accrued)),
-        ("next posting on", deposit.next_posting_on.clone()),
-        ("dormant since", deposit.dormant_since.clone()),
-        ("above", sweep_row(|sweep| sweep.ceiling, "swept to")),
-        ("topped up to", sweep_row(|sweep| sweep.floor, "funded from")),
+        (text!("cli-deposit-opened-on"), Some(deposit.opened_on.clone())),
+        (text!("cli-common-matures-on"), deposit.matures_on.clone()),
+        (text!("cli-deposit-closed-on"), deposit.closed_on.clone()),
+        (text!("cli-common-interest-bearing-balance"), money(deposit.earning)),
+        (text!("cli-common-interest-posted"), money(deposit.interest)),
+        (text!("cli-deposit-tax-withheld"), money(deposit.tax)),
+        (text!("cli-common-accrued-interest"), money(deposit.accrued)),
+        (text!("cli-deposit-next-posting-on"), deposit.next_posting_on.clone()),
+        (text!("cli-deposit-dormant-since"), deposit.dormant_since.clone()),
+        (text!("cli-deposit-above"), sweep_row(|sweep| sweep.ceiling, text!("cli-deposit-swept-to"))),
+        (text!("cli-deposit-topped-up-to"), sweep_row(|sweep| sweep.floor, text!("cli-deposit-funded-from"))),
     ];
-    let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
+    let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
     print_stdout(&(head + &print::table(&[Column::Text(""), Column::Number("")], rows)))?;
     Ok(Exit::Done)
 }

@@ -1,7 +1,7 @@
 //! Converts I/O, storage and connection errors to command failures.
 
 use crate::exit::Failure;
-use crate::i18n::translate;
+use crate::i18n;
 use fen_cluster::certificates::CertificateError;
 use fen_connection::ConnectionError;
 use fen_import::{ImportError, ImportErrorCause};
@@ -18,8 +18,8 @@ const NODE_ENTRIES: [&str; 4] = ["shards", "journal", "log", "checkpoint"];
 pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
     let has = |name: &str| directory.join(name).exists();
     if !has(FORMAT_FILE) && NODE_ENTRIES.into_iter().any(has) {
-        return not_a_ledger(directory, translate("is a node's data directory"))
-            .map_err(|failure| failure.help("connect to the node instead, with --endpoint"));
+        return not_a_ledger(directory, text!("cli-common-is-node-data-directory"))
+            .map_err(|failure| failure.help(text!("cli-common-connect-to-node-instead")));
     }
     Ledger::open(directory).map_err(|error| Failure::unreachable(format!("{}: {error}", directory.display())))
 }
@@ -38,11 +38,11 @@ fn not_a_ledger<T>(directory: &Path, reason: &str) -> Result<T, Failure> {
 fn require_ledger(directory: &Path) -> Result<(), Failure> {
     let is_ledger = std::fs::read_dir(directory).map(|_| directory.join(FORMAT_FILE).exists());
     let found = match is_ledger {
-        Err(error) => not_a_ledger(directory, &translate!("cannot be read: {}", error)),
-        Ok(false) => not_a_ledger(directory, translate("does not contain a ledger")),
+        Err(error) => not_a_ledger(directory, &translate!("cli-common-cannot-be-read", error)),
+        Ok(false) => not_a_ledger(directory, text!("cli-common-does-not-contain-ledger")),
         Ok(true) => Ok(()),
     };
-    found.map_err(|failure| failure.help("specify a ledger's data directory"))
+    found.map_err(|failure| failure.help(text!("cli-common-specify-ledger-data-directory")))
 }
 
 /// Converts a CA error to a command failure.
@@ -57,8 +57,9 @@ pub(crate) fn ca_failure(error: CertificateError) -> Failure {
 /// Converts a rejected query, corrupt history or a stopped ledger to a command failure.
 pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     match error {
-        LedgerError::Cursor(_) => Failure::rejected(error.to_string())
-            .help("start again without the cursor, or specify the ledger and account that it belongs to"),
+        LedgerError::Cursor(_) => {
+            Failure::rejected(error.to_string()).help(text!("cli-common-start-again-without-cursor"))
+        }
         LedgerError::Damaged(_) => Failure::rejected(error.to_string()),
         LedgerError::Open(_)
         | LedgerError::Stopped(_)
@@ -73,10 +74,8 @@ pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
 
 /// Returns the failure for a ledger that stopped while in use.
 pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
-    Failure::unreachable(translate!("the ledger has stopped: {}", error)).help(
-        "acknowledged writes are safe; reopen the ledger to recover it automatically, and run `fen \
-             verify` to find the cause",
-    )
+    Failure::unreachable(translate!("cli-common-ledger-has-stopped", error))
+        .help(text!("cli-common-acknowledged-writes-are-safe"))
 }
 
 /// Converts an error from a local or remote ledger.
@@ -84,9 +83,11 @@ impl From<ConnectionError> for Failure {
     fn from(error: ConnectionError) -> Self {
         let code = error.code();
         let failure = match error {
-            ConnectionError::Rejected(rejected) => Self::rejected(rejected),
+            ConnectionError::Rejected(rejected) => {
+                Self::rejected(i18n::rejected_request(rejected.code.name(), &rejected.message))
+            }
             ConnectionError::Cursor(reason) => Self::usage(format!("--after: {reason}"))
-                .help("pass the cursor that the previous page printed"),
+                .help(text!("cli-common-pass-cursor-that-previous-page-printed")),
             ConnectionError::Config(reason) => Self::usage(reason),
             ConnectionError::DiskFull(reason) => crate::connect::disk_full_failure(reason),
             ConnectionError::Unreachable(reason) | ConnectionError::Unavailable { message: reason, .. } => {

@@ -1,6 +1,6 @@
 //! Exit codes of `fen` commands, and the error message written to stderr.
 
-use crate::i18n::translate_error;
+use crate::i18n;
 use fen_connection::ErrorCode;
 use std::fmt;
 use std::process::ExitCode;
@@ -61,10 +61,9 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    /// Creates a failure, translating text that did not come from `translate!`: fixed strings and messages
-    /// from lower layers.
+    /// Creates a failure, translating the known errors that lower layers report only as English text.
     fn new(exit: Exit, message: &str) -> Self {
-        Self { exit, message: translate_error(message), help: None, code: None }
+        Self { exit, message: i18n::translate_uncoded(message), help: None, code: None }
     }
 
     /// Creates a failure for invalid or rejected input.
@@ -85,7 +84,7 @@ impl Failure {
     /// Adds a remedy.
     #[must_use]
     pub(crate) fn help(self, help: impl Into<String>) -> Self {
-        Self { help: Some(translate_error(&help.into())), ..self }
+        Self { help: Some(i18n::translate_uncoded(&help.into())), ..self }
     }
 
     /// Appends the ledger arguments to each otherwise complete command in the help text, so that it can be
@@ -137,7 +136,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
         match &self.help {
-            Some(help) => f.write_str(&translate!("\n  help: {}", help)),
+            Some(help) => f.write_str(&translate_on_new_line!("cli-common-help-help", help)),
             None => Ok(()),
         }
     }
@@ -149,7 +148,7 @@ pub(crate) fn print_stdout(text: &str) -> Result<(), Failure> {
     let mut out = fen_export::output();
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
-        .map_err(|error| Failure::unreachable(translate!("cannot write standard output: {}", error)))
+        .map_err(|error| Failure::unreachable(translate!("cli-common-cannot-write-standard-output", error)))
 }
 
 /// Prints to standard error, ignoring write errors.

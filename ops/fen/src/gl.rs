@@ -14,6 +14,7 @@ mod statements;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
+use crate::i18n;
 use clap::{Args, Subcommand};
 use fen_accounting::rates::Rates;
 use fen_accounting::{AccountKind, AccountingError, Chart, DebitsAndCredits, PostingSide};
@@ -80,7 +81,7 @@ fn read_chart(path: &Path) -> Result<Chart, Failure> {
     let is_csv = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
     let read_failure = |error: std::io::Error| {
         Failure::unreachable(format!("{name}: {error}"))
-            .help("specify the chart of accounts with --chart FILE; ops/examples/gl has two examples")
+            .help(text!("cli-gl-specify-chart-of-accounts-with-chart-file"))
     };
     let chart = if is_csv {
         Chart::parse_csv(&name.to_string(), &std::fs::read(path).map_err(read_failure)?)
@@ -100,16 +101,14 @@ fn read_rates(chart: &Chart, path: &Path) -> Result<Rates, Failure> {
 
 impl From<AccountingError> for Failure {
     fn from(error: AccountingError) -> Self {
-        let help = error.help().map(str::to_owned);
-        let failure = match error {
-            AccountingError::Books(error) => return error.into(),
-            AccountingError::Rejected { .. } | AccountingError::Corrupt(_) => {
-                Self::rejected(error.to_string())
+        match error {
+            AccountingError::Books(error) => error.into(),
+            AccountingError::Rejected { message, help } => {
+                Self::rejected(i18n::render(&message)).help(i18n::render(&help))
             }
-        };
-        match help {
-            Some(help) => failure.help(help),
-            None => failure,
+            AccountingError::Corrupt(_) => {
+                Self::rejected(error.to_string()).help(error.help().unwrap_or_default())
+            }
         }
     }
 }

@@ -1,83 +1,30 @@
-//! Localisation of user-facing text.
+//! The language of the command, and lookups in the message catalogue (`fen-messages`).
 //!
-//! English text is inline in the code. Each other language is a table keyed by the English text, in its own
-//! file such as `i18n/chinese.rs`; missing entries fall back to English. `FEN_LANG` selects the language, or
-//! else the locale does. Machine-readable JSON, CSV and names are never translated.
-//!
-//! `{}` in a text is a placeholder. A translation may number its placeholders (`{1}`) to reorder them or to
-//! omit an English plural.
+//! `text!`, `translate!` and `translate_line!` look up a message by id; the functions here look one up by code.
+//! `FEN_LANG` selects the language, or else the locale does. Machine-readable JSON, CSV and names are never
+//! translated.
 
-mod chinese;
-mod errors;
 mod help;
+mod uncoded;
 
-pub(crate) use errors::translate_error;
 pub(crate) use help::parse;
+pub(crate) use uncoded::translate_uncoded;
 
-use std::collections::HashMap;
-use std::fmt::{Display, Write as _};
+use fen_messages::{Language, LocalizableMessage};
+use fen_payments::reason::Reason;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Pairs of an English text and its translation.
-type Translations = &'static [(&'static str, &'static str)];
-
-/// A language other than English.
-struct Language {
-    /// The prefix of its locale names.
-    locale: &'static str,
-    /// Translations keyed by the English text, without surrounding newlines. An ambiguous English word is
-    /// followed by its meaning in parentheses; see [`sense`].
-    texts: &'static [Translations],
-    /// Rejection messages keyed by status. The first table with an entry wins.
-    rejections: &'static [Translations],
-}
-
-/// The supported languages. Add new ones here.
-static LANGUAGES: [&Language; 1] = [&chinese::CHINESE];
-
-/// The environment variables that select a language, in order of precedence.
-const VARIABLES: [&str; 4] = ["FEN_LANG", "LC_ALL", "LC_MESSAGES", "LANG"];
-
-/// The active language, or `None` for English.
-static DICTIONARY: LazyLock<Option<Dictionary>> = LazyLock::new(|| {
-    let language = select_language(|name| std::env::var(name).ok());
-    // Tests expect English regardless of the developer's locale.
-    language.filter(|_| !cfg!(test)).map(Dictionary::new)
-});
+/// The user's language. Unit tests expect English regardless of the developer's locale.
+static SELECTED: LazyLock<Language> =
+    LazyLock::new(|| Language::from_environment(|name| std::env::var(name).ok().filter(|_| !cfg!(test))));
 
 /// Whether the current output is machine-readable and must stay in English.
 static IN_ENGLISH: AtomicBool = AtomicBool::new(false);
 
-/// A language's lookup tables.
-struct Dictionary {
-    texts: HashMap<&'static str, &'static str>,
-    rejections: HashMap<&'static str, &'static str>,
-}
-
-impl Dictionary {
-    fn new(language: &Language) -> Self {
-        let merge =
-            |lists: &[Translations]| lists.iter().rev().flat_map(|texts| texts.iter().copied()).collect();
-        Self { texts: merge(language.texts), rejections: merge(language.rejections) }
-    }
-
-    /// Looks up a text. An identifier such as `written_off` is also looked up with spaces for its
-    /// underscores.
-    fn get(&self, english: &str) -> Option<&'static str> {
-        let found = self.texts.get(english).copied();
-        found.or_else(|| self.texts.get(&*english.replace('_', " ")).copied())
-    }
-}
-
-/// Returns the language selected by the first non-empty variable, or `None` for English.
-fn select_language(variable: impl Fn(&str) -> Option<String>) -> Option<&'static Language> {
-    let name = VARIABLES.into_iter().find_map(|name| variable(name).filter(|value| !value.is_empty()))?;
-    LANGUAGES.into_iter().find(|language| name.to_lowercase().starts_with(language.locale))
-}
-
-fn active_dictionary() -> Option<&'static Dictionary> {
-    DICTIONARY.as_ref().filter(|_| !IN_ENGLISH.load(Ordering::Relaxed))
+/// Returns the language of the current output.
+pub(crate) fn language() -> Language {
+    if IN_ENGLISH.load(Ordering::Relaxed) { Language::English } else { *SELECTED }
 }
 
 /// Runs a closure with translation disabled, for machine-readable output.
@@ -88,72 +35,62 @@ pub(crate) fn in_english<T>(work: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Translates a text without placeholders.
-pub(crate) fn translate(english: &str) -> &str {
-    active_dictionary().and_then(|dictionary| dictionary.get(english)).unwrap_or(english)
+/// Renders an error or a remedy from a lower layer.
+pub(crate) fn render(message: &LocalizableMessage) -> String {
+    message.render(language(), uncoded::translate_argument)
 }
 
-/// Translates an ambiguous English word. The meaning that follows it in parentheses is used only to select
-/// the translation.
-pub(crate) fn sense(english: &str) -> &str {
-    let word = || english.split(" (").next().unwrap_or_default();
-    active_dictionary().and_then(|dictionary| dictionary.get(english)).unwrap_or_else(word)
+/// Renders the error of a payment file or of one of its items, like their `Display` does in English.
+pub(crate) fn payment_error(location: &str, message: &LocalizableMessage, reason: Reason) -> String {
+    let message = render(message);
+    let message =
+        if location.is_empty() { message } else { translate_uncoded(&format!("{location}: {message}")) };
+    format!("{message} ({})", reason.code())
 }
 
-/// Returns the display text for an identifier, such as the name of a state.
+/// Renders a rejected request. If its message has no translation, the translation of its code precedes it.
+pub(crate) fn rejected_request(code: &str, message: &str) -> String {
+    let translated = translate_uncoded(message);
+    match language().by_code("error-code", code).filter(|_| translated == message) {
+        Some(summary) => summary.to_owned() + &translate!("cli-usage-reason-suffix", message),
+        None => translated,
+    }
+}
+
+fn find_name(name: &str) -> Option<&'static str> {
+    language().by_code("cli-name", &name.replace('_', " "))
+}
+
+/// Translates the ledger's name for a state, a role or a kind of posting. An unknown name is returned unchanged.
+pub(crate) fn translate_name(name: &str) -> &str {
+    find_name(name).unwrap_or(name)
+}
+
+/// Like [`translate_name`], but an untranslated name has spaces for its underscores.
 pub(crate) fn display_name(name: &str) -> String {
-    let found = active_dictionary().and_then(|dictionary| dictionary.get(name));
-    found.map_or_else(|| name.replace('_', " "), str::to_owned)
+    find_name(name).map_or_else(|| name.replace('_', " "), str::to_owned)
+}
+
+/// Translates the state of a customer, which some languages word differently from that of a loan.
+pub(crate) fn customer_state(state: &str) -> &str {
+    language().by_code("customer-state", state).unwrap_or(state)
 }
 
 /// Returns the translated message for a rejection status, or `None` if the status name must be used.
 pub(crate) fn rejection(status: &str) -> Option<&'static str> {
-    Some(active_dictionary()?.rejections.get(status)?.trim_end_matches('。'))
+    let language = Some(language()).filter(|language| *language != Language::English)?;
+    let message = language.by_code("cli-status", status).or_else(|| language.by_code("status", status))?;
+    Some(message.trim_end_matches(['.', '。']))
 }
 
-/// Translates a text and fills its placeholders, for `translate!`. Surrounding newlines are not part of the
-/// key.
-pub(crate) fn fill(english: &'static str, parts: &[&dyn Display]) -> String {
-    let key = english.trim_matches('\n');
-    let (before, after) = english.split_once(key).unwrap_or_default();
-    [before, &substitute(translate(key), parts), after].concat()
+/// Returns the remedy for a rejection status, if there is one.
+pub(crate) fn remedy(status: &str) -> Option<&'static str> {
+    language().by_code("cli-remedy", status)
 }
 
-/// Substitutes arguments: `{}` is the next one, and `{1}` is the second.
-fn substitute(text: &str, parts: &[&dyn Display]) -> String {
-    let (mut out, mut rest, mut next) = (String::with_capacity(text.len() * 2), text, 0);
-    while let Some((before, (placeholder, after))) =
-        rest.split_once('{').and_then(|(before, placeholder)| Some((before, placeholder.split_once('}')?)))
-    {
-        next = placeholder.parse().unwrap_or(next);
-        out.push_str(before);
-        if let Some(part) = parts.get(next) {
-            write!(out, "{part}").expect("writing to a string cannot fail");
-        }
-        (next, rest) = (next + 1, after);
-    }
-    out + rest
-}
-
-/// Returns the English text after asserting that it has a placeholder for each argument.
-pub(crate) const fn checked_template(english: &'static str, parts: &[&str]) -> &'static str {
-    assert!(
-        placeholder_count(english) == parts.len(),
-        "the number of placeholders must match the number of arguments"
-    );
-    english
-}
-
-/// Counts the placeholders in an English text.
-const fn placeholder_count(english: &str) -> usize {
-    let (bytes, mut index, mut count) = (english.as_bytes(), 0, 0);
-    while index < bytes.len() {
-        if bytes[index] == b'{' {
-            count += 1;
-        }
-        index += 1;
-    }
-    count
+/// Returns the remedy for invalid terms of a `product`, `loan` or `deposit`. The status defines the English text.
+pub(crate) fn terms_remedy(subject: &str, status: &str, english: &'static str) -> &'static str {
+    language().by_code("terms-remedy", &format!("{subject}-{status}")).unwrap_or(english)
 }
 
 #[cfg(test)]

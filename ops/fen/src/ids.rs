@@ -10,7 +10,7 @@ pub(crate) fn id(text: &str) -> Result<u128, String> {
 
 /// Parses a date. For use as a `value_parser`.
 pub(crate) fn day(text: &str) -> Result<Day, String> {
-    Day::parse(text).ok_or_else(|| translate!("'{}' is not a date like 2026-03-02", text))
+    Day::parse(text).ok_or_else(|| translate!("cli-common-is-not-date-like-2026-03-02", text))
 }
 
 /// Parses a user's name, as a `value_parser`. Surrounding whitespace is trimmed so that it cannot make one

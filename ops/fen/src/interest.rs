@@ -5,7 +5,7 @@
 //! JSON, or a table with `--table`.
 
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, translate};
+use crate::i18n;
 use crate::interest_breakdown;
 use crate::print::{self, Column};
 use crate::schedule::read_terms;
@@ -55,17 +55,27 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let text = read_terms()?;
     let json = parse(&text).map_err(|malformed| {
-        Failure::rejected(translate!("the terms are {}", malformed.display_with_line(&text)))
-            .help("`fen interest --help` shows terms")
+        Failure::rejected(translate!("cli-common-terms-are", malformed = malformed.display_with_line(&text)))
+            .help(text!("cli-interest-fen-interest-help-shows-terms"))
     })?;
     let (deposit, currency) = deposits::deposit(&json).map_err(|invalid| invalid_terms(&invalid))?;
-    let earned = interest(&deposit)
-        .map_err(|status| Failure::rejected(format!("{}: {status}", status.field())).help(status.help()))?;
+    let earned = interest(&deposit).map_err(|status| {
+        Failure::rejected(format!("{}: {status}", status.field())).help(i18n::terms_remedy(
+            "deposit",
+            status.name(),
+            status.help(),
+        ))
+    })?;
     let details = if arguments.reckoned { calculate_details(&deposit, arguments.daily)? } else { Vec::new() };
     if arguments.table {
         let detail_tables = details.iter().map(|detail| {
             let last = detail.to.plus_days(-1).unwrap_or(detail.to);
-            translate!("\n  {} to {}\n\n{}", detail.from, last, interest_breakdown::table(detail, currency))
+            translate_on_new_line!(
+                "cli-interest-from-to-last-table",
+                from = detail.from,
+                last,
+                table = interest_breakdown::table(detail, currency)
+            )
         });
         print_stdout(&(table(&earned, currency) + &detail_tables.collect::<String>()))?;
         return Ok(Exit::Done);
@@ -77,15 +87,20 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
 }
 
 fn calculate_details(deposit: &Deposit, each_day: bool) -> Result<Vec<InterestBreakdown>, Failure> {
-    let details = fen_deposits::breakdown(deposit, each_day)
-        .map_err(|status| Failure::rejected(format!("{}: {status}", status.field())).help(status.help()))?;
+    let details = fen_deposits::breakdown(deposit, each_day).map_err(|status| {
+        Failure::rejected(format!("{}: {status}", status.field())).help(i18n::terms_remedy(
+            "deposit",
+            status.name(),
+            status.help(),
+        ))
+    })?;
     Ok(details.unwrap_or_default())
 }
 
 fn invalid_terms(invalid: &FieldError) -> Failure {
-    let location = if invalid.field.is_empty() { translate("the terms") } else { invalid.field.as_str() };
+    let location = if invalid.field.is_empty() { text!("cli-common-terms") } else { invalid.field.as_str() };
     Failure::rejected(format!("{location}: {}", invalid.reason))
-        .help("`fen interest --help` names every field")
+        .help(text!("cli-interest-fen-interest-help-names-every-field"))
 }
 
 /// Formats a signed amount of minor units in major units.
@@ -118,19 +133,24 @@ fn write_result(out: &mut String, earned: &Interest, currency: Currency) -> std:
 }
 
 fn table(earned: &Interest, currency: Currency) -> String {
-    let columns = [Column::Text("on"), Column::Text("what"), Column::Number("amount")];
+    let columns = [
+        Column::Text(text!("cli-common-on")),
+        Column::Text(text!("cli-common-what")),
+        Column::Number(text!("cli-common-amount")),
+    ];
     let rows = earned.postings.iter().map(|line| {
         let kind = i18n::display_name(line.what.name());
         vec![line.on.to_string(), kind, print::money(currency.number(), line.amount)]
     });
-    let yield_rate =
-        earned.annual_yield.map_or_else(String::new, |yield_rate| translate!(", {} % a year", yield_rate));
-    let sums = translate!(
-        "\n  {}: interest {}{}; balance {}\n",
+    let yield_rate = earned
+        .annual_yield
+        .map_or_else(String::new, |yield_rate| translate!("cli-interest-yield-rate-year", yield_rate));
+    let sums = translate_paragraph!(
+        "cli-interest-currency-interest-total-interest-yield-rate-balance",
         currency,
-        print::money(currency.number(), earned.total_interest),
+        total_interest = print::money(currency.number(), earned.total_interest),
         yield_rate,
-        print::money(currency.number(), earned.balance)
+        balance = print::money(currency.number(), earned.balance)
     );
     print::table(&columns, rows) + &sums
 }

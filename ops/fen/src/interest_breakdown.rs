@@ -59,15 +59,15 @@ impl InterestArguments {
             print_stdout(&format!("{output}\n"))?;
             return Ok(Exit::Done);
         }
-        let mut out = translate!(
-            "account {} in {}, product {}, day count {}\n",
-            name,
-            report.currency,
-            report.product_id,
-            report.terms.day_count.name()
+        let mut out = translate_line!(
+            "cli-interest-breakdown-account-in-product-day-count",
+            account = name,
+            currency = report.currency,
+            product = report.product_id,
+            day_count = report.terms.day_count.name()
         );
         if postings.is_empty() {
-            out += &translate!("\nNothing was earned on these days.\n");
+            out += &translate_paragraph!("cli-interest-breakdown-nothing-was-earned-on-these-days");
         }
         for posting in postings {
             for part in [
@@ -107,20 +107,22 @@ fn describe_posting(posting: &InterestPosting, report: &InterestReport) -> Strin
     let money = |minor| print::money(report.currency.number(), minor);
     let last = to.plus_days(-1).unwrap_or(to);
     let status = match posting.interest {
-        Some(posted) if posted == interest => translate!("{}, posted on {}", money(posted), on),
-        Some(posted) => translate!(
-            "{}; the amount posted on {} was {}, because different terms or value dates applied then",
-            money(interest),
-            on,
-            money(posted)
-        ),
-        None if interest == 0 => translate!("nothing to post"),
-        None if report.today.is_some_and(|today| on > today) => {
-            translate!("{}, to be posted on {}", money(interest), on)
+        Some(posted) if posted == interest => {
+            translate!("cli-interest-breakdown-posted-posted-on-on", posted = money(posted), on)
         }
-        None => translate!("{} so far", money(interest)),
+        Some(posted) => translate!(
+            "cli-interest-breakdown-amount-posted-on-was-because-different-terms",
+            interest = money(interest),
+            on,
+            posted = money(posted)
+        ),
+        None if interest == 0 => translate!("cli-interest-breakdown-nothing-to-post"),
+        None if report.today.is_some_and(|today| on > today) => {
+            translate!("cli-interest-breakdown-to-be-posted-on", interest = money(interest), on)
+        }
+        None => translate!("cli-interest-breakdown-interest-so-far", interest = money(interest)),
     };
-    translate!("{} to {}: {}", from, last, status)
+    translate!("cli-interest-breakdown-from-to-last-status", from, last, status)
 }
 
 /// Formats signed minor units as major units.
@@ -148,12 +150,12 @@ fn balance(line: &BreakdownLine) -> i128 {
 /// Formats a posting's lines as a table.
 pub(crate) fn table(calculation: &InterestBreakdown, currency: Currency) -> String {
     let columns = [
-        Column::Text("first day"),
-        Column::Text("last day"),
-        Column::Number("days"),
-        Column::Number("balance"),
-        Column::Number("rate %"),
-        Column::Number("interest"),
+        Column::Text(text!("cli-interest-breakdown-first-day")),
+        Column::Text(text!("cli-interest-breakdown-last-day")),
+        Column::Number(text!("cli-interest-breakdown-days")),
+        Column::Number(text!("cli-common-balance")),
+        Column::Number(text!("cli-interest-breakdown-rate")),
+        Column::Number(text!("cli-common-interest")),
     ];
     let rows = calculation.lines.iter().map(|line| {
         vec![
@@ -184,9 +186,8 @@ pub(crate) fn as_json(calculation: &InterestBreakdown, currency: Currency) -> Va
 pub(crate) fn failure(error: InterestError) -> Failure {
     match error {
         InterestError::Books(error) => Failure::from(error),
-        error @ InterestError::NotADeposit => {
-            Failure::rejected(error.to_string()).help("`fen deposit open` makes it a deposit account")
-        }
+        error @ InterestError::NotADeposit => Failure::rejected(error.to_string())
+            .help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")),
         error @ InterestError::Terms(_) => Failure::rejected(error.to_string()),
     }
 }

@@ -8,7 +8,7 @@ pub(crate) use fen_workflows::loan::LoanResponse;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, sense, translate};
+use crate::i18n;
 use crate::ids::id;
 use crate::order::to_json_line;
 use crate::print::{self, Column};
@@ -101,7 +101,7 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         return Ok(Exit::Done);
     }
     if loans.is_empty() {
-        print_stdout(&translate!("Account {} has no loans.\n", print::id(account)))?;
+        print_stdout(&translate_line!("cli-loan-account-has-no-loans", account = print::id(account)))?;
         return Ok(Exit::Done);
     }
     let rows = loans.into_iter().flatten().map(|loan| {
@@ -118,39 +118,43 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         ]
     });
     let columns = [
-        Column::Text("loan"),
-        Column::Text("product"),
-        Column::Text("state"),
-        Column::Number("drawn"),
-        Column::Number("principal owed"),
-        Column::Number("past due"),
-        Column::Text("next due"),
-        Column::Number("amount"),
+        Column::Text(text!("cli-common-loan")),
+        Column::Text(text!("cli-common-product")),
+        Column::Text(text!("cli-common-state")),
+        Column::Number(text!("cli-common-drawn")),
+        Column::Number(text!("cli-common-principal-owed")),
+        Column::Number(text!("cli-common-past-due")),
+        Column::Text(text!("cli-common-next-due")),
+        Column::Number(text!("cli-common-amount")),
     ];
     print_stdout(&print::table(&columns, rows))?;
     Ok(Exit::Done)
 }
 
 fn not_found(loan: u128) -> Failure {
-    Failure::rejected(translate!("loan {} does not exist", print::id(loan)))
-        .help("`fen customer` lists the loans of a customer, `fen loan list` those of an account")
+    Failure::rejected(translate!("cli-common-loan-does-not-exist", loan = print::id(loan)))
+        .help(text!("cli-loan-fen-customer-lists-loans-of-customer"))
 }
 
 fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
     let money = |minor: Minor| print::money(ledger, minor.0);
-    let head = translate!(
-        "loan {} of product {} (version {}), account {}, as of {}\n",
-        loan.id,
-        loan.product_id,
-        loan.product_version,
-        loan.account_id,
-        loan.as_of
+    let head = translate_line!(
+        "cli-loan-loan-of-product-version",
+        loan = loan.id,
+        product = loan.product_id,
+        version = loan.product_version,
+        account = loan.account_id,
+        as_of = loan.as_of
     );
     let price = format_price(loan).map(|price| price + "\n").unwrap_or_default();
-    let state = translate!("{}; amounts in {}\n{}\n", format_status(loan), print::currency(ledger), price);
+    let state = translate_line!(
+        "cli-loan-status-amounts-in-currency-price",
+        status = format_status(loan),
+        currency = print::currency(ledger),
+        price
+    );
     let columns = [Column::Text(""), Column::Number("")];
-    let sums =
-        amounts(loan).into_iter().map(|(name, amount)| vec![translate(name).to_owned(), money(amount)]);
+    let sums = amounts(loan).into_iter().map(|(name, amount)| vec![name.to_owned(), money(amount)]);
     head + &state + &print::table(&columns, sums) + "\n" + &format_instalments(loan, money)
 }
 
@@ -158,30 +162,32 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
 /// amount.
 fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
-    let line = loan.line.map(|line| ("line", line));
+    let line = loan.line.map(|line| (text!("cli-loan-line"), line));
     let mut amounts: Vec<(&str, Minor)> = line.into_iter().collect();
     amounts.extend([
-        ("drawn", loan.drawn),
-        ("principal owed", owed.principal),
-        ("interest owed", owed.interest),
-        ("fees owed", owed.fees),
-        ("penalties owed", owed.penalties),
-        ("past due", loan.overdue.total()),
-        (sense("paid (on a loan)"), loan.paid.total()),
-        ("owed to the customer", loan.overpaid),
-        ("settlement amount today", loan.payoff),
+        (text!("cli-common-drawn"), loan.drawn),
+        (text!("cli-common-principal-owed"), owed.principal),
+        (text!("cli-loan-interest-owed"), owed.interest),
+        (text!("cli-loan-fees-owed"), owed.fees),
+        (text!("cli-loan-penalties-owed"), owed.penalties),
+        (text!("cli-common-past-due"), loan.overdue.total()),
+        (text!("cli-loan-paid-on-loan"), loan.paid.total()),
+        (text!("cli-loan-owed-to-customer"), loan.overpaid),
+        (text!("cli-loan-settlement-amount-today"), loan.payoff),
     ]);
     let future_charges = loan.future_charges().filter(|future_charges| future_charges.0 != 0);
-    amounts.extend(future_charges.map(|future_charges| ("future interest and fees", future_charges)));
+    amounts.extend(
+        future_charges.map(|future_charges| (text!("cli-loan-future-interest-and-fees"), future_charges)),
+    );
     if let Some(written_off) = &loan.given_up {
         amounts.extend([
-            ("principal written off", written_off.principal),
-            ("interest written off", written_off.interest),
-            ("fees written off", written_off.fees),
-            ("penalties written off", written_off.penalties),
+            (text!("cli-common-principal-written-off"), written_off.principal),
+            (text!("cli-loan-interest-written-off"), written_off.interest),
+            (text!("cli-loan-fees-written-off"), written_off.fees),
+            (text!("cli-loan-penalties-written-off"), written_off.penalties),
         ]);
     }
-    amounts.extend(loan.recovered.map(|recovered| ("recovered since", recovered)));
+    amounts.extend(loan.recovered.map(|recovered| (text!("cli-loan-recovered-since"), recovered)));
     amounts
 }
 
@@ -189,32 +195,43 @@ fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
 /// rate.
 pub(crate) fn format_price(loan: &LoanResponse) -> Option<String> {
     let (rate, per) = (loan.rate.as_ref()?, loan.rate_per.as_ref()?);
-    let cost = loan.annual_cost.as_ref().map(|cost| translate!("; annualised cost {} %", cost));
-    Some(translate!("{} % a {}", rate, translate(per)) + &cost.unwrap_or_default())
+    let cost = loan.annual_cost.as_ref().map(|cost| translate!("cli-loan-annualised-cost-cost", cost));
+    Some(
+        translate!("cli-loan-rate-per-period", rate, per = i18n::translate_name(per))
+            + &cost.unwrap_or_default(),
+    )
 }
 
 /// Formats the loan's status, including the write-off date if it was written off.
 fn format_status(loan: &LoanResponse) -> String {
-    let accrual = if loan.non_accrual { translate(", non-accrual") } else { "" };
+    let accrual = if loan.non_accrual { text!("cli-loan-non-accrual") } else { "" };
     let is_written_off = ["written_off", "charged_off"].contains(&loan.state.as_str());
     let written_off = loan.given_up_on.as_ref().map(|on| {
-        if is_written_off { translate!(" on {}", on) } else { translate!(", written off on {}", on) }
+        if is_written_off {
+            translate!("cli-loan-on-on", on)
+        } else {
+            translate!("cli-loan-written-off-on", on)
+        }
     });
     let written_off = written_off.unwrap_or_default();
-    let days = translate(if loan.state == "written_off" { "days past due then" } else { "days past due" });
+    let days = if loan.state == "written_off" {
+        text!("cli-loan-days-past-due-then")
+    } else {
+        text!("cli-common-days-past-due")
+    };
     let watch_list = loan.watched_until.as_ref();
     let watch_list =
-        watch_list.map(|until| translate!(", on the watch list until {} after rescheduling", until));
+        watch_list.map(|until| translate!("cli-loan-on-watch-list-until-after-rescheduling", until));
     translate!(
-        "{}{}: {} {}, {}, stage {}{}{}",
-        i18n::display_name(&loan.state),
+        "cli-loan-state-written-off-days-past-due-days",
+        state = i18n::display_name(&loan.state),
         written_off,
-        loan.days_past_due,
+        days_past_due = loan.days_past_due,
         days,
-        i18n::display_name(&loan.class),
-        loan.stage,
+        class = i18n::display_name(&loan.class),
+        stage = loan.stage,
         accrual,
-        watch_list.unwrap_or_default()
+        watch_list = watch_list.unwrap_or_default()
     )
 }
 
@@ -222,17 +239,17 @@ fn format_instalments(loan: &LoanResponse, money: impl Fn(Minor) -> String) -> S
     // The outstanding amount is the amount due less the columns that follow it. Early and late payments are
     // included in the amount paid. Less common columns are printed only if they contain a nonzero value.
     let all: [(&'static str, bool, InstalmentAmount); 11] = [
-        ("principal", true, |row| row.due.principal),
-        ("interest", true, |row| row.due.interest),
-        ("fees", true, |row| row.due.fees),
-        ("penalties", true, |row| row.due.penalties),
-        ("subsidised", false, |row| row.subsidised),
-        ("waived", false, |row| row.waived.total()),
-        ("written off", false, |row| row.written_off.total()),
-        (sense("paid (on a loan)"), true, |row| row.paid.total()),
-        ("paid early", true, |row| row.paid_early.total()),
-        ("paid late", true, |row| row.paid_late.total()),
-        ("outstanding", true, |row| row.outstanding.total()),
+        (text!("cli-common-principal"), true, |row| row.due.principal),
+        (text!("cli-common-interest"), true, |row| row.due.interest),
+        (text!("cli-common-fees"), true, |row| row.due.fees),
+        (text!("cli-common-penalties"), true, |row| row.due.penalties),
+        (text!("cli-loan-subsidised"), false, |row| row.subsidised),
+        (text!("cli-loan-waived"), false, |row| row.waived.total()),
+        (text!("cli-common-written-off"), false, |row| row.written_off.total()),
+        (text!("cli-loan-paid-on-loan"), true, |row| row.paid.total()),
+        (text!("cli-loan-paid-early"), true, |row| row.paid_early.total()),
+        (text!("cli-loan-paid-late"), true, |row| row.paid_late.total()),
+        (text!("cli-common-outstanding"), true, |row| row.outstanding.total()),
     ];
     let is_nonzero = |sum: InstalmentAmount| loan.instalments.iter().any(|row| sum(row).0 != 0);
     let sums: Vec<(&'static str, InstalmentAmount)> = all
@@ -240,7 +257,11 @@ fn format_instalments(loan: &LoanResponse, money: impl Fn(Minor) -> String) -> S
         .filter(|(_, is_always_shown, sum)| *is_always_shown || is_nonzero(*sum))
         .map(|(name, _, sum)| (name, sum))
         .collect();
-    let mut columns = vec![Column::Number("n"), Column::Text("kind"), Column::Text("due")];
+    let mut columns = vec![
+        Column::Number(text!("cli-common-n")),
+        Column::Text(text!("cli-common-kind")),
+        Column::Text(text!("cli-common-due")),
+    ];
     columns.extend(sums.iter().map(|(name, _)| Column::Number(name)));
     let rows = loan.instalments.iter().map(|row| {
         let head = [row.n.to_string(), i18n::display_name(&row.kind), row.due_on.clone()];

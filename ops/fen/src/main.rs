@@ -21,13 +21,38 @@ macro_rules! eprintln {
     };
 }
 
-/// Translates a message into the user's language and substitutes the arguments for each `{}`; see [`i18n`].
+/// Returns a message without arguments in the user's language; see [`i18n`].
+macro_rules! text {
+    ($id:literal) => {
+        $crate::i18n::language().text($id)
+    };
+}
+
+/// Formats a message with named arguments in the user's language: `name = value`, or `name` for a variable.
 macro_rules! translate {
-    ($english:literal $(, $part:expr)* $(,)?) => {
-        $crate::i18n::fill(
-            const { $crate::i18n::checked_template($english, &[$(stringify!($part)),*]) },
-            &[$(&$part),*],
-        )
+    ($id:literal $(, $($arguments:tt)*)?) => {
+        $crate::i18n::language().format($id, fen_messages::arguments!($($($arguments)*)?))
+    };
+}
+
+/// Like `translate!`, with a newline appended.
+macro_rules! translate_line {
+    ($($arguments:tt)*) => {
+        translate!($($arguments)*) + "\n"
+    };
+}
+
+/// Like `translate!`, with a newline before the message.
+macro_rules! translate_on_new_line {
+    ($($arguments:tt)*) => {
+        String::from("\n") + &translate!($($arguments)*)
+    };
+}
+
+/// Like `translate_line!`, with an empty line before the message.
+macro_rules! translate_paragraph {
+    ($($arguments:tt)*) => {
+        String::from("\n") + &translate_line!($($arguments)*)
     };
 }
 

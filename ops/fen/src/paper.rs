@@ -8,6 +8,7 @@ use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::customer;
 use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n;
 use crate::ids::{day, id};
 use crate::print;
 use clap::{Args, Subcommand};
@@ -131,7 +132,7 @@ impl PeriodArguments {
     fn days(&self) -> Result<StatementDays, Failure> {
         let days = self.month.map_or((self.from, self.to), |(first, last)| (Some(first), Some(last)));
         if days.0.zip(days.1).is_some_and(|(first, last)| first > last) {
-            return Err(Failure::usage("--from is later than --to"));
+            return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
         }
         Ok(days)
     }
@@ -164,23 +165,23 @@ struct DocumentTarget {
 fn month(text: &str) -> Result<(Day, Day), String> {
     let first = Day::parse(&format!("{text}-01"));
     let last = first.and_then(|first| first.plus_months(1)).and_then(|next| next.plus_days(-1));
-    first.zip(last).ok_or_else(|| translate!("'{}' is not a month like 2026-11", text))
+    first.zip(last).ok_or_else(|| translate!("cli-paper-is-not-month-like-2026-11", text))
 }
 
 fn language(text: &str) -> Result<Language, String> {
-    Language::from_tag(text)
-        .ok_or_else(|| translate!("'{}' is not a supported document language: use en or zh", text))
+    Language::from_tag(text).ok_or_else(|| translate!("cli-paper-is-not-supported-document-language", text))
 }
 
 fn failure(error: DocumentError) -> Failure {
+    let message = i18n::render(&error.message());
     match error {
         DocumentError::Ledger(error) => error.into(),
-        DocumentError::Settings(_) => Failure::usage(error.to_string()),
-        DocumentError::Send(_) => Failure::unreachable(error.to_string()),
+        DocumentError::Settings(_) => Failure::usage(message),
+        DocumentError::Send(_) => Failure::unreachable(message),
         DocumentError::NotFound(_)
         | DocumentError::NothingToReport(_)
         | DocumentError::NoFont(_)
-        | DocumentError::Render(_) => Failure::rejected(error.to_string()),
+        | DocumentError::Render(_) => Failure::rejected(message),
     }
 }
 
@@ -228,7 +229,7 @@ impl DocumentContext {
         let bytes = document.render(format, &self.settings, &self.fonts).map_err(failure)?;
         write_atomically(out, |out| {
             out.write_all(&bytes).and_then(|()| out.flush()).map_err(|error| {
-                Failure::unreachable(translate!("the document cannot be written: {}", error))
+                Failure::unreachable(translate!("cli-paper-document-cannot-be-written", error))
             })
         })?;
         Ok(bytes)
@@ -264,9 +265,8 @@ fn write_document(
     let is_stdout = to.out.as_deref() == Some(Path::new("-"));
     let format = match extension {
         None => DocumentFormat::Pdf,
-        Some(extension) => DocumentFormat::from_extension(&extension).ok_or_else(|| {
-            Failure::usage(translate!("the output file must end in .pdf or .csv, not .{}", extension))
-        })?,
+        Some(extension) => DocumentFormat::from_extension(&extension)
+            .ok_or_else(|| Failure::usage(translate!("cli-paper-output-file-must-end-in-pdf", extension)))?,
     };
     let context = DocumentContext::open(&to.look)?;
     let document = build(&context.source()).map_err(failure)?;
@@ -290,13 +290,8 @@ fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<
     let today = context.books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
     match last.filter(|last| last.number() >= today.get()) {
         None => Ok(()),
-        Some(last) => Err(Failure::rejected(translate!(
-            "{} is not closed yet, and statements are sent only once",
-            last
-        ))
-        .help(
-            "`fen day-end status` shows the business date; without --mail the statements are only written",
-        )),
+        Some(last) => Err(Failure::rejected(translate!("cli-paper-is-not-closed-yet", last))
+            .help(text!("cli-paper-fen-day-end-status-shows-business-date"))),
     }
 }
 
@@ -342,9 +337,17 @@ fn write_statements(
             break;
         }
     }
-    let statements = print::plural(written, "statement", "statements");
-    let sent = if is_mailed { translate!(", {} of them sent", print::count(mailed)) } else { String::new() };
-    let summary = translate!("{} {} in {}{}", print::count(written), statements, folder.display(), sent);
+    let sent = if is_mailed {
+        translate!("cli-paper-of-them-sent", mailed = print::count(mailed))
+    } else {
+        String::new()
+    };
+    let summary = translate!(
+        "cli-paper-written-in-folder-sent",
+        written = print::count(written),
+        folder = folder.display(),
+        sent
+    );
     let mut report = json!({"statements": written, "folder": folder});
     if is_mailed {
         report["sent"] = json!(mailed);

@@ -5,7 +5,7 @@ mod models;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, translate};
+use crate::i18n;
 use crate::ids::id;
 use crate::print::{self, Column, count};
 use clap::Args;
@@ -42,7 +42,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(product_id) = arguments.product {
         portfolio.products.retain(|product| product.product_id == product_id);
         if portfolio.products.is_empty() {
-            return Err(Failure::rejected(translate!("product {} does not exist", product_id)));
+            return Err(Failure::rejected(translate!(
+                "cli-common-product-does-not-exist",
+                product = product_id
+            )));
         }
     } else {
         models = models::fetch(books.as_ref())?;
@@ -58,18 +61,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn to_text(portfolio: &Portfolio) -> String {
     if portfolio.products.is_empty() {
-        return translate!("There are no products.\n");
+        return translate_line!("cli-portfolio-there-are-no-products");
     }
-    let as_of = portfolio.as_of.map_or_else(|| translate!("no business date yet"), date);
+    let as_of = portfolio.as_of.map_or_else(|| translate!("cli-portfolio-no-business-date-yet"), date);
     let is_single = portfolio.products.len() == 1;
     let (listed, unused): (Vec<_>, Vec<_>) =
         portfolio.products.iter().partition(|product| is_single || is_used(product));
     let mut parts: Vec<String> = listed.into_iter().map(product_text).collect();
     if !unused.is_empty() {
         let ids: Vec<String> = unused.iter().map(|product| product.product_id.to_string()).collect();
-        parts.push(translate!("products without a loan: {}\n", ids.join(", ")));
+        parts.push(translate_line!("cli-portfolio-products-without-loan", ids = ids.join(", ")));
     }
-    translate!("as of {}\n\n", as_of) + &parts.join("\n")
+    translate_line!("cli-portfolio-as-of-as-of", as_of) + "\n" + &parts.join("\n")
 }
 
 /// Returns whether a product has ever had a loan or an approval.
@@ -85,40 +88,45 @@ fn ratio(part: Money, total: Money) -> String {
 fn product_text(product: &ProductPortfolio) -> String {
     let ledger = product.ledger.get();
     let money = |money: Money| print::money(ledger, money.get());
-    let mut out = translate!("product {}, amounts in {}\n\n", product.product_id, print::currency(ledger));
+    let mut out = translate_line!(
+        "cli-portfolio-product-amounts-in",
+        product = product.product_id,
+        currency = print::currency(ledger)
+    ) + "\n";
     let summary_rows = [
-        ("loans drawn", count(product.drawn_loans)),
-        ("  open", count(product.open.loans)),
-        ("  paid", count(product.closed)),
-        ("  written off", count(product.given_up.loans)),
-        ("  sold", count(product.sold.loans)),
-        ("borrowers", count(product.borrowers)),
-        ("approved, not drawn", count(product.approved)),
-        ("drawn", money(product.drawn)),
-        ("principal outstanding", money(product.open.principal)),
-        ("non-performing", money(product.non_performing())),
-        ("non-performing ratio", ratio(product.non_performing(), product.open.principal)),
-        ("non-accrual", money(product.non_accrual.principal)),
-        ("provisions", money(product.open.provision)),
-        ("first-time borrowers' share", ratio(product.first_time_drawn, product.drawn)),
-        ("principal written off", money(product.given_up.principal)),
-        ("recovered", money(product.recovered)),
-        ("principal sold", money(product.sold.principal)),
-        ("subsidies billed", money(product.subsidy_billed)),
-        ("compensation billed", money(product.compensation_billed)),
+        (text!("cli-portfolio-loans-drawn"), count(product.drawn_loans)),
+        (text!("cli-portfolio-open"), count(product.open.loans)),
+        (text!("cli-portfolio-paid"), count(product.closed)),
+        (text!("cli-portfolio-written-off"), count(product.given_up.loans)),
+        (text!("cli-portfolio-sold"), count(product.sold.loans)),
+        (text!("cli-portfolio-borrowers"), count(product.borrowers)),
+        (text!("cli-portfolio-approved-not-drawn"), count(product.approved)),
+        (text!("cli-common-drawn"), money(product.drawn)),
+        (text!("cli-portfolio-principal-outstanding"), money(product.open.principal)),
+        (text!("cli-portfolio-non-performing"), money(product.non_performing())),
+        (
+            text!("cli-portfolio-non-performing-ratio"),
+            ratio(product.non_performing(), product.open.principal),
+        ),
+        (text!("cli-portfolio-non-accrual"), money(product.non_accrual.principal)),
+        (text!("cli-portfolio-provisions"), money(product.open.provision)),
+        (text!("cli-portfolio-first-time-borrowers-share"), ratio(product.first_time_drawn, product.drawn)),
+        (text!("cli-common-principal-written-off"), money(product.given_up.principal)),
+        (text!("cli-portfolio-recovered"), money(product.recovered)),
+        (text!("cli-portfolio-principal-sold"), money(product.sold.principal)),
+        (text!("cli-portfolio-subsidies-billed"), money(product.subsidy_billed)),
+        (text!("cli-portfolio-compensation-billed"), money(product.compensation_billed)),
     ];
     let columns = [Column::Text(""), Column::Number("")];
-    out += &print::table(
-        &columns,
-        summary_rows.into_iter().map(|(name, value)| vec![translate(name).to_owned(), value]),
-    );
+    out +=
+        &print::table(&columns, summary_rows.into_iter().map(|(name, value)| vec![name.to_owned(), value]));
     let slices = |head, names: Vec<String>, slices: &[Slice]| {
         let columns = [
             Column::Text(head),
-            Column::Number("loans"),
-            Column::Number("principal"),
-            Column::Number("share"),
-            Column::Number("provisions"),
+            Column::Number(text!("cli-portfolio-loans")),
+            Column::Number(text!("cli-common-principal")),
+            Column::Number(text!("cli-portfolio-share")),
+            Column::Number(text!("cli-portfolio-provisions")),
         ];
         let rows = names.into_iter().zip(slices).map(|(name, slice)| {
             let share = ratio(slice.principal, product.open.principal);
@@ -127,11 +135,12 @@ fn product_text(product: &ProductPortfolio) -> String {
         String::from("\n") + &print::table(&columns, rows)
     };
     let classes = Class::ALL.iter().map(|class| i18n::display_name(class.name())).collect();
-    out += &slices("class", classes, &product.classes);
-    out += &slices("stage", ["1", "2", "3"].map(str::to_owned).to_vec(), &product.stages);
+    out += &slices(text!("cli-portfolio-class"), classes, &product.classes);
+    out +=
+        &slices(text!("cli-portfolio-stage"), ["1", "2", "3"].map(str::to_owned).to_vec(), &product.stages);
     out += &slices(
-        "days past due",
-        AGEING.map(|(name, _)| translate(name).to_owned()).to_vec(),
+        text!("cli-common-days-past-due"),
+        AGEING.map(|(band, _)| i18n::translate_name(band).to_owned()).to_vec(),
         &product.ageing,
     );
     out += &vintages(product, money);
@@ -143,15 +152,15 @@ fn vintages(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> Stri
         return String::new();
     }
     let columns = [
-        Column::Text("vintage"),
-        Column::Number("loans"),
-        Column::Number("drawn"),
-        Column::Number("outstanding"),
-        Column::Number("30+ days"),
-        Column::Number("of drawn"),
-        Column::Number("90+ days"),
-        Column::Number("of drawn"),
-        Column::Number("written off"),
+        Column::Text(text!("cli-portfolio-vintage")),
+        Column::Number(text!("cli-portfolio-loans")),
+        Column::Number(text!("cli-common-drawn")),
+        Column::Number(text!("cli-common-outstanding")),
+        Column::Number(text!("cli-portfolio-30-days")),
+        Column::Number(text!("cli-portfolio-of-drawn")),
+        Column::Number(text!("cli-portfolio-90-days")),
+        Column::Number(text!("cli-portfolio-of-drawn")),
+        Column::Number(text!("cli-common-written-off")),
     ];
     let rows = product.vintages.iter().map(|((year, month), vintage)| {
         vec![
@@ -173,7 +182,8 @@ fn funders(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> Strin
     if product.funders.is_empty() {
         return String::new();
     }
-    let columns = [Column::Number("funder"), Column::Number("at stake (owed: -)")];
+    let columns =
+        [Column::Number(text!("cli-portfolio-funder")), Column::Number(text!("cli-portfolio-at-stake-owed"))];
     let rows = product.funders.iter().map(|(id, stake)| vec![id.to_string(), money(*stake)]);
     String::from("\n") + &print::table(&columns, rows)
 }

@@ -1,7 +1,7 @@
 //! Human-readable output for `fen`: aligned tables, amounts with their currency, and counts with thousands
 //! separators.
 
-use crate::i18n::translate;
+use crate::i18n;
 use comfy_table::{Cell, CellAlignment, ContentArrangement, Table, presets};
 use fen_book::AccountId;
 pub(crate) use fen_terms::shown::{count, currency, decimal, money, plural, unsigned_money};
@@ -47,7 +47,7 @@ pub(crate) fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<Strin
 }
 
 fn header_cell(column: Column) -> Cell {
-    cell(translate(column.name()).to_owned(), column)
+    cell(column.name().to_owned(), column)
 }
 
 fn cell(text: String, column: Column) -> Cell {
@@ -60,7 +60,7 @@ fn cell(text: String, column: Column) -> Cell {
 /// Returns the role of a control account, or the id of any other account.
 pub(crate) fn account_name(id: AccountId) -> String {
     let role = fen_ledger::control_role(id).or(fen_ledger::deposit_role(id));
-    let role = role.map(|role| translate(role).to_owned());
+    let role = role.map(|role| i18n::translate_name(role).to_owned());
     role.or_else(|| internal_account_name(id)).unwrap_or_else(|| self::id(id.get()))
 }
 
@@ -68,8 +68,10 @@ pub(crate) fn account_name(id: AccountId) -> String {
 pub(crate) fn internal_account_name(id: AccountId) -> Option<String> {
     let name = fen_accounting::internal::name(id)?;
     Some(match name.rsplit_once(' ') {
-        Some((prefix, currency)) if prefix.ends_with(" in") => format!("{} {currency}", translate(prefix)),
-        _ => translate(&name).to_owned(),
+        Some((prefix, currency)) if prefix.ends_with(" in") => {
+            format!("{} {currency}", i18n::translate_name(prefix))
+        }
+        _ => i18n::translate_name(&name).to_owned(),
     })
 }
 

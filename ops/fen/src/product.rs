@@ -7,7 +7,7 @@ mod show;
 
 use crate::exec::ExecLedger;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
+use crate::i18n;
 use clap::{Args, Subcommand};
 use fen_book::loan::product_status::ProductStatus;
 use fen_connection::{Connection, ConnectionError};
@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.place.open()?;
     let mut rejected = None;
     for (file, product) in arguments.files.iter().zip(&products) {
-        let warning = warning(product);
+        let warning = if json { i18n::in_english(|| warning(product)) } else { warning(product) };
         match put(connection.as_ref(), file, product)? {
             Ok(status) if json => {
                 let mut output = json!({"file": file, "id": product["id"], "status": status.name()});
@@ -69,7 +69,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                     &(describe_omitted_terms(product) + &describe_outcome(file, status, &arguments.place)),
                 )?;
                 if let Some(warning) = warning {
-                    eprintln!("fen: {}", translate!("warning: {}: {}", file.display(), translate(warning)));
+                    eprintln!(
+                        "fen: {}",
+                        translate!("cli-product-warning-file-warning", file = file.display(), warning)
+                    );
                 }
             }
             Err(failure) => rejected = rejected.or(Some(failure)),
@@ -82,10 +85,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 fn warning(product: &Value) -> Option<&'static str> {
     let has = |name: &str| !product[name].is_null();
     let lacks_rate_period = (has("rate_min") || has("rate_max")) && !has("rate_per");
-    lacks_rate_period.then_some(
-        "rate_min and rate_max do not specify whether they are annual or daily, so a loan at 12 % a \
-         day is accepted just like one at 12 % a year; add rate_per = \"year\" or rate_per = \"day\"",
-    )
+    lacks_rate_period.then_some(text!("cli-product-rate-min-and-rate-max-do-not"))
 }
 
 /// Lists the terms that the file omits: those that take their default, and those that each loan must specify.
@@ -99,19 +99,19 @@ fn describe_omitted_terms(fields: &Value) -> String {
         if descriptions.is_empty() {
             String::new()
         } else {
-            translate!("  {}: {}\n", translate(label), descriptions.join("; "))
+            translate_line!("cli-product-labelled-line", label, descriptions = descriptions.join("; "))
         }
     };
     let assignment = |term: &Term| format!("{} = {}", term.name, show::value(term));
-    line("not specified, so the default applies", &by_default, assignment)
-        + &line("set by each loan", &per_loan, show::describe_per_loan_term)
+    line(text!("cli-product-not-specified-so-default-applies"), &by_default, assignment)
+        + &line(text!("cli-product-set-by-each-loan"), &per_loan, show::describe_per_loan_term)
 }
 
 /// Reads a product file. Its dates may be quoted or unquoted.
 pub(crate) fn read(file: &Path) -> Result<Value, Failure> {
     let name = file.display();
     let text = fen_tabular::read_document_file(file)
-        .map_err(|error| Failure::unreachable(translate!("{} cannot be read: {}", name, error)))?;
+        .map_err(|error| Failure::unreachable(translate!("cli-product-cannot-be-read", name, error)))?;
     let product = fen_tabular::from_toml(&text);
     product.map(dates_as_text).map_err(|error| Failure::rejected(format!("{name}: {error}")))
 }
@@ -142,12 +142,14 @@ fn put(
         Err(FieldError { field, reason }) if field.is_empty() => return Ok(Err(rejected(&reason))),
         Err(FieldError { field, reason }) => {
             let failure = rejected(&format!("{field}: {reason}"));
-            return Ok(Err(failure.help("`fen exec --help` names every field of put_product")));
+            return Ok(Err(failure.help(text!("cli-product-fen-exec-help-names-every-field"))));
         }
     };
     Ok(match connection.put_product(product).map(|outcome| outcome.status) {
         Ok(status @ (ProductStatus::Created | ProductStatus::Exists)) => Ok(status),
-        Ok(status) => Err(rejected(status.name()).help(status.help())),
+        Ok(status) => {
+            Err(rejected(status.name()).help(i18n::terms_remedy("product", status.name(), status.help())))
+        }
         // The command had no effect, and the ledger is still running.
         Err(
             error @ (ConnectionError::Rejected(_)
@@ -164,9 +166,9 @@ fn put(
 
 fn describe_outcome(file: &Path, status: ProductStatus, location: &ExecLedger) -> String {
     let outcome = match (location.is_memory(), status) {
-        (true, _) => "is valid; it was only checked, because no ledger was specified",
-        (false, ProductStatus::Exists) => "was already in force, unchanged",
-        (false, _) => "is in force",
+        (true, _) => text!("cli-product-is-valid-it-was-only-checked-because"),
+        (false, ProductStatus::Exists) => text!("cli-product-was-already-in-force"),
+        (false, _) => text!("cli-product-is-in-force"),
     };
-    format!("{} {}\n", file.display(), translate(outcome))
+    format!("{} {}\n", file.display(), outcome)
 }

@@ -1,6 +1,5 @@
 //! Progress bars for long operations. They are drawn on standard error, and only if that is a terminal.
 
-use crate::i18n::translate;
 use fen_import::{ImportProgress, ProgressEvent};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::cell::RefCell;
@@ -20,7 +19,9 @@ pub(crate) fn items(label: &'static str, total: u64) -> ProgressBar {
 pub(crate) fn import_bars() -> ImportProgress {
     let bar = RefCell::new(ProgressBar::hidden());
     Rc::new(move |event| match event {
-        ProgressEvent::Checking { bytes: total } => *bar.borrow_mut() = bytes("checking", total),
+        ProgressEvent::Checking { bytes: total } => {
+            *bar.borrow_mut() = bytes(text!("cli-common-checking"), total);
+        }
         ProgressEvent::Posting { rows } => *bar.borrow_mut() = items("posting", rows),
         ProgressEvent::Advanced(amount) => bar.borrow().inc(amount),
         ProgressEvent::Finished => bar.borrow().finish_and_clear(),
@@ -29,5 +30,5 @@ pub(crate) fn import_bars() -> ImportProgress {
 
 fn bar(label: &'static str, total: u64, template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
-    ProgressBar::new(total).with_style(style).with_message(translate(label))
+    ProgressBar::new(total).with_style(style).with_message(label)
 }

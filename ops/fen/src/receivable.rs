@@ -3,7 +3,7 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, translate};
+use crate::i18n;
 use crate::ids::{day, id};
 use crate::order::{account, agree, amount, money, new_id, new_number, next_step, print_outcome};
 use crate::print::{self, Column};
@@ -132,7 +132,7 @@ struct ReceivablePart {
 }
 
 fn percent(text: &str) -> Result<Percent, String> {
-    Percent::parse(text).ok_or_else(|| translate!("'{}' is not a rate like 3.6", text))
+    Percent::parse(text).ok_or_else(|| translate!("cli-receivable-is-not-rate-like-3-6", text))
 }
 
 /// Runs the command.
@@ -168,13 +168,13 @@ fn confirm(options: &Confirm, json: bool) -> Result<Exit, Failure> {
     let outcome = agree(connection.as_ref(), *debtor, on_receivable(id, act))?;
     let name = print::id(id);
     let message = translate!(
-        "Receivable {}: {} owes {} to {}, due on {}.\n{}",
-        name,
-        print::id(*debtor),
-        money(ledger, amount),
-        print::id(*supplier),
+        "cli-receivable-receivable-owes-to-due-on",
+        receivable = name,
+        debtor = print::id(*debtor),
+        amount = money(ledger, amount),
+        supplier = print::id(*supplier),
         due,
-        next_step("to view it", &format!("receivable show {name}"), books)
+        next_step = next_step(text!("cli-common-to-view-it"), &format!("receivable show {name}"), books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -185,8 +185,11 @@ fn look_up(connection: &dyn Connection, receivable: u128) -> Result<Option<Recei
 
 fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<ReceivableResponse, Failure> {
     look_up(connection, receivable)?.ok_or_else(|| {
-        Failure::rejected(translate!("receivable {} does not exist", print::id(receivable)))
-            .help("`fen receivable list ACCOUNT` lists what an account owes and holds")
+        Failure::rejected(translate!(
+            "cli-receivable-receivable-does-not-exist",
+            receivable = print::id(receivable)
+        ))
+        .help(text!("cli-receivable-fen-receivable-list-account-lists-what-account"))
     })
 }
 
@@ -215,10 +218,10 @@ fn pass(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
     let act = ReceivableAction::Pass(assignment(part, id, amount));
     let outcome = agree(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
     let message = translate!(
-        "{} holds {} of receivable {} now.",
-        print::id(part.to),
-        money(ledger, amount),
-        print::id(part.receivable)
+        "cli-receivable-holds-of-receivable-now",
+        part = print::id(part.to),
+        amount = money(ledger, amount),
+        receivable = print::id(part.receivable)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -238,12 +241,12 @@ fn sell(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
     let act = ReceivableAction::Sell { passing: assignment(part, id, amount), price: Amount::new(price) };
     let outcome = agree(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
     let message = translate!(
-        "{} paid {} to {} for {} of receivable {}.",
-        print::id(part.to),
-        money(ledger, price),
-        print::id(part.from),
-        money(ledger, amount),
-        print::id(part.receivable)
+        "cli-receivable-paid-to-for-of-receivable",
+        part = print::id(part.to),
+        price = money(ledger, price),
+        id = print::id(part.from),
+        amount = money(ledger, amount),
+        receivable = print::id(part.receivable)
     );
     print_outcome(&outcome, &[("id", id), ("price", price)], &message, json)
 }
@@ -252,8 +255,8 @@ fn sell(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
 fn days_left(connection: &dyn Connection, document: &ReceivableResponse) -> Result<u128, Failure> {
     let today = connection.day_end_status()?.business_date;
     let today = today.and_then(|date| Day::from_number(date.get())).ok_or_else(|| {
-        Failure::rejected("the ledger has no business date yet from which to calculate the discount")
-            .help("specify --price, or close a day with `fen day-end run`")
+        Failure::rejected(text!("cli-receivable-ledger-has-no-business-date-yet"))
+            .help(text!("cli-receivable-specify-price-or-close-day"))
     })?;
     let due = Day::parse(&document.due_on).unwrap_or(today);
     Ok(u128::try_from(today.days_until(due)).unwrap_or(0))
@@ -269,7 +272,8 @@ fn discounted(amount: u128, rate: Percent, days: u128) -> Result<u128, Failure> 
         .and_then(|numerator| numerator.checked_add(denominator / 2))
         .map(|numerator| numerator / denominator);
     discount.and_then(|discount| amount.checked_sub(discount)).filter(|price| *price > 0).ok_or_else(|| {
-        Failure::rejected("the discount leaves nothing to pay").help("specify a lower --rate, or --price")
+        Failure::rejected(text!("cli-receivable-discount-leaves-nothing-to-pay"))
+            .help(text!("cli-receivable-specify-lower-rate"))
     })
 }
 
@@ -287,31 +291,36 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
     let ledger = document.ledger;
     let money = |minor: Minor<u128>| print::unsigned_money(ledger, minor.0);
     let penalty = document.penalty_rate.as_ref();
-    let penalty = penalty.map_or(String::new(), |rate| translate!("; {} % a year on late payments", rate));
-    let headline = translate!(
-        "receivable {}: {} owes {} {}, due on {}{}\n{}\n\n",
-        print::id(receivable),
-        display_id(&document.debtor_account_id),
-        money(document.amount),
-        print::currency(ledger),
-        document.due_on,
+    let penalty =
+        penalty.map_or(String::new(), |rate| translate!("cli-receivable-year-on-late-payments", rate));
+    let headline = translate_line!(
+        "cli-receivable-receivable-owes-due-on",
+        receivable = print::id(receivable),
+        debtor_account_id = display_id(&document.debtor_account_id),
+        amount = money(document.amount),
+        currency = print::currency(ledger),
+        due_on = document.due_on,
         penalty,
-        describe_status(&document)
-    );
+        document = describe_status(&document)
+    ) + "\n";
     let holdings = document.holdings.iter().map(|holding| {
         let recourse: Vec<String> = holding.recourse_to.iter().map(|id| display_id(id)).collect();
         vec![
             display_id(&holding.account_id),
             money(holding.amount),
             recourse.join(", "),
-            translate(if holding.under_way { "payment in flight" } else { "" }).to_owned(),
+            (if holding.under_way { text!("cli-receivable-payment-in-flight") } else { "" }).to_owned(),
         ]
     });
     let held = if document.holdings.is_empty() {
         String::new()
     } else {
-        let columns =
-            [Column::Text("holder"), Column::Number("amount"), Column::Text("recourse to"), Column::Text("")];
+        let columns = [
+            Column::Text(text!("cli-receivable-holder")),
+            Column::Number(text!("cli-common-amount")),
+            Column::Text(text!("cli-receivable-recourse-to")),
+            Column::Text(""),
+        ];
         print::table(&columns, holdings) + "\n"
     };
     let assignments = document.handovers.iter().map(|assignment| {
@@ -319,11 +328,11 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
         let status = if status == "done" {
             String::new()
         } else {
-            format!("{}{}", translate(", "), translate(&status))
+            format!("{}{}", text!("cli-common-list-separator"), i18n::translate_name(&status))
         };
         vec![
             assignment.on.clone(),
-            translate(&assignment.how).to_owned() + &status,
+            i18n::translate_name(&assignment.how).to_owned() + &status,
             display_id(&assignment.from_account_id),
             display_id(&assignment.to_account_id),
             money(assignment.amount),
@@ -331,12 +340,12 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
         ]
     });
     let columns = [
-        Column::Text("on"),
-        Column::Text("how"),
-        Column::Text("from"),
-        Column::Text("to"),
-        Column::Number("amount"),
-        Column::Number("paid"),
+        Column::Text(text!("cli-common-on")),
+        Column::Text(text!("cli-receivable-how")),
+        Column::Text(text!("cli-common-from")),
+        Column::Text(text!("cli-common-to")),
+        Column::Number(text!("cli-common-amount")),
+        Column::Number(text!("cli-receivable-paid")),
     ];
     print_stdout(&(headline + &held + &print::table(&columns, assignments)))?;
     Ok(Exit::Done)
@@ -346,16 +355,14 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
 fn describe_status(document: &ReceivableResponse) -> String {
     let outstanding = print::unsigned_money(document.ledger, document.outstanding.0);
     match (document.outstanding.0, u64::from(document.days_past_due)) {
-        (0, _) => translate!("paid"),
-        (_, 0) => translate!("{} to be paid", outstanding),
+        (0, _) => translate!("cli-receivable-paid"),
+        (_, 0) => translate!("cli-receivable-to-be-paid", outstanding),
         (_, days) => {
-            let plural = print::plural(days, "day", "days");
             translate!(
-                "{} overdue: {} {}, {}",
+                "cli-receivable-outstanding-overdue-days-class",
                 outstanding,
                 days,
-                plural,
-                i18n::display_name(&document.class)
+                class = i18n::display_name(&document.class)
             )
         }
     }
@@ -369,7 +376,10 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         return Ok(Exit::Done);
     }
     if documents.is_empty() {
-        print_stdout(&translate!("Account {} neither owes nor holds any receivable.\n", print::id(account)))?;
+        print_stdout(&translate_line!(
+            "cli-receivable-account-neither-owes-nor-holds-any-receivable",
+            account = print::id(account)
+        ))?;
         return Ok(Exit::Done);
     }
     let account_id = account.to_string();
@@ -390,11 +400,11 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         ]
     });
     let columns = [
-        Column::Text("receivable"),
-        Column::Text("debtor"),
-        Column::Text("due on"),
-        Column::Number("owes"),
-        Column::Number("holds"),
+        Column::Text(text!("cli-receivable-receivable")),
+        Column::Text(text!("cli-receivable-debtor")),
+        Column::Text(text!("cli-receivable-due-on")),
+        Column::Number(text!("cli-receivable-owes")),
+        Column::Number(text!("cli-receivable-holds")),
         Column::Text(""),
     ];
     print_stdout(&print::table(&columns, rows))?;

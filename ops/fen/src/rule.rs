@@ -3,7 +3,6 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{sense, translate};
 use crate::ids::{day, id};
 use crate::order::{account, agree, amount, money, next_step, print_outcome};
 use crate::print;
@@ -137,7 +136,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         RuleCommand::End(AccountArguments { account, books }) => {
             let connection = books.open()?;
             let outcome = agree(connection.as_ref(), *account, AgreementAction::EndRule)?;
-            let message = translate!("Removed the spending rule of account {}.", print::id(*account));
+            let message =
+                translate!("cli-rule-removed-spending-rule-of-account", account = print::id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
         RuleCommand::Show(AccountArguments { account, books }) => {
@@ -168,14 +168,13 @@ fn set(request: &Set, json: bool) -> Result<Exit, Failure> {
         rest_to: request.rest_to.map(AccountId::new),
     };
     if rule == SpendingRule::default() {
-        return Err(Failure::usage("the rule has no conditions").help(
-            "specify allowed payees, dates or amounts; use `fen rule end` to remove all restrictions",
-        ));
+        return Err(Failure::usage(text!("cli-rule-rule-has-no-conditions"))
+            .help(text!("cli-rule-specify-allowed-payees")));
     }
     let outcome = agree(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
     let name = print::id(*id);
-    let next = next_step("to view it", &format!("rule show {name}"), books);
-    let message = translate!("The spending rule now applies to account {}.\n{}", name, next);
+    let next = next_step(text!("cli-common-to-view-it"), &format!("rule show {name}"), books);
+    let message = translate!("cli-rule-spending-rule-now-applies-to-account", account = name, next);
     print_outcome(&outcome, &[("account_id", *id)], &message, json)
 }
 
@@ -198,30 +197,32 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
                 released_by: account_ids(released_by),
             },
             translate!(
-                "{} in account {} is on hold.",
-                formatted_amount.unwrap_or_else(|| translate!("Everything")),
-                name
+                "cli-rule-in-account-is-on-hold",
+                formatted_amount =
+                    formatted_amount.unwrap_or_else(|| translate!("cli-rule-everything-label")),
+                account = name
             ),
         ),
         HoldCommand::Release { by, .. } => {
-            let exception = formatted_amount.map(|left| translate!(" except {}", left)).unwrap_or_default();
-            let held = translate!("Hold {} of account {}", print::id(reference), name);
+            let exception =
+                formatted_amount.map(|left| translate!("cli-rule-except-left", left)).unwrap_or_default();
+            let held =
+                translate!("cli-rule-hold-of-account", reference = print::id(reference), account = name);
             let message = match by {
                 Some(by) => translate!(
-                    "{}: {} agrees to release all funds{}. They become available once all named \
-                     parties have agreed.",
+                    "cli-rule-agrees-to-release-all-funds-they-become",
                     held,
-                    print::id(*by),
+                    agrees = print::id(*by),
                     exception
                 ),
-                None => translate!("{}: released all funds{}.", held, exception),
+                None => translate!("cli-rule-released-all-funds", held, exception),
             };
             let left = amount.unwrap_or(Amount::ZERO);
             (AgreementAction::Release { reference, left, by: by.map(AccountId::new) }, message)
         }
     };
     let outcome = agree(connection.as_ref(), target.account, action)?;
-    let next = next_step("to list the holds", &format!("rule show {name}"), &target.books);
+    let next = next_step(text!("cli-rule-to-list-holds"), &format!("rule show {name}"), &target.books);
     print_outcome(&outcome, &[("account_id", target.account)], &format!("{message}\n{next}"), json)
 }
 
@@ -234,7 +235,7 @@ fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failu
     }
     let name = print::id(id);
     let Some(AgreementsResponse { rule, holds, .. }) = agreements else {
-        print_stdout(&translate!("Account {} has no spending rule and no holds.\n", name))?;
+        print_stdout(&translate_line!("cli-rule-account-has-no-spending-rule-and-no", account = name))?;
         return Ok(Exit::Done);
     };
     let money = |minor: u128| print::unsigned_money(ledger, minor);
@@ -243,30 +244,36 @@ fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failu
     let rows = rule.map(|rule| {
         let codes = rule.payee_codes.iter().map(ToString::to_string).collect();
         [
-            ("allowed payees", join_list(rule.payees.iter().map(format_id).collect())),
-            ("allowed payee codes", join_list(codes)),
-            (sense("from (a date)"), rule.from),
-            ("until", rule.until),
-            ("limit per payment", rule.payment_max.map(|limit| money(limit.0))),
-            ("limit per day", rule.day_max.map(|limit| money(limit.0))),
-            ("total limit", rule.total_max.map(|limit| money(limit.0))),
-            ("maximum payments", rule.payments_max.map(|limit| limit.to_string())),
-            ("remainder goes to", rule.rest_to.as_ref().map(format_id)),
-            ("spent", Some(money(rule.spent.0))),
-            ("payments", Some(rule.payments.to_string())),
+            (text!("cli-rule-allowed-payees"), join_list(rule.payees.iter().map(format_id).collect())),
+            (text!("cli-rule-allowed-payee-codes"), join_list(codes)),
+            (text!("cli-rule-from-date"), rule.from),
+            (text!("cli-rule-until"), rule.until),
+            (text!("cli-rule-limit-per-payment"), rule.payment_max.map(|limit| money(limit.0))),
+            (text!("cli-rule-limit-per-day"), rule.day_max.map(|limit| money(limit.0))),
+            (text!("cli-rule-total-limit"), rule.total_max.map(|limit| money(limit.0))),
+            (text!("cli-rule-maximum-payments"), rule.payments_max.map(|limit| limit.to_string())),
+            (text!("cli-rule-remainder-goes-to"), rule.rest_to.as_ref().map(format_id)),
+            (text!("cli-rule-spent"), Some(money(rule.spent.0))),
+            (text!("cli-rule-payments"), Some(rule.payments.to_string())),
         ]
     });
-    let rule =
-        rows.into_iter().flatten().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
+    let rule = rows.into_iter().flatten().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
     let holds = holds.iter().map(|held| {
-        let amount = held.minor().map_or_else(|| translate!("everything"), money);
+        let amount = held.minor().map_or_else(|| translate!("cli-rule-everything"), money);
         let awaiting = join_list(held.waits_for.iter().map(format_id).collect());
         let awaiting =
-            awaiting.map(|names| translate!(", awaiting agreement of {}", names)).unwrap_or_default();
-        vec![translate!("hold {}", format_id(&held.reference)), amount + &awaiting]
+            awaiting.map(|names| translate!("cli-rule-awaiting-agreement-of", names)).unwrap_or_default();
+        vec![
+            translate!("cli-rule-hold-reference", reference = format_id(&held.reference)),
+            amount + &awaiting,
+        ]
     });
     let columns = [print::Column::Text(""), print::Column::Text("")];
-    let title = translate!("account {} in {}\n\n", name, print::currency(ledger));
+    let title = translate_line!(
+        "cli-rule-account-account-in-currency",
+        account = name,
+        currency = print::currency(ledger)
+    ) + "\n";
     print_stdout(&(title + &print::table(&columns, rule.chain(holds))))?;
     Ok(Exit::Done)
 }

@@ -5,7 +5,7 @@
 //! JSON, or a table with `--table`.
 
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
+use crate::i18n;
 use crate::print::{self, Column};
 use clap::Args;
 use fen_json::terms::terms;
@@ -46,12 +46,17 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let text = read_terms()?;
     let json = parse(&text).map_err(|malformed| {
-        Failure::rejected(translate!("the terms are {}", malformed.display_with_line(&text)))
-            .help("`fen schedule --help` shows example terms")
+        Failure::rejected(translate!("cli-common-terms-are", malformed = malformed.display_with_line(&text)))
+            .help(text!("cli-schedule-fen-schedule-help-shows-example-terms"))
     })?;
     let (terms, currency) = terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
-    let schedule = schedule(&terms)
-        .map_err(|status| Failure::rejected(format!("{}: {status}", status.field())).help(status.help()))?;
+    let schedule = schedule(&terms).map_err(|status| {
+        Failure::rejected(format!("{}: {status}", status.field())).help(i18n::terms_remedy(
+            "loan",
+            status.name(),
+            status.help(),
+        ))
+    })?;
     let cost = annual_cost(&terms, &schedule);
     print_stdout(&if arguments.table {
         table(&schedule, currency, cost)
@@ -68,17 +73,21 @@ pub(crate) fn read_terms() -> Result<String, Failure> {
         .lock()
         .take(INPUT_SIZE_MAX + 1)
         .read_to_end(&mut input)
-        .map_err(|error| Failure::unreachable(translate!("cannot read standard input: {}", error)))?;
+        .map_err(|error| Failure::unreachable(translate!("cli-common-cannot-read-standard-input", error)))?;
     if u64::try_from(input.len()).is_ok_and(|size| size > INPUT_SIZE_MAX) {
-        return Err(Failure::rejected(translate!("the terms are longer than {} bytes", INPUT_SIZE_MAX)));
+        return Err(Failure::rejected(translate!(
+            "cli-schedule-terms-are-longer-than-bytes",
+            input_size_max = INPUT_SIZE_MAX
+        )));
     }
-    read_document(&input[..]).map_err(|error| Failure::rejected(translate!("the terms: {}", error)))
+    read_document(&input[..])
+        .map_err(|error| Failure::rejected(translate!("cli-schedule-terms-error", error)))
 }
 
 fn invalid_terms(invalid: &FieldError) -> Failure {
-    let location = if invalid.field.is_empty() { translate("the terms") } else { invalid.field.as_str() };
+    let location = if invalid.field.is_empty() { text!("cli-common-terms") } else { invalid.field.as_str() };
     Failure::rejected(format!("{location}: {}", invalid.reason))
-        .help("`fen schedule --help` lists all fields")
+        .help(text!("cli-schedule-fen-schedule-help-lists-all-fields"))
 }
 
 fn json_line(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
@@ -120,25 +129,25 @@ fn write_rows(
 
 fn table(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
     let columns = [
-        Column::Number("n"),
-        Column::Text("due"),
-        Column::Number("principal"),
-        Column::Number("interest"),
-        Column::Number("fees"),
-        Column::Number("total"),
-        Column::Number("outstanding"),
+        Column::Number(text!("cli-common-n")),
+        Column::Text(text!("cli-common-due")),
+        Column::Number(text!("cli-common-principal")),
+        Column::Number(text!("cli-common-interest")),
+        Column::Number(text!("cli-common-fees")),
+        Column::Number(text!("cli-schedule-total")),
+        Column::Number(text!("cli-common-outstanding")),
     ];
     let money = |money: Money| print::unsigned_money(currency.number(), money.get());
     let rows = schedule.instalments.iter().map(|row| {
         let amounts = [row.principal, row.interest, row.fees, row.total, row.outstanding];
         [row.n.to_string(), row.due.to_string()].into_iter().chain(amounts.map(money)).collect()
     });
-    let cost = cost.map_or_else(String::new, |cost| translate!(", annualised cost {} %", cost));
-    let totals = translate!(
-        "\n  {}: interest {}, total payable {}{}\n",
+    let cost = cost.map_or_else(String::new, |cost| translate!("cli-schedule-annualised-cost-cost", cost));
+    let totals = translate_paragraph!(
+        "cli-schedule-interest-total-payable",
         currency,
-        money(schedule.total_interest),
-        money(schedule.total),
+        total_interest = money(schedule.total_interest),
+        total = money(schedule.total),
         cost
     );
     print::table(&columns, rows) + &totals

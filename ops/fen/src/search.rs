@@ -4,7 +4,6 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
 use crate::ids;
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
@@ -227,14 +226,14 @@ fn transfers(request: &Transfers, json: bool) -> Result<Exit, Failure> {
         return Ok(exit);
     }
     let columns = [
-        Column::Number("stamp"),
-        Column::Text("transfer"),
-        Column::Text("debit"),
-        Column::Text("credit"),
-        Column::Number("amount"),
-        Column::Text("currency"),
-        Column::Number("code"),
-        Column::Text("flags"),
+        Column::Number(text!("cli-search-stamp")),
+        Column::Text(text!("cli-common-transfer")),
+        Column::Text(text!("cli-common-debit")),
+        Column::Text(text!("cli-common-credit")),
+        Column::Number(text!("cli-common-amount")),
+        Column::Text(text!("cli-common-currency")),
+        Column::Number(text!("cli-common-code")),
+        Column::Text(text!("cli-search-flags")),
     ];
     let row = |transfer: &Transfer| {
         vec![
@@ -282,14 +281,14 @@ fn accounts(request: &AccountsSearch, json: bool) -> Result<Exit, Failure> {
         return Ok(Exit::Done);
     }
     let columns = [
-        Column::Number("stamp"),
-        Column::Text("account"),
-        Column::Number("debits"),
-        Column::Number("credits"),
-        Column::Number("balance"),
-        Column::Text("currency"),
-        Column::Number("code"),
-        Column::Text("flags"),
+        Column::Number(text!("cli-search-stamp")),
+        Column::Text(text!("cli-common-account")),
+        Column::Number(text!("cli-common-debits")),
+        Column::Number(text!("cli-common-credits")),
+        Column::Number(text!("cli-common-balance")),
+        Column::Text(text!("cli-common-currency")),
+        Column::Number(text!("cli-common-code")),
+        Column::Text(text!("cli-search-flags")),
     ];
     let row = |account: &Account| {
         let [debits, credits] = [account.debits_posted, account.credits_posted].map(Amount::get);
@@ -300,7 +299,10 @@ fn accounts(request: &AccountsSearch, json: bool) -> Result<Exit, Failure> {
             account.id.to_string(),
             print::unsigned_money(ledger, debits),
             print::unsigned_money(ledger, credits),
-            format!("{net} {}", translate(if debits > credits { "Dr" } else { "Cr" })),
+            format!(
+                "{net} {}",
+                if debits > credits { text!("cli-common-dr") } else { text!("cli-common-cr") }
+            ),
             print::currency(ledger),
             account.code.get().to_string(),
             flag_names(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
@@ -316,9 +318,13 @@ fn flag_names<T: Copy>(names: &[(&'static str, T)], has: impl Fn(T) -> bool) -> 
 }
 
 fn print_table(columns: &[Column], rows: Vec<Vec<String>>, next: Option<String>) -> Result<(), Failure> {
-    let mut out = if rows.is_empty() { translate!("nothing found\n") } else { print::table(columns, rows) };
+    let mut out = if rows.is_empty() {
+        translate_line!("cli-search-nothing-found")
+    } else {
+        print::table(columns, rows)
+    };
     if let Some(next) = next {
-        out += &translate!("next page: --after {}\n", next);
+        out += &translate_line!("cli-search-next-page-after", next);
     }
     print_stdout(&out)
 }

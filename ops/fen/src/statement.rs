@@ -6,7 +6,7 @@
 use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, translate};
+use crate::i18n;
 use crate::ids::{day, id};
 use crate::print::{self, Column};
 use clap::{Args, ValueEnum};
@@ -91,7 +91,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         request.period = Period::Stamps { min, max };
     }
     let Some((mut statement, next)) = connection.statement(request, arguments.after.clone())? else {
-        return Err(Failure::rejected(translate!("account {} does not exist", account_id)));
+        return Err(Failure::rejected(translate!("cli-common-account-does-not-exist", account = account_id)));
     };
     for line in statement.lines.iter_mut().filter(|_| is_by_calendar) {
         line.booked_on = calendar::day_of(line.transfer.timestamp);
@@ -124,8 +124,8 @@ impl Arguments {
 /// Formats a requester: the name in history, anonymous, or not recorded.
 pub(crate) fn format_requester(requester: Option<&str>) -> String {
     match requester {
-        None => translate!("not recorded"),
-        Some("") => translate!("anonymous"),
+        None => translate!("cli-statement-not-recorded"),
+        Some("") => translate!("cli-statement-anonymous"),
         Some(name) => name.to_owned(),
     }
 }
@@ -137,7 +137,7 @@ fn period(arguments: &Arguments) -> Result<Period, Failure> {
     let bound = |day: Option<Day>, none: Day| BusinessDate::new(day.unwrap_or(none).number());
     let (first, last) = (bound(arguments.from, Day::MIN), bound(arguments.to, Day::MAX));
     if first > last {
-        return Err(Failure::usage("--from is later than --to"));
+        return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
     }
     Ok(match arguments.by {
         DateBasis::Booked => Period::Booked { first, last },
@@ -149,7 +149,7 @@ fn period(arguments: &Arguments) -> Result<Period, Failure> {
 fn net(ledger: LedgerCode, balances: &Balances) -> String {
     let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());
     let minor = debits.abs_diff(credits);
-    let side = translate(if credits >= debits { "Cr" } else { "Dr" });
+    let side = if credits >= debits { text!("cli-common-cr") } else { text!("cli-common-dr") };
     format!("{} {side}", print::unsigned_money(ledger.get(), minor))
 }
 
@@ -158,24 +158,37 @@ fn net(ledger: LedgerCode, balances: &Balances) -> String {
 pub(crate) fn describe(transfer: &Transfer) -> String {
     let flags = transfer.flags;
     if flags.contains(TransferFlags::PENDING) {
-        translate!("reserved")
+        translate!("cli-common-reserved")
     } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
-        translate!("posts reservation {}", print::id(transfer.pending_id.get()))
+        translate!(
+            "cli-statement-posts-reservation-reservation",
+            reservation = print::id(transfer.pending_id.get())
+        )
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
-        translate!("released {}", print::id(transfer.pending_id.get()))
+        translate!("cli-statement-released-pending-id", pending_id = print::id(transfer.pending_id.get()))
     } else {
         let describe_loan_posting = |event: &str| {
             let part = [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(part);
-            let part = part.map(|part| format!("{}{part}", translate(", "))).unwrap_or_default();
+            let part =
+                part.map(|part| format!("{}{part}", text!("cli-common-list-separator"))).unwrap_or_default();
             // A day-end posting for all loans of a product belongs to no single loan.
             if transfer.user_data_128 == 0 {
-                return translate!("loans' {}{}", translate(event), part);
+                return translate!(
+                    "cli-statement-loans-event-part",
+                    event = i18n::translate_name(event),
+                    part
+                );
             }
-            translate!("loan {} {}{}", print::id(transfer.user_data_128), translate(event), part)
+            translate!(
+                "cli-statement-loan-loan-event-part",
+                loan = print::id(transfer.user_data_128),
+                event = i18n::translate_name(event),
+                part
+            )
         };
         let other = || {
             fen_ledger::deposit_posting(transfer)
-                .map_or_else(|| describe_payment(transfer), |name| translate(name).to_owned())
+                .map_or_else(|| describe_payment(transfer), |name| i18n::translate_name(name).to_owned())
         };
         fen_ledger::loan_posting(transfer).map_or_else(other, describe_loan_posting)
     }
@@ -186,18 +199,23 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
 fn describe_payment(transfer: &Transfer) -> String {
     let reference = transfer.user_data_128;
     if fen_payments::ids::is_reversal(transfer) {
-        return translate!("reverses {}", print::id(reference));
+        return translate!("cli-statement-reverses-reference", reference = print::id(reference));
     }
     if let Some(event) = fen_ledger::receivable_posting(transfer) {
-        return translate!("receivable {} {}", print::id(reference), translate(event));
+        return translate!(
+            "cli-statement-receivable-receivable-event",
+            receivable = print::id(reference),
+            event = i18n::translate_name(event)
+        );
     }
     let is_late = transfer.code.get() == fen_book::purpose::LATE_ENTRY_CODE;
     let is_short = reference != 0 && !is_late && u64::try_from(reference).is_ok();
-    let reference = if is_short { translate!(", reference {}", reference) } else { String::new() };
+    let reference =
+        if is_short { translate!("cli-statement-reference-reference", reference) } else { String::new() };
     let code = match (transfer.code.get(), fen_accounting::internal::transfer_name(transfer.code.get())) {
-        (1, _) => translate!("payment"),
-        (_, Some(name)) => translate(name).to_owned(),
-        (_, None) => translate!("code {}", transfer.code),
+        (1, _) => translate!("cli-statement-payment"),
+        (_, Some(name)) => i18n::translate_name(name).to_owned(),
+        (_, None) => translate!("cli-common-code-code", code = transfer.code),
     };
     code + &reference
 }
@@ -205,12 +223,14 @@ fn describe_payment(transfer: &Transfer) -> String {
 /// Returns the loan component that a control account represents.
 fn part(account: AccountId) -> Option<&'static str> {
     Some(match fen_ledger::control_role(account)? {
-        "principal" => translate("principal"),
-        "interest_receivable" | "interest_income" | "interest_accrued" | "suspense" => translate("interest"),
-        "fee_receivable" | "fee_income" => translate("fees"),
-        "penalty_receivable" | "penalty_income" => translate("penalties"),
-        "overpaid" => translate("overpayment"),
-        "recovery" => translate("recovery"),
+        "principal" => text!("cli-common-principal"),
+        "interest_receivable" | "interest_income" | "interest_accrued" | "suspense" => {
+            text!("cli-common-interest")
+        }
+        "fee_receivable" | "fee_income" => text!("cli-common-fees"),
+        "penalty_receivable" | "penalty_income" => text!("cli-common-penalties"),
+        "overpaid" => text!("cli-common-overpayment"),
+        "recovery" => text!("cli-statement-recovery"),
         _ => return None,
     })
 }
@@ -218,12 +238,13 @@ fn part(account: AccountId) -> Option<&'static str> {
 /// Returns the counterparty's name. The counterparty of a loan posting is the bank.
 pub(crate) fn counterparty(account: AccountId) -> String {
     if fen_ledger::control_role(account).is_some() {
-        return translate!("the bank's loans");
+        return translate!("cli-statement-bank-loans");
     }
     if fen_ledger::deposit_role(account).is_some() {
-        return translate!("the bank");
+        return translate!("cli-statement-bank");
     }
-    let own = fen_ledger::bank_account(account).map(|number| translate!("the bank's account {}", number));
+    let own = fen_ledger::bank_account(account)
+        .map(|number| translate!("cli-statement-bank-account", account = number));
     own.or_else(|| print::internal_account_name(account)).unwrap_or_else(|| print::id(account.get()))
 }
 
@@ -236,27 +257,28 @@ fn format_statement(
     let account = &statement.account;
     let ledger = account.ledger;
     let mut columns = vec![
-        Column::Text("booked"),
-        Column::Text("value"),
-        Column::Text("what"),
-        Column::Text("transfer"),
-        Column::Text("counterparty"),
-        Column::Number("debit"),
-        Column::Number("credit"),
-        Column::Number("balance"),
+        Column::Text(text!("cli-statement-booked")),
+        Column::Text(text!("cli-statement-value")),
+        Column::Text(text!("cli-common-what")),
+        Column::Text(text!("cli-common-transfer")),
+        Column::Text(text!("cli-statement-counterparty")),
+        Column::Number(text!("cli-common-debit")),
+        Column::Number(text!("cli-common-credit")),
+        Column::Number(text!("cli-common-balance")),
     ];
     if !requester_names.is_empty() {
-        columns.push(Column::Text("requested by"));
+        columns.push(Column::Text(text!("cli-common-requested-by")));
     }
     let balance_row = |name: &str, balances: Option<Balances>| {
         let mut row = vec![String::new(); columns.len()];
-        translate(name).clone_into(&mut row[2]);
-        row[7] = balances.map_or_else(|| translate!("cannot be read"), |balances| net(ledger, &balances));
+        name.clone_into(&mut row[2]);
+        row[7] = balances
+            .map_or_else(|| translate!("cli-statement-cannot-be-read"), |balances| net(ledger, &balances));
         row
     };
     let (opening, closing) = (
-        balance_row("opening balance", statement.opening),
-        balance_row("closing balance", statement.closing),
+        balance_row(text!("cli-statement-opening-balance"), statement.opening),
+        balance_row(text!("cli-statement-closing-balance"), statement.closing),
     );
     let (above, below) = match request.direction {
         Direction::OldestFirst => (opening, closing),
@@ -269,11 +291,14 @@ fn format_statement(
         row
     });
     let rows = std::iter::once(above).chain(lines).chain(std::iter::once(below));
-    let mut out =
-        translate!("account {}, {}\n\n", print::id(account.id.get()), print::currency(ledger.get()));
+    let mut out = translate_line!(
+        "cli-statement-account-account-currency",
+        account = print::id(account.id.get()),
+        currency = print::currency(ledger.get())
+    ) + "\n";
     out.push_str(&print::table(&columns, rows));
     if let Some(next) = next {
-        out += &translate!("\nmore: --after {}\n", next);
+        out += &translate_paragraph!("cli-statement-more-after-next", next);
     }
     out
 }
@@ -314,7 +339,7 @@ fn loan_statement(
     let connection = arguments.books.open()?;
     let loan_view = connection
         .loan(loan)?
-        .ok_or_else(|| Failure::rejected(translate!("loan {} does not exist", loan)))?;
+        .ok_or_else(|| Failure::rejected(translate!("cli-common-loan-does-not-exist", loan)))?;
     let postings = connection.loan_postings(loan, direction, arguments.limit)?;
     let requester_names =
         arguments.requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;
@@ -323,22 +348,22 @@ fn loan_statement(
         return Ok(Exit::Done);
     }
     let mut columns = vec![
-        Column::Text("value"),
-        Column::Text("event"),
-        Column::Text("transfer"),
-        Column::Text("debit"),
-        Column::Text("credit"),
-        Column::Number("amount"),
+        Column::Text(text!("cli-statement-value")),
+        Column::Text(text!("cli-statement-event")),
+        Column::Text(text!("cli-common-transfer")),
+        Column::Text(text!("cli-common-debit")),
+        Column::Text(text!("cli-common-credit")),
+        Column::Number(text!("cli-common-amount")),
     ];
     if !requester_names.is_empty() {
-        columns.push(Column::Text("requested by"));
+        columns.push(Column::Text(text!("cli-common-requested-by")));
     }
     let rows = postings.iter().enumerate().map(|(index, posting)| {
         let day = fen_book::loan::bank_days::explicit_value_date(posting);
         let amount = print::unsigned_money(posting.ledger.get(), posting.amount.get());
         let mut row = vec![
             day.map_or_else(String::new, |day| day.to_string()),
-            translate(fen_ledger::loan_posting(posting).unwrap_or_default()).to_owned(),
+            i18n::translate_name(fen_ledger::loan_posting(posting).unwrap_or_default()).to_owned(),
             transfer_name(posting.id),
             print::account_name(posting.debit_account_id).replace('_', " "),
             print::account_name(posting.credit_account_id).replace('_', " "),
@@ -349,12 +374,12 @@ fn loan_statement(
     });
     let price = crate::loan::format_price(&loan_view).map(|price| price + "\n").unwrap_or_default();
     let state = i18n::display_name(&loan_view.state);
-    let title = translate!(
-        "loan {}, account {}, {} on {}\n{}\n",
+    let title = translate_line!(
+        "cli-statement-loan-account-on",
         loan,
-        loan_view.account_id,
+        account = loan_view.account_id,
         state,
-        loan_view.as_of,
+        as_of = loan_view.as_of,
         price
     );
     print_stdout(&(title + &print::table(&columns, rows)))?;

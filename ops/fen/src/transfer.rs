@@ -119,12 +119,13 @@ pub(crate) fn pay(arguments: &Pay, json: bool) -> Result<Exit, Failure> {
     let (id, formatted_amount, outcome) =
         transfer(connection.as_ref(), &arguments.payment, |payment| Ok(payment.pay()))?;
     let message = translate!(
-        "Paid {} from {} to {}.\n  payment {}\n{}",
+        "cli-transfer-paid-from-to-payment",
         formatted_amount,
-        print::id(*from),
-        print::id(*to),
-        print::id(id),
-        next_step("to reverse it", &format!("reverse {}", print::id(id)), books)
+        id = print::id(*from),
+        to = print::id(*to),
+        payment = print::id(id),
+        next_step =
+            next_step(text!("cli-common-to-reverse-it"), &format!("reverse {}", print::id(id)), books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -138,13 +139,13 @@ pub(crate) fn reserve(arguments: &Reserve, json: bool) -> Result<Exit, Failure> 
         transfer(connection.as_ref(), &arguments.payment, |payment| payment.reserve(timeout))?;
     let name = print::id(id);
     let message = translate!(
-        "Reserved {} of {} for {}.\n  reservation {}\n{}\n{}",
+        "cli-transfer-reserved-of-for",
         formatted_amount,
-        print::id(*from),
-        print::id(*to),
-        name,
-        next_step("to pay it", &format!("post {name}"), books),
-        next_step("to release it", &format!("void {name}"), books)
+        id = print::id(*from),
+        to = print::id(*to),
+        reservation = name,
+        next_step = next_step(text!("cli-transfer-to-pay-it"), &format!("post {name}"), books),
+        books = next_step(text!("cli-transfer-to-release-it"), &format!("void {name}"), books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -159,7 +160,8 @@ fn transfer(
     account(connection, payment.to)?;
     let minor = amount(&payment.amount, ledger)?;
     if minor == 0 {
-        return Err(Failure::usage("the amount is zero").help("specify an amount greater than zero"));
+        return Err(Failure::usage(text!("cli-transfer-amount-is-zero"))
+            .help(text!("cli-transfer-specify-amount-greater-than-zero")));
     }
     let id = payment.id.unwrap_or_else(new_id);
     let payment_order = payment::PaymentOrder {
@@ -179,8 +181,8 @@ fn transfer(
 fn reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
     let found = connection.transfer(TransferId::new(id))?;
     found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING)).ok_or_else(|| {
-        Failure::rejected(translate!("there is no reservation {}", print::id(id)))
-            .help("`fen search transfers --flag pending` lists reservations")
+        Failure::rejected(translate!("cli-transfer-there-is-no-reservation", reservation = print::id(id)))
+            .help(text!("cli-transfer-fen-search-transfers-flag-pending-lists-reservations"))
     })
 }
 
@@ -198,21 +200,29 @@ pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
         None => reserved.amount.get(),
     };
     if minor == 0 {
-        return Err(Failure::usage("the amount is zero").help("`fen void` releases a reservation"));
+        return Err(Failure::usage(text!("cli-transfer-amount-is-zero"))
+            .help(text!("cli-transfer-fen-void-releases-reservation")));
     }
     let (id, posting) = payment::post(arguments.reservation, minor);
     let outcome = require_success(order::pay(connection.as_ref(), &[posting])?)?;
     let remainder = reserved.amount.get().saturating_sub(minor);
-    let released =
-        if remainder == 0 { String::new() } else { translate!(" Released {}.", money(ledger, remainder)) };
+    let released = if remainder == 0 {
+        String::new()
+    } else {
+        translate!("cli-transfer-released-remainder", remainder = money(ledger, remainder))
+    };
     let message = translate!(
-        "Paid {} from {} to {}.{}\n  payment {}\n{}",
-        money(ledger, minor),
-        print::id(reserved.debit_account_id.get()),
-        print::id(reserved.credit_account_id.get()),
+        "cli-transfer-paid-from-to",
+        amount = money(ledger, minor),
+        debit_account_id = print::id(reserved.debit_account_id.get()),
+        credit_account_id = print::id(reserved.credit_account_id.get()),
         released,
-        print::id(id),
-        next_step("to reverse it", &format!("reverse {}", print::id(id)), &arguments.books)
+        payment = print::id(id),
+        next_step = next_step(
+            text!("cli-common-to-reverse-it"),
+            &format!("reverse {}", print::id(id)),
+            &arguments.books
+        )
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -225,7 +235,12 @@ pub(crate) fn void(arguments: &Void, json: bool) -> Result<Exit, Failure> {
     let outcome = require_success(order::pay(connection.as_ref(), &[release])?)?;
     let formatted_amount = money(reserved.ledger.get(), reserved.amount.get());
     let from = print::id(reserved.debit_account_id.get());
-    print_outcome(&outcome, &[("id", id)], &translate!("Released {} of {}.", formatted_amount, from), json)
+    print_outcome(
+        &outcome,
+        &[("id", id)],
+        &translate!("cli-transfer-released-formatted-amount-of-from", formatted_amount, from),
+        json,
+    )
 }
 
 /// Runs `fen reverse`.
@@ -237,23 +252,25 @@ pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> 
         let (id, reversal) = payment::reverse_event(arguments.id);
         let outcome = order::execute_loan_command(connection.as_ref(), reversal)?;
         if outcome.status == UNKNOWN_EVENT {
-            return Err(Failure::rejected(translate!("there is no payment or loan event {}", name))
-                .help("`fen statement ACCOUNT` and `fen statement --loan LOAN` list them with their ids"));
+            return Err(Failure::rejected(translate!(
+                "cli-transfer-there-is-no-payment-or-loan-event",
+                event = name
+            ))
+            .help(text!("cli-transfer-fen-statement-account-and-fen-statement-loan")));
         }
         return print_outcome(
             &require_success(outcome)?,
             &[("id", id)],
-            &translate!("Reversed {}, as of its original date.", name),
+            &translate!("cli-transfer-reversed-as-of-its-original-date", name),
             json,
         );
     };
     if paid.flags.contains(TransferFlags::PENDING) {
         paid = payment::posted(connection.as_ref(), arguments.id)?.ok_or_else(|| {
-            Failure::rejected(translate!("{} is a reservation", name)).help(translate!(
-                "release it: fen void {}{}. If it has been posted, reverse the resulting payment, which \
-                 `fen statement` lists",
+            Failure::rejected(translate!("cli-transfer-is-reservation", name)).help(translate!(
+                "cli-transfer-release-it-fen-void-if-it-has",
                 name,
-                arguments.books.arguments()
+                books = arguments.books.arguments()
             ))
         })?;
     }
@@ -261,11 +278,11 @@ pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> 
     let outcome = require_success(outcome)?;
     let formatted_amount = money(paid.ledger.get(), paid.amount.get());
     let message = translate!(
-        "Paid {} back from {} to {}.\n  payment {}",
+        "cli-transfer-paid-back-from",
         formatted_amount,
-        print::id(paid.credit_account_id.get()),
-        print::id(paid.debit_account_id.get()),
-        print::id(id)
+        credit_account_id = print::id(paid.credit_account_id.get()),
+        debit_account_id = print::id(paid.debit_account_id.get()),
+        payment = print::id(id)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }

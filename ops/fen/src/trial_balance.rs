@@ -2,7 +2,7 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, translate};
+use crate::i18n;
 use crate::ids;
 use crate::print::{self, Column, count};
 use clap::Args;
@@ -37,16 +37,20 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let business_date = connection.day_end_status()?.business_date;
     // Until the ledger has a business date, it uses the UTC calendar date.
     let today = business_date.unwrap_or_else(|| BusinessDate::new(now(&Rules::default()).0.number()));
-    let date_label = translate(if business_date.is_some() { "business date" } else { "calendar date" });
+    let date_label = if business_date.is_some() {
+        text!("cli-trial-balance-business-date")
+    } else {
+        text!("cli-trial-balance-calendar-date")
+    };
     if let Some(requested) = as_of.filter(|requested| *requested > today) {
         let (requested, today) = (report::date(requested), report::date(today));
         return Err(Failure::rejected(translate!(
-            "{} is in the future: the {} is {}",
+            "cli-trial-balance-is-in-future",
             requested,
             date_label,
             today
         ))
-        .help(translate!("specify a date up to {}, or omit --as-of", today)));
+        .help(translate!("cli-trial-balance-specify-date-up", today)));
     }
     let lines = connection.trial_balance(as_of)?;
     let sums = report::sums(&lines);
@@ -62,8 +66,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 /// Returns the heading with the date of the trial balance.
 fn heading(as_of: Option<BusinessDate>, (date_label, today): (&str, BusinessDate)) -> String {
     match as_of.filter(|day| *day < today) {
-        Some(day) => translate!("trial balance at the end of {}\n\n", report::date(day)),
-        None => translate!("current trial balance, {} {}\n\n", date_label, report::date(today)),
+        Some(day) => {
+            translate_line!("cli-trial-balance-trial-balance-at-end-of", day = report::date(day)) + "\n"
+        }
+        None => {
+            translate_line!(
+                "cli-trial-balance-current-trial-balance",
+                date_label,
+                today = report::date(today)
+            ) + "\n"
+        }
     }
 }
 
@@ -73,13 +85,13 @@ fn format_text(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_bala
         None => total.to_string(),
     };
     let columns = [
-        Column::Text("ledger"),
-        Column::Text("accounts"),
-        Column::Number("count"),
-        Column::Number("debits"),
-        Column::Number("credits"),
-        Column::Number("debit balances"),
-        Column::Number("credit balances"),
+        Column::Text(text!("cli-common-ledger")),
+        Column::Text(text!("cli-trial-balance-accounts")),
+        Column::Number(text!("cli-trial-balance-count")),
+        Column::Number(text!("cli-common-debits")),
+        Column::Number(text!("cli-common-credits")),
+        Column::Number(text!("cli-trial-balance-debit-balances")),
+        Column::Number(text!("cli-trial-balance-credit-balances")),
     ];
     let mut rows = Vec::new();
     for (ledger, debits, credits) in sums {
@@ -89,8 +101,8 @@ fn format_text(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_bala
         };
         for line in lines.iter().filter(is_visible) {
             let name = line.role.map_or_else(
-                || translate!("code {}", line.code),
-                |role| translate!("loans: {}", i18n::display_name(role)),
+                || translate!("cli-common-code-code", code = line.code),
+                |role| translate!("cli-trial-balance-loans-role", role = i18n::display_name(role)),
             );
             rows.push(vec![
                 print::currency(*ledger),
@@ -104,16 +116,19 @@ fn format_text(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_bala
         }
         rows.push(vec![
             print::currency(*ledger),
-            translate!("all"),
+            translate!("cli-common-all"),
             String::new(),
             money(*ledger, *debits),
             money(*ledger, *credits),
         ]);
     }
     if rows.is_empty() {
-        return translate!("There are no accounts.\n");
+        return translate_line!("cli-trial-balance-there-are-no-accounts");
     }
-    let summary =
-        translate(if is_balanced { "Debits equal credits." } else { "DEBITS DO NOT EQUAL CREDITS." });
+    let summary = if is_balanced {
+        text!("cli-trial-balance-debits-equal-credits")
+    } else {
+        text!("cli-trial-balance-debits-do-not-equal-credits")
+    };
     format!("{}\n{summary}\n", print::table(&columns, rows))
 }

@@ -4,7 +4,6 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::sense;
 use crate::ids;
 use crate::print::{self, Column, count};
 use clap::Args;
@@ -70,13 +69,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn format_text(turnovers: &Turnovers) -> String {
     let columns = [
-        Column::Text("date"),
-        Column::Text("ledger"),
-        Column::Text("code"),
-        Column::Number("transfers"),
-        Column::Number(sense("booked (a sum)")),
-        Column::Number("reservations"),
-        Column::Number(sense("reserved (a sum)")),
+        Column::Text(text!("cli-common-date")),
+        Column::Text(text!("cli-common-ledger")),
+        Column::Text(text!("cli-common-code")),
+        Column::Number(text!("cli-turnover-transfers")),
+        Column::Number(text!("cli-turnover-booked-sum")),
+        Column::Number(text!("cli-turnover-reservations")),
+        Column::Number(text!("cli-turnover-reserved-sum")),
     ];
     let money = |ledger: u32, total: Total| {
         total.get().map_or_else(|| total.to_string(), |minor| print::unsigned_money(ledger, minor))
@@ -93,7 +92,7 @@ fn format_text(turnovers: &Turnovers) -> String {
         ]
     });
     if turnovers.lines.is_empty() {
-        translate!("Nothing was booked.\n")
+        translate_line!("cli-common-nothing-was-booked")
     } else {
         print::table(&columns, rows)
     }

@@ -83,7 +83,7 @@ pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Mark
     let transfers: u64 = reports.iter().map(|(_, report)| daily(report, |sample| sample.transfers)).sum();
     html! {
         h2 { (messages.capacity) }
-        p.quiet { (fill(messages.capacity_help, &[&count(transfers)])) }
+        p.quiet { (fill!(messages.capacity_help, transfers = count(transfers))) }
         (layout::list(&columns, &reports.iter().map(row).collect::<Vec<_>>()))
     }
 }

@@ -33,17 +33,17 @@ pub(super) async fn drain(form: PostedForm) -> Result<Response, Error> {
         .iter()
         .find(|(id, _)| *id == node)
         .and_then(|(_, report)| report.status.as_ref());
-    let node_status = node_status.ok_or_else(|| Error::not_found(fill(messages.no_such_node, &[&node])))?;
+    let node_status = node_status.ok_or_else(|| Error::not_found(fill!(messages.no_such_node, node)))?;
     let groups: Vec<String> = client.drain(node_status).await?.into_iter().map(name).collect();
     let groups = if groups.is_empty() { messages.nothing.to_owned() } else { groups.join(", ") };
-    Ok(redirect_back(&form, &fill(messages.drained, &[&node, &groups])))
+    Ok(redirect_back(&form, &fill!(messages.drained, node, groups)))
 }
 
 pub(super) async fn transfer(form: PostedForm) -> Result<Response, Error> {
     let (client, messages) = cluster(&form)?;
     let (group, to): (u32, u64) = (form.number("group")?, form.number("to")?);
     client.transfer_leader(group, to).await?;
-    Ok(redirect_back(&form, &fill(messages.transferred, &[&to, &name(group)])))
+    Ok(redirect_back(&form, &fill!(messages.transferred, node = to, group = name(group))))
 }
 
 pub(super) async fn move_replica(form: PostedForm) -> Result<Response, Error> {
@@ -51,7 +51,7 @@ pub(super) async fn move_replica(form: PostedForm) -> Result<Response, Error> {
     let group: u32 = form.number("group")?;
     let (from, to): (u64, u64) = (form.number("from")?, form.number("to")?);
     client.move_replica(group, from, to).await?;
-    Ok(redirect_back(&form, &fill(messages.moved, &[&group, &from, &to])))
+    Ok(redirect_back(&form, &fill!(messages.moved, shard = group, node = from, to)))
 }
 
 pub(super) async fn add_shard(form: PostedForm) -> Result<Response, Error> {
@@ -59,7 +59,7 @@ pub(super) async fn add_shard(form: PostedForm) -> Result<Response, Error> {
     let (group, from): (u32, u32) = (form.number("group")?, form.number("from")?);
     // The shard number comes from the form, so submitting it twice creates only one shard.
     client.add_shard(group, form.numbers("nodes")?, from).await?;
-    Ok(redirect_back(&form, &fill(messages.shard_added, &[&group])))
+    Ok(redirect_back(&form, &fill!(messages.shard_added, shard = group)))
 }
 
 pub(super) async fn add_node(form: PostedForm) -> Result<Response, Error> {
@@ -67,7 +67,7 @@ pub(super) async fn add_node(form: PostedForm) -> Result<Response, Error> {
     let id: u64 = form.number("node")?;
     let (peer_address, client_address) = (form.text("peer").to_owned(), form.text("client").to_owned());
     client.add_node(wire::Node { id, peer_address, client_address }).await?;
-    Ok(redirect_back(&form, &fill(messages.node_added, &[&id])))
+    Ok(redirect_back(&form, &fill!(messages.node_added, node = id)))
 }
 
 pub(super) async fn remove_node(form: PostedForm) -> Result<Response, Error> {
@@ -77,7 +77,7 @@ pub(super) async fn remove_node(form: PostedForm) -> Result<Response, Error> {
         return Err(Error::bad_request(MessageCatalog::current().operators.remove_node_help));
     }
     client.remove_node(node).await?;
-    Ok(redirect_back(&form, &fill(messages.node_removed, &[&node])))
+    Ok(redirect_back(&form, &fill!(messages.node_removed, node)))
 }
 
 pub(super) async fn upgrade(form: PostedForm) -> Result<Response, Error> {

@@ -84,7 +84,7 @@ fn pending_proposal(session: &Session, view: &ProposalView) -> Markup {
     html! {
         section id=(proposal.id) {
             h2 { (proposal.id) ": " (show::with_names(&proposal.text)) }
-            p { (fill(messages.requested_at, &[&principal, &to_minute(&format_timestamp(proposal.made_at)), &to_minute(&format_timestamp(proposal.expires_at))])) }
+            p { (fill!(messages.requested_at, principal, made_at = to_minute(&format_timestamp(proposal.made_at)), expires_at = to_minute(&format_timestamp(proposal.expires_at)))) }
             @if !proposal.reason.is_empty() { p { (messages.reason) ": " (proposal.reason) } }
             @if !view.effects.is_empty() { (effects(messages, &view.effects)) }
             @if principal == session.principal {
@@ -216,11 +216,11 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
                 ul { @for (node, reason) in &unresponsive { li { (session.messages().operators.node) " " (node) ": " (reason) } } }
             }))
         }
-        @if has_more { (layout::message(Severity::Warning, &html! { p { (fill(messages.audit_more, &[&LINES_MAX])) } })) }
+        @if has_more { (layout::message(Severity::Warning, &html! { p { (fill!(messages.audit_more, lines_max = LINES_MAX)) } })) }
         h2 { (messages.audit_changes) }
         (audit_table(messages, &changes))
         details open[changes.is_empty()] {
-            summary { (fill(messages.audit_reads, &[&reads.len()])) }
+            summary { (fill!(messages.audit_reads, reads = reads.len())) }
             (audit_table(messages, &reads))
         }
     };

@@ -147,7 +147,7 @@ pub(super) async fn page(
     let after = Some(query_param(&query, "after").to_owned()).filter(|after| !after.is_empty());
     let page = StatementPage { account, period: period(&query)?, after };
     let found = load_view(&session, page).await?;
-    let view = found.ok_or_else(|| Error::not_found(fill(strings.no_account, &[&account_param])))?;
+    let view = found.ok_or_else(|| Error::not_found(fill!(strings.no_account, account = account_param)))?;
     let lines: Vec<TransferId> = view.statement.lines.iter().map(|line| line.transfer.id).collect();
     let name = format!("who asked on {account_param}: {:?} {}", lines.first(), lines.len());
     let (cash, lookup) = tokio::join!(

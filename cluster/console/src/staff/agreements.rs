@@ -242,7 +242,7 @@ fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Ma
         h2 { (strings.interest) }
         p.quiet {
             (strings.product) " " (deposit.product_id) ", " (strings.version) " " (deposit.product_version) ", "
-            (fill(strings.from_on, &[&deposit.opened_on]))
+            (fill!(strings.from_on, opened_on = deposit.opened_on))
             @if deposit.renews { ", " (strings.renews) }
         }
         (items(&metrics))
@@ -424,7 +424,8 @@ impl AgreementRequest {
     fn send(&self, connection: &dyn Connection) -> Result<CommandOutcome, ActionError> {
         let strings = &MessageCatalog::current().staff;
         let found = connection.account(AccountId::new(self.account))?;
-        let found = found.ok_or_else(|| FormError::of("", fill(strings.no_account, &[&id(self.account)])))?;
+        let found =
+            found.ok_or_else(|| FormError::of("", fill!(strings.no_account, account = id(self.account))))?;
         let outcome = self.submit(connection, found.ledger.get())?;
         // Setting a limit returns `set` however often it is repeated.
         if outcome.status == "set" { Ok(outcome) } else { Ok(check_outcome(outcome)?) }
@@ -441,7 +442,7 @@ async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Mar
     let has_money = |account: &Account| account.credits_posted > account.debits_posted;
     let warning = |account: Account| {
         let sum = format!("{} {}", balance(&account), currency(account.ledger.get()));
-        html! { (fill(session.messages().people.locked, &[&sum, &term])) }
+        html! { (fill!(session.messages().people.locked, sum, term)) }
     };
     Ok(account.filter(has_money).map(warning).into_iter().collect())
 }
@@ -494,7 +495,8 @@ pub(super) async fn agree(
     match run_action(session, move |connection| request.send(connection)).await? {
         Ok(outcome) => {
             posted.mark_processed();
-            let message = fill(strings.agreement_done, &[&chosen.title(strings), &show::name(number)]);
+            let message =
+                fill!(strings.agreement_done, chosen = chosen.title(strings), account = show::name(number));
             Ok(redirect_with_flash(session, &back, &confirmation_message(&outcome, &message)))
         }
         Err(error) => {

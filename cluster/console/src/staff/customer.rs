@@ -46,7 +46,7 @@ pub(super) async fn page(session: Session, Path(customer_id): Path<String>) -> P
     let details =
         session.query_customers(move |file| file.details(customer_id)).await.ok().flatten().flatten();
     if accounts.is_empty() && details.is_none() {
-        return Err(Error::not_found(fill(strings.no_customer, &[&customer_id])));
+        return Err(Error::not_found(fill!(strings.no_customer, customer = customer_id)));
     }
     session.recent_customers.record(&session.principal, customer_id);
     let products = if session.may(Permission::Lend) { products::cached(&session).await } else { Vec::new() };
@@ -112,7 +112,7 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
             money(loan.balances.principal.0),
             money(loan.overdue.total().0),
             html! { @if let Some(row) = super::loan::next_due(loan) {
-                (money(row.outstanding.total().0)) br; small.quiet { (fill(strings.on_day, &[&row.due_on])) }
+                (money(row.outstanding.total().0)) br; small.quiet { (fill!(strings.on_day, due_on = row.due_on)) }
             } },
         ]
     };
@@ -142,9 +142,9 @@ impl AccountOpeningForm {
         if let Some((_, product_ledger)) =
             self.product.as_ref().filter(|(_, product_ledger)| *product_ledger != ledger)
         {
-            let message = fill(
+            let message = fill!(
                 MessageCatalog::current().people.product_currency_differs,
-                &[&self::currency(*product_ledger)],
+                currency = self::currency(*product_ledger)
             );
             return Err(FormError::of("product_id", message).into());
         }
@@ -207,7 +207,8 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
                 // customer page.
                 details::save(session, customer::of(number), details).await?;
             }
-            let strings = confirmation_message(&outcome, &fill(strings.opened, &[&show::name(number)]));
+            let strings =
+                confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));
             Ok(redirect_with_flash(session, &format!("/console/accounts/{}", id(number)), &strings))
         }
         Err(error) => {

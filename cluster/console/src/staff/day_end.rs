@@ -73,7 +73,7 @@ fn preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry])
             li { (strings.day_end_files) }
         }
         @if unreleased > 0 {
-            (layout::message(Severity::Warning, &html! { p { (fill(strings.files_unapproved, &[&unreleased])) } }))
+            (layout::message(Severity::Warning, &html! { p { (fill!(strings.files_unapproved, unreleased)) } }))
         }
         @if !due.is_empty() && session.may(Permission::ReadFiles) {
             h3 { (strings.files_due) } (files::list(session, &due))
@@ -105,14 +105,16 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
         (show::date(closing.through), progress.business_date.map(show::date).unwrap_or_default());
     let (tone, message) = match (&closing.state, progress.rejection) {
         (Some(JobState::Running), _) if today.is_empty() => {
-            (Severity::Warning, fill(strings.day_end_started, &[&through]))
+            (Severity::Warning, fill!(strings.day_end_started, date = through))
         }
-        (Some(JobState::Running), _) => (Severity::Warning, fill(strings.closing, &[&through, &today])),
+        (Some(JobState::Running), _) => (Severity::Warning, fill!(strings.closing, through, today)),
         (Some(JobState::Stopped(reason)), _) => {
             (Severity::Error, format!("{} {reason}", strings.day_end_stopped))
         }
         (None, Some(status)) => (Severity::Error, crate::i18n::rejection(status.name()).1),
-        (None, None) => (Severity::Success, fill(strings.closed_days, &[&through, &count(progress.loans)])),
+        (None, None) => {
+            (Severity::Success, fill!(strings.closed_days, through, loans = count(progress.loans)))
+        }
     };
     let columns = [TableColumn::Text(strings.file), TableColumn::Text(strings.audit_reason)];
     let skipped: Vec<Vec<Markup>> =
@@ -146,7 +148,7 @@ pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: Po
         return Ok(redirect_with_flash(
             session,
             "/console/day-end",
-            &fill(strings.closed_already, &[&show::date(through)]),
+            &fill!(strings.closed_already, through = show::date(through)),
         ));
     }
     let directory = files::directory(session)?;
@@ -157,5 +159,5 @@ pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: Po
     } else {
         strings.day_end_running
     };
-    Ok(redirect_with_flash(session, "/console/day-end", &fill(message, &[&show::date(through)])))
+    Ok(redirect_with_flash(session, "/console/day-end", &fill!(message, date = show::date(through))))
 }

@@ -46,8 +46,8 @@ fn format_rate_range(terms: &Value) -> String {
 /// Formats the product's fixed term, or returns `None` for an instant-access product.
 pub(super) fn term(product: &DepositProductResponse) -> Option<String> {
     let (term, strings) = (&product.terms["term"], &MessageCatalog::current().people);
-    let months = term["months"].as_u64().map(|months| fill(strings.for_months, &[&months]));
-    months.or_else(|| term["matures_on"].as_str().map(|day| fill(strings.until_day, &[&day])))
+    let months = term["months"].as_u64().map(|months| fill!(strings.for_months, months));
+    months.or_else(|| term["matures_on"].as_str().map(|day| fill!(strings.until_day, day)))
 }
 
 /// Returns the products in one currency or in all as (id, label) pairs. Empty if there are none or too many.

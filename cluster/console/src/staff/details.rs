@@ -114,7 +114,7 @@ pub(super) async fn change(Path(customer_param): Path<String>, posted: PostedFor
             Ok(redirect_with_flash(
                 session,
                 &back,
-                format!("{} {warning}", fill(strings.saved, &[&customer])).trim(),
+                format!("{} {warning}", fill!(strings.saved, customer)).trim(),
             ))
         }
         Err(error) => {
@@ -140,12 +140,12 @@ pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm
         None => {
             session.query_customers(move |file| file.erase(number)).await?;
             posted.mark_processed();
-            return Ok(redirect_with_flash(session, &back, &fill(strings.erased, &[&number])));
+            return Ok(redirect_with_flash(session, &back, &fill!(strings.erased, customer = number)));
         }
         Some(Unsettled::Account(account)) => {
-            fill(strings.account_unsettled, &[&super::show::name(account.get())])
+            fill!(strings.account_unsettled, account = super::show::name(account.get()))
         }
-        Some(Unsettled::Loan(loan)) => fill(strings.loan_unsettled, &[&loan]),
+        Some(Unsettled::Loan(loan)) => fill!(strings.loan_unsettled, loan),
     };
     Ok(rejected(session, strings.erase, &back, &FormError::of("", reason), &html! {}))
 }

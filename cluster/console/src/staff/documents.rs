@@ -12,8 +12,7 @@ use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
 use fen_book::{AccountId, TransferId};
 use fen_paper::{
-    CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, Language,
-    StatementDays,
+    CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, StatementDays,
 };
 use fen_terms::Day;
 use maud::{Markup, html};
@@ -31,12 +30,11 @@ pub(super) fn links(documents: &[(String, &str)]) -> Markup {
 fn page_error(cause: DocumentError) -> Error {
     match cause {
         DocumentError::Ledger(page_error) => page_error.into(),
-        DocumentError::NotFound(message) => Error::not_found(message),
-        DocumentError::NothingToReport(message)
-        | DocumentError::Settings(message)
-        | DocumentError::Render(message)
-        | DocumentError::Send(message) => Error::bad_request(message),
-        DocumentError::NoFont(_) => Error::bad_request(cause.to_string()),
+        DocumentError::NotFound(message) => Error::not_found(String::from(message)),
+        DocumentError::Settings(message) | DocumentError::Render(message) | DocumentError::Send(message) => {
+            Error::bad_request(message)
+        }
+        DocumentError::NothingToReport(_) | DocumentError::NoFont(_) => Error::bad_request(cause.to_string()),
     }
 }
 
@@ -59,7 +57,7 @@ async fn download(
                 customers: customers.as_deref(),
                 files: files.as_deref(),
                 settings: &settings,
-                language: Language::from_tag(MessageCatalog::current().language).unwrap_or_default(),
+                language: MessageCatalog::current().language,
             };
             let document = build(&source)?;
             let bytes = document.render(format, &settings, &Fonts::cached(&settings))?;

@@ -209,11 +209,11 @@ fn status_text(strings: &Staff, entry: &BatchEntry) -> String {
     match entry.state {
         BatchState::AwaitsRelease => strings.awaits_approval.to_owned(),
         BatchState::GoesOn | BatchState::Posts | BatchState::Voids => {
-            fill(strings.at_item, &[&position, &items])
+            fill!(strings.at_item, position, items)
         }
-        BatchState::Waits => fill(strings.scheduled_for, &[&show::date(entry.next_on)]),
+        BatchState::Waits => fill!(strings.scheduled_for, next_on = show::date(entry.next_on)),
         BatchState::Done => strings.done.to_owned(),
-        BatchState::Cancelled => fill(strings.cancelled_at, &[&position]),
+        BatchState::Cancelled => fill!(strings.cancelled_at, position),
     }
 }
 
@@ -263,7 +263,7 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
                 message_id: posted.text("message_id"),
             };
             let body = check_result::page(session, &check, &submitted);
-            Ok(layout::page(session, &fill(strings.file_of, &[&upload.name]), &body).into_response())
+            Ok(layout::page(session, &fill!(strings.file_of, upload = upload.name), &body).into_response())
         }
         Err(cause) => reject(&FormError::of("file", cause.to_string())),
     }
@@ -346,7 +346,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     };
     share(session, directory.clone(), entry.clone());
     let (key, is_ready) = (entry.file.key, entry.state != BatchState::AwaitsRelease);
-    let notice = fill(strings.submitted, &[&entry.file.message_id]);
+    let notice = fill!(strings.submitted, message_id = entry.file.message_id);
     if is_ready && !session.may(Permission::ReportFiles) {
         let notice = format!("{notice} {}", strings.awaits_approver);
         return Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice));
@@ -495,9 +495,9 @@ pub(super) async fn decide(
         jobs.execute_file(session, directory, entry);
     }
     let notice = if is_local {
-        fill(notice, &[&message_id])
+        fill!(notice, file = message_id)
     } else {
-        format!("{} {}", fill(notice, &[&message_id]), strings.stored_elsewhere)
+        format!("{} {}", fill!(notice, file = message_id), strings.stored_elsewhere)
     };
     Ok(redirect_with_flash(session, &format!("/console/files/{file_param}"), &notice))
 }

@@ -112,7 +112,8 @@ pub(super) fn amount(text: &str, field: &str, ledger: u32) -> Result<u128, FormE
         Some(0) => Err(FormError::of(field, strings.zero_amount)),
         Some(minor) => Ok(minor),
         None => {
-            let message = fill(strings.invalid_amount, &[&currency(ledger), &example(ledger)]);
+            let message =
+                fill!(strings.invalid_amount, currency = currency(ledger), example = example(ledger));
             Err(FormError::of(field, message))
         }
     }

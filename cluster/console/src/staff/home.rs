@@ -75,7 +75,7 @@ fn pending_approvals(session: &Session, proposals: &[ProposalView], files: usize
             @for view in proposals {
                 li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (show::with_names(&view.proposal.text)) } }
             }
-            @if files > 0 { li { a href="/console/files" { (fill(labels.files_pending, &[&files])) } } }
+            @if files > 0 { li { a href="/console/files" { (fill!(labels.files_pending, files)) } } }
         }
     }
 }

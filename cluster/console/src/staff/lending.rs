@@ -120,12 +120,12 @@ impl DisbursementRequest {
             let first_date = self.on.ok_or_else(|| FormError::of("on", strings.no_day_yet))?;
             // The date of the first loan permanently sets the initial business date.
             if let Some(warning) = first_day::implausibility(first_date, files::now(&Rules::default()).0) {
-                return Err(FormError::of("on", warning).into());
+                return Err(FormError::of("on", String::from(warning)).into());
             }
         }
         let account = connection.account(AccountId::new(self.account))?;
         let account = account
-            .ok_or_else(|| FormError::of("account", fill(strings.no_account, &[&id(self.account)])))?;
+            .ok_or_else(|| FormError::of("account", fill!(strings.no_account, account = id(self.account))))?;
         let ledger = account.ledger.get();
         let minor = forms::amount(&self.amount, "amount", ledger)?;
         let rate = input::rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
@@ -143,7 +143,12 @@ impl DisbursementRequest {
         let outcome = check_outcome(outcome)?;
         let price = connection.loan(loan)?.map(|loan| show::price(&loan));
         let sum = show::money(ledger, minor);
-        let message = fill(strings.disbursed, &[&sum, &show::name(self.account), &price.unwrap_or_default()]);
+        let message = fill!(
+            strings.disbursed,
+            sum,
+            account = show::name(self.account),
+            price = price.unwrap_or_default()
+        );
         Ok((loan, confirmation_message(&outcome, &message)))
     }
 }

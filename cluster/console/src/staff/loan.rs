@@ -84,7 +84,7 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
     });
     let found = found.await?;
     let (view, events, moved) =
-        found.ok_or_else(|| Error::not_found(fill(strings.no_loan, &[&loan_param])))?;
+        found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
     // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
     let name = format!("asked for loan {number}, {}", ids.len());
@@ -147,14 +147,14 @@ fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let mut metrics: Vec<(&str, Markup)> =
         sums.into_iter().map(|(name, sum)| (name, html! { (money(*ledger, sum.0)) })).collect();
     if let Some(row) = next_due(loan) {
-        let next = html! { (money(*ledger, row.outstanding.total().0)) " " small.day { (fill(strings.on_day, &[&row.due_on])) } };
+        let next = html! { (money(*ledger, row.outstanding.total().0)) " " small.day { (fill!(strings.on_day, due_on = row.due_on)) } };
         metrics.insert(1, (strings.next_due, next));
     }
     html! {
         p {
             b { (show::display_term(&loan.state)) }
             @if let Some(on) = &loan.given_up_on { " (" (on) ")" }
-            ", " (fill(strings.days_past_due, &[&loan.days_past_due])) ", " (show::display_term(&loan.class)) ", " (strings.stage) " " (loan.stage)
+            ", " (fill!(strings.days_past_due, days_past_due = loan.days_past_due)) ", " (show::display_term(&loan.class)) ", " (strings.stage) " " (loan.stage)
             @if loan.non_accrual { ", " (strings.non_accrual) }
             ". " (show::price(loan))
         }
@@ -181,7 +181,7 @@ fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageE
     let (labels, values): (Vec<String>, Vec<i128>) = sampled.map(|(_, point)| point).unzip();
     let series = [Series { name: strings.principal_owed.to_owned(), values }];
     charts::line(&Chart {
-        title: &fill(strings.owed_over_time, &[&view.loan.as_of]),
+        title: &fill!(strings.owed_over_time, as_of = view.loan.as_of),
         labels: &labels,
         series: &series,
         format_value: &|value| money(ledger, value),

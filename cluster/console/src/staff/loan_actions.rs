@@ -159,7 +159,7 @@ fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormI
             (input.optional(strings.first_due_on, "first_due_on", FieldKind::Date, ""))
         },
         LoanForm::WriteOff => html! {
-            p { (fill(strings.write_off_help, &[&money(ledger, loan.payoff.0)])) }
+            p { (fill!(strings.write_off_help, payoff = money(ledger, loan.payoff.0))) }
             (input.optional(strings.reason, "reason", FieldKind::Text, ""))
         },
         LoanForm::Reverse => html! {},
@@ -176,7 +176,7 @@ fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormI
 fn repay_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Markup {
     let strings = &session.messages().staff;
     let (loan, ledger) = (&view.loan, view.ledger);
-    let all = fill(strings.settle_all, &[&money(ledger, loan.payoff.0)]);
+    let all = fill!(strings.settle_all, payoff = money(ledger, loan.payoff.0));
     let body = html! {
         (input.optional(strings.amount, "amount", FieldKind::Amount(ledger), ""))
         (input.optional(strings.from_account, "from", FieldKind::Id, ""))
@@ -323,7 +323,7 @@ impl LoanActionRequest {
     /// Executes the action and returns a confirmation message.
     fn send(&self, connection: &dyn Connection) -> Result<String, ActionError> {
         let strings = &MessageCatalog::current().staff;
-        let missing = || FormError::of("", fill(strings.no_loan, &[&id(self.loan)]));
+        let missing = || FormError::of("", fill!(strings.no_loan, loan = id(self.loan)));
         let before = load_loan(connection, self.loan)?.ok_or_else(missing)?;
         let outcome = self.submit(connection, &before)?;
         if self.text("how") == "due" && outcome.status == "amount_must_not_be_zero" {
@@ -343,7 +343,12 @@ impl LoanActionRequest {
             | LoanForm::WriteOff
             | LoanForm::Reverse => {
                 let payoff = money(after.ledger, after.loan.payoff.0);
-                fill(strings.loan_operation_done, &[&self.kind.title(strings), &id(self.loan), &payoff])
+                fill!(
+                    strings.loan_operation_done,
+                    kind = self.kind.title(strings),
+                    loan = id(self.loan),
+                    payoff
+                )
             }
         };
         Ok(confirmation_message(&outcome, &message))
@@ -368,7 +373,13 @@ fn repayment_message(before: &LoanWithCurrency, after: &LoanWithCurrency) -> Str
         .collect();
     let sum: i128 = parts.iter().map(|(_, part)| part).sum();
     let sum = show::money(ledger, sum.unsigned_abs());
-    fill(strings.repaid, &[&sum, &new.id, &descriptions.join(", "), &money(ledger, new.payoff.0)])
+    fill!(
+        strings.repaid,
+        sum,
+        loan = new.id,
+        descriptions = descriptions.join(", "),
+        payoff = money(ledger, new.payoff.0)
+    )
 }
 
 /// Returns a warning if a repayment exceeds the amount owed.
@@ -380,7 +391,7 @@ async fn overpayment_warnings(session: &Session, loan: u128, input: &str) -> Res
     let is_overpayment =
         forms::amount(input, "amount", view.ledger).is_ok_and(|minor| minor > owed && owed > 0);
     let message =
-        || html! { (fill(session.messages().people.more_than_owed, &[&show::money(view.ledger, owed)])) };
+        || html! { (fill!(session.messages().people.more_than_owed, owed = show::money(view.ledger, owed))) };
     Ok(if is_overpayment { vec![message()] } else { Vec::new() })
 }
 

@@ -56,10 +56,12 @@ pub(super) async fn resolve(posted: &PostedForm) -> Result<Result<u128, FormErro
         ([only], _) => Ok(only.id.get()),
         ([], Some(number)) => Ok(number),
         ([], None) if session.customers.is_none() => Err(FormError::of("to", strings.staff.invalid_id)),
-        ([], None) => Err(FormError::of("to", fill(strings.people.no_matching_payee, &[&currency(ledger)]))),
+        ([], None) => {
+            Err(FormError::of("to", fill!(strings.people.no_matching_payee, currency = currency(ledger))))
+        }
         (several, _) => {
             let names: Vec<String> = several.iter().map(|account| show::name(account.id.get())).collect();
-            Err(FormError::of("to", fill(strings.people.several_payees, &[&names.join(", ")])))
+            Err(FormError::of("to", fill!(strings.people.several_payees, names = names.join(", "))))
         }
     })
 }

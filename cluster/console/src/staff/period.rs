@@ -51,7 +51,7 @@ pub(super) async fn close(posted: PostedForm) -> PageResult {
     };
     match closed {
         Ok(outcome) => {
-            let message = fill(strings.month_closed, &[&posted.text("through")]);
+            let message = fill!(strings.month_closed, posted = posted.text("through"));
             Ok(redirect_with_flash(
                 session,
                 "/console/?as=accounts",

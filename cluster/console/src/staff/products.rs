@@ -74,10 +74,10 @@ fn ledger(product: &Value) -> u32 {
 fn range(strings: &Staff, [low, high]: [String; 2]) -> String {
     match (low.is_empty(), high.is_empty()) {
         (true, true) => String::new(),
-        (false, true) => fill(strings.from_on, &[&low]),
-        (true, false) => fill(strings.up_to, &[&high]),
+        (false, true) => fill!(strings.from_on, opened_on = low),
+        (true, false) => fill!(strings.up_to, high),
         (false, false) if low == high => low,
-        (false, false) => fill(strings.from_to, &[&low, &high]),
+        (false, false) => fill!(strings.from_to, low, high),
     }
 }
 
@@ -153,7 +153,7 @@ pub(super) async fn list(session: Session) -> PageResult {
 async fn load_product(session: &Session, product_param: &str) -> Result<Value, Error> {
     let number = path_id(product_param)?;
     let found = session.query(move |connection| lookup(connection, &[number])).await?.pop();
-    found.ok_or_else(|| Error::not_found(fill(session.messages().staff.no_product, &[&id(number)])))
+    found.ok_or_else(|| Error::not_found(fill!(session.messages().staff.no_product, product = id(number))))
 }
 
 pub(super) async fn page(session: Session, Path(product_param): Path<String>) -> PageResult {

@@ -5,6 +5,7 @@ use super::details;
 use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
+use crate::i18n::fill;
 use crate::layout::{self, TableColumn, list};
 use crate::session::Session;
 use axum::response::{IntoResponse, Redirect};
@@ -141,7 +142,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
         }
         @if let Some(search_form) = &search_form { (search_form) }
     };
-    Ok(layout::page(&session, &crate::i18n::fill(strings.results_for, &[&text]), &body).into_response())
+    Ok(layout::page(&session, &fill!(strings.results_for, text), &body).into_response())
 }
 
 /// Finds customers by words in their name or by number. Returns none if the customer file does not respond.

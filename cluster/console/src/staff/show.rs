@@ -13,7 +13,7 @@ use fen_terms::shown::currency;
 use fen_workflows::customer;
 pub(super) use fen_workflows::formatting::money_in as money;
 use fen_workflows::formatting::{balance, has_user_id, id, parse_id};
-use fen_workflows::language::{Language, term};
+use fen_workflows::language::term;
 use fen_workflows::loan::LoanResponse;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ pub(super) fn query_param<'a>(query: &'a PageQuery, name: &str) -> &'a str {
 
 /// Parses an id in a URL path.
 pub(super) fn path_id(text: &str) -> Result<u128, Error> {
-    parse_id(text).map_err(|_| Error::not_found(fill(MessageCatalog::current().staff.malformed_id, &[&text])))
+    parse_id(text).map_err(|_| Error::not_found(fill!(MessageCatalog::current().staff.malformed_id, text)))
 }
 
 /// Returns the display name of an account: the customer number and the account suffix, such as `1003/1`, if
@@ -167,11 +167,11 @@ pub(super) fn cached_aggregate<T>(id: &str, sum: &CachedSum<T>, render: impl FnO
         div id=(id) data-live=[sum.is_refreshing.then_some("soon")] {
             @if sum.is_refreshing {
                 (layout::message(Severity::Warning, &html! { p role="status" {
-                    @if sum.value_with_age.is_some() { (fill(strings.refreshing, &[&seconds])) } @else { (strings.calculating) }
+                    @if sum.value_with_age.is_some() { (fill!(strings.refreshing, seconds)) } @else { (strings.calculating) }
                 } }))
                 noscript { meta http-equiv="refresh" content="2"; }
             } @else if seconds > 1 {
-                p.quiet { (fill(strings.calculated_ago, &[&seconds])) }
+                p.quiet { (fill!(strings.calculated_ago, seconds)) }
             }
             @if let Some((value, _)) = &sum.value_with_age { (render(value)) }
         }
@@ -180,7 +180,7 @@ pub(super) fn cached_aggregate<T>(id: &str, sum: &CachedSum<T>, render: impl FnO
 
 /// Translates a ledger term for display: `special_mention` becomes `special mention` or `关注`.
 pub(super) fn display_term(name: &str) -> String {
-    term(Language::from_tag(MessageCatalog::current().language).unwrap_or_default(), name)
+    term(MessageCatalog::current().language, name)
 }
 
 /// Formats a loan's price, such as `12 % a year; annualised cost 12.68 %`. Empty if the loan has no rate.
@@ -193,8 +193,8 @@ pub(super) fn price(loan: &LoanResponse) -> String {
         other => display_term(other),
     };
     let cost = loan.annual_cost.as_ref();
-    let cost = cost.map(|cost| fill(strings.with_all_costs, &[cost]));
-    fill(strings.rate_for, &[rate, &per]) + &cost.unwrap_or_default()
+    let cost = cost.map(|cost| fill!(strings.with_all_costs, cost));
+    fill!(strings.rate_for, rate, per) + &cost.unwrap_or_default()
 }
 
 /// Renders a short description of a transfer. For a loan posting, it includes the loan and the component that

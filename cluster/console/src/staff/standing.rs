@@ -165,7 +165,7 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
     match result.await? {
         Ok(result) => match result.rejected.first() {
             None => {
-                let confirmation = fill(labels.standing_created, &[&show::name(to)]);
+                let confirmation = fill!(labels.standing_created, to = show::name(to));
                 Ok(redirect_with_flash(
                     session,
                     &back_url,

@@ -12,7 +12,7 @@ use super::payment_forms::{pay_form, reserve_form};
 use super::show::format_timestamp;
 use super::show::{self, path_id};
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, fill};
+use crate::i18n::{MessageCatalog, Template, fill};
 use crate::layout::{self, items};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
@@ -57,7 +57,7 @@ impl PaymentInput {
         let labels = &MessageCatalog::current().staff;
         let account = |number: u128, field: &str| -> Result<fen_book::Account, ActionError> {
             let found = connection.account(AccountId::new(number))?;
-            Ok(found.ok_or_else(|| FormError::of(field, fill(labels.no_account, &[&id(number)])))?)
+            Ok(found.ok_or_else(|| FormError::of(field, fill!(labels.no_account, account = id(number))))?)
         };
         let ledger = account(self.from, "from")?.ledger;
         if account(self.to, "to")?.ledger != ledger {
@@ -162,14 +162,18 @@ async fn respond(
     posted: &PostedForm,
     from: &str,
     result: Result<(PaymentOrder, CommandOutcome), FormError>,
-    template: &str,
+    template: Template,
     form: impl for<'t> FnOnce(FormInput<'t>, u32) -> (&'static str, Markup),
 ) -> PageResult {
     match result {
         Ok((payment, outcome)) => {
             let formatted_amount = show::money(payment.ledger, payment.amount);
-            let text =
-                fill(template, &[&formatted_amount, &show::name(payment.from), &show::name(payment.to)]);
+            let text = fill!(
+                template,
+                amount = formatted_amount,
+                from = show::name(payment.from),
+                to = show::name(payment.to)
+            );
             let to = format!("/console/transfers/{}", id(payment.id));
             Ok(redirect_with_flash(&posted.session, &to, &confirmation_message(&outcome, &text)))
         }
@@ -201,7 +205,7 @@ pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageRe
         Ok(found.map(|found| (found, reversal, is_open)))
     });
     let Some((transfer, reversal, is_open)) = found.await? else {
-        return Err(Error::not_found(fill(labels.no_payment, &[&raw_id])));
+        return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
     let purpose =
         session.query_customers(move |file| file.purposes(&[text_key(number)])).await.ok().flatten();
@@ -277,7 +281,7 @@ fn reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, Ac
     let found = connection.transfer(TransferId::new(number))?;
     let found = found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING));
     let labels = &MessageCatalog::current().staff;
-    Ok(found.ok_or_else(|| FormError::of("", fill(labels.no_reservation, &[&id(number)])))?)
+    Ok(found.ok_or_else(|| FormError::of("", fill!(labels.no_reservation, reservation = id(number))))?)
 }
 
 pub(super) async fn post(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
@@ -295,10 +299,10 @@ pub(super) async fn post(Path(raw_id): Path<String>, posted: PostedForm) -> Page
         let released = reserved.amount.get().saturating_sub(minor);
         let from = show::name(reserved.debit_account_id.get());
         let to = show::name(reserved.credit_account_id.get());
-        let mut confirmation = fill(labels.paid, &[&show::money(ledger, minor), &from, &to]);
+        let mut confirmation = fill!(labels.paid, amount = show::money(ledger, minor), from, to);
         if released > 0 {
             confirmation =
-                confirmation + " " + &fill(labels.rest_released, &[&show::money(ledger, released)]);
+                confirmation + " " + &fill!(labels.rest_released, released = show::money(ledger, released));
         }
         Ok((paid, confirmation_message(&outcome, &confirmation)))
     });
@@ -313,8 +317,11 @@ pub(super) async fn release(Path(raw_id): Path<String>, posted: PostedForm) -> P
         let (_, release) = payment::release(number);
         let outcome = check_outcome(order::pay(connection, &[release])?)?;
         let formatted_amount = show::money(reserved.ledger.get(), reserved.amount.get());
-        let confirmation =
-            fill(labels.released_of, &[&formatted_amount, &show::name(reserved.debit_account_id.get())]);
+        let confirmation = fill!(
+            labels.released_of,
+            formatted_amount,
+            debit_account_id = show::name(reserved.debit_account_id.get())
+        );
         Ok((number, confirmation_message(&outcome, &confirmation)))
     });
     respond_with_result(&posted, &raw_id, result.await?)
@@ -325,14 +332,14 @@ pub(super) async fn reverse(Path(raw_id): Path<String>, posted: PostedForm) -> P
     let number = path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
         let paid = connection.transfer(TransferId::new(number))?;
-        let paid = paid.ok_or_else(|| FormError::of("", fill(labels.no_payment, &[&id(number)])))?;
+        let paid = paid.ok_or_else(|| FormError::of("", fill!(labels.no_payment, payment = id(number))))?;
         let (reversal, outcome) = payment::reverse(connection, &paid)?;
         let outcome = check_outcome(outcome)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));
         Ok((
             reversal,
-            confirmation_message(&outcome, &fill(labels.payment_reversed, &[&formatted_amount, &from, &to])),
+            confirmation_message(&outcome, &fill!(labels.payment_reversed, formatted_amount, from, to)),
         ))
     });
     respond_with_result(&posted, &raw_id, result.await?)

@@ -44,7 +44,7 @@ pub(super) async fn page(session: Session, requested: PageQuery) -> PageResult {
     let date = session.query(|connection| Ok(connection.day_end_status()?.business_date)).await?;
     let today = date.map(show::date).unwrap_or_default();
     if as_of.zip(date).is_some_and(|(requested, today)| requested > today) {
-        return Err(Error::bad_request(fill(labels.future_date, &[&today])));
+        return Err(Error::bad_request(fill!(labels.future_date, today)));
     }
     let name = format!("trial balance {as_of:?}");
     let sum =

@@ -1,6 +1,7 @@
 //! Fiscal years: twelve months that start in the month set by the chart of accounts.
 
 use crate::error::AccountingError;
+use fen_messages::message;
 use fen_terms::Day;
 
 /// The period covered by one year-end close.
@@ -22,7 +23,10 @@ impl BusinessYear {
         let last = first.and_then(|first| first.plus_months(12)).and_then(|next| next.plus_days(-1));
         let days = first.zip(last).map(|(first, last)| Self { first, last });
         days.ok_or_else(|| {
-            AccountingError::rejected(format!("year {year} is out of range"), "specify a year such as 2026")
+            AccountingError::rejected(
+                message!("error-year-is-out-of-range", year),
+                message!("error-specify-year-such-as-2026"),
+            )
         })
     }
 

@@ -29,6 +29,7 @@ use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, LedgerCode, Transfer, TransferId,
 };
 use fen_connection::Connection;
+use fen_messages::message;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The closing entry for one account.
@@ -183,9 +184,8 @@ fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, Accounting
         several => {
             several.iter().find(|account| account.id == default_account.id).copied().ok_or_else(|| {
                 AccountingError::rejected(
-                    format!("{} accounts have the retained earnings code {code}", several.len()),
-                    "give one of them a unique code, and specify it for the retained earnings account in \
-                 the chart",
+                    message!("error-accounts-have-retained-earnings-code", count = several.len(), code),
+                    message!("error-give-one-of-them-unique-code"),
                 )
             })
         }
@@ -298,8 +298,8 @@ impl Closing {
             if self.changed_ledgers.contains(&ledger) || prior_transfers.is_empty() {
                 let rates = rates.ok_or_else(|| {
                     AccountingError::rejected(
-                        format!("the year has income or expense in currencies other than {}", chart.currency),
-                        "provide the year's daily rates: --rates FILE",
+                        message!("error-year-has-income-or-expense-in-currencies", currency = chart.currency),
+                        message!("error-provide-year-daily-rates"),
                     )
                 })?;
                 if values.is_none() {
@@ -430,6 +430,6 @@ fn transfer(
 fn overflow_error() -> AccountingError {
     AccountingError::rejected(
         "a balance exceeds the maximum amount",
-        "run `fen verify` to check the ledger's integrity",
+        message!("error-run-fen-verify-to-check-ledger-integrity"),
     )
 }

@@ -3,6 +3,7 @@
 use crate::error::AccountingError;
 use fen_book::BusinessDate;
 use fen_connection::Connection;
+use fen_messages::message;
 use fen_terms::Day;
 
 /// Converts a day to the ledger's business date type.
@@ -25,15 +26,15 @@ pub fn today(books: &dyn Connection) -> Result<Option<Day>, AccountingError> {
 pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
     let Some(today) = today(books)? else {
         return Err(AccountingError::rejected(
-            "the ledger has no business date yet: no day has been closed",
-            format!("`fen day-end run --through {day}` closes this day and all earlier days"),
+            message!("error-ledger-has-no-business-date-yet"),
+            message!("error-fen-day-end-run-through-closes-this", day),
         ));
     };
     if day < today {
         return Ok(());
     }
     let message = format!("{day} is not closed: the business date is {today}");
-    Err(AccountingError::rejected(message, "`fen day-end run` closes the business date"))
+    Err(AccountingError::rejected(message, message!("error-fen-day-end-run-closes-business-date")))
 }
 
 /// Checks that `day` is not in the future.
@@ -43,8 +44,8 @@ pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingE
 pub fn ensure_not_future(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
     match today(books)? {
         Some(today) if day > today => Err(AccountingError::rejected(
-            format!("{day} is in the future: the business date is {today}"),
-            format!("specify a date no later than {today}"),
+            message!("error-is-in-future", day, today),
+            message!("error-specify-date-no-later-than", today),
         )),
         Some(_) | None => Ok(()),
     }

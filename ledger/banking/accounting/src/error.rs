@@ -1,6 +1,7 @@
 //! Errors of the general ledger.
 
 use fen_connection::ConnectionError;
+use fen_messages::LocalizableMessage;
 use thiserror::Error;
 
 /// An error from a general ledger operation.
@@ -13,9 +14,9 @@ pub enum AccountingError {
     #[error("{message}")]
     Rejected {
         /// Description of the problem.
-        message: String,
+        message: LocalizableMessage,
         /// Suggested remedy.
-        help: String,
+        help: LocalizableMessage,
     },
     /// Required parts of the history cannot be read.
     #[error("history is corrupt: {0}")]
@@ -24,14 +25,14 @@ pub enum AccountingError {
 
 impl AccountingError {
     /// Creates a rejection error.
-    pub fn rejected(message: impl Into<String>, help: impl Into<String>) -> Self {
+    pub fn rejected(message: impl Into<LocalizableMessage>, help: impl Into<LocalizableMessage>) -> Self {
         Self::Rejected { message: message.into(), help: help.into() }
     }
 
     /// Returns the suggested remedy, if there is one.
     pub fn help(&self) -> Option<&str> {
         match self {
-            Self::Rejected { help, .. } => Some(help),
+            Self::Rejected { help, .. } => Some(help.as_str()),
             Self::Corrupt(_) => Some("run `fen verify` for details"),
             Self::Books(_) => None,
         }

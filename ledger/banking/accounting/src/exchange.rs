@@ -29,6 +29,7 @@ use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,
 };
 use fen_connection::Connection;
+use fen_messages::message;
 use fen_terms::{Currency, Day};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -257,8 +258,8 @@ pub fn revalue(
     for outcome in books.create_transfers(&entries)? {
         if ![CreateTransferStatus::Created, CreateTransferStatus::Exists].contains(&outcome.status) {
             return Err(AccountingError::rejected(
-                format!("an entry was rejected: {}", outcome.status.name().replace('_', " ")),
-                "fix the cause and revalue again: nothing is posted twice",
+                message!("error-entry-was-rejected", status = outcome.status.name().replace('_', " ")),
+                message!("error-fix-cause-and-revalue-again"),
             ));
         }
     }
@@ -321,21 +322,21 @@ impl ExchangeOrder {
         let (from, to) = (self.payer.ledger.get(), self.payee.ledger.get());
         if from == to {
             return Err(AccountingError::rejected(
-                "both accounts are in the same currency",
-                "use `fen pay` for payments in one currency",
+                message!("error-both-accounts-are-in-same-currency"),
+                message!("error-use-fen-pay-for-payments-in-one"),
             ));
         }
         let received = rates.exchanged(self.amount, (from, to), self.margin_ppm.min(PARTS), day)?;
         if received == 0 {
             let message = "the amount is too small: nothing would be received";
-            return Err(AccountingError::rejected(message, "specify a larger amount, or check the rate"));
+            return Err(AccountingError::rejected(message, message!("error-specify-larger-amount")));
         }
         let paid_value = rates.value(from, self.amount, day)?;
         let value = rates.value(to, received, day)?;
         let margin = paid_value.checked_sub(value).ok_or_else(|| {
             AccountingError::rejected(
-                "the value received would exceed the value paid",
-                "check the rates of both currencies",
+                message!("error-value-received-would-exceed-value-paid"),
+                message!("error-check-rates-of-both-currencies"),
             )
         })?;
         let mut exchange = Exchange { received, margin, open: Vec::new(), legs: Vec::new() };

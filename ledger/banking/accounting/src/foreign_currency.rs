@@ -14,6 +14,7 @@ use crate::statements::{ChartTotals, balances, in_base_currency, income, totals}
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::Amount;
 use fen_connection::Connection;
+use fen_messages::message;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -183,7 +184,7 @@ pub(crate) fn value(
     let amount = amount.get().ok_or_else(|| {
         AccountingError::rejected(
             "a total is too large to represent as an amount",
-            "run `fen verify` to check the integrity of the ledger",
+            message!("error-run-fen-verify-to-check-integrity"),
         )
     })?;
     let day = rates.first_rate_date(ledger).map_or(day, |first| first.max(day));

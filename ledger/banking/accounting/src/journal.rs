@@ -18,6 +18,7 @@ use fen_book::{AccountId, BusinessDate};
 use fen_connection::Connection;
 use fen_ledger::export::ExportRequest;
 use fen_ledger::{Period, Total, Transfer};
+use fen_messages::message;
 use fen_terms::{Currency, Day};
 use std::collections::{BTreeMap, HashMap};
 
@@ -181,10 +182,11 @@ fn mismatch_error((ledger, code): (u32, u16), detail: &str) -> AccountingError {
     let currency = Currency::from_number(ledger)
         .map_or_else(|| ledger.to_string(), |currency| currency.code().to_owned());
     AccountingError::rejected(
-        format!(
-            "the journal and the trial balance do not agree: {currency}, accounts with code {code}: {detail}"
+        message!(
+            "error-journal-and-trial-balance-do-not-agree",
+            detail = format_args!("{currency}, accounts with code {code}: {detail}")
         ),
-        "run `fen verify` to recalculate all totals and locate the discrepancy",
+        message!("error-run-fen-verify-to-recalculate-all-totals"),
     )
 }
 

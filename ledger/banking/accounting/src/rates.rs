@@ -7,6 +7,7 @@
 //! rounded once, half to even; an amount paid to a customer is rounded down.
 
 use crate::error::AccountingError;
+use fen_messages::message;
 use fen_payments::rows::parse_date;
 use fen_tabular::{
     AmountFormat, SeparatorDetector, Separators, Table, TableConfig, TableRow, folded, plain_number,
@@ -187,8 +188,8 @@ impl Rates {
             let name = Currency::from_number(ledger)
                 .map_or_else(|| format!("ledger {ledger}"), |currency| currency.code().to_owned());
             AccountingError::rejected(
-                format!("no exchange rate for {name} on {day}"),
-                "add a row with the currency, its rate, and the date if the file has dates",
+                message!("error-no-exchange-rate-for-on", currency = name, day),
+                message!("error-add-row-with-currency"),
             )
         })
     }

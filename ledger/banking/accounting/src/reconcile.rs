@@ -20,6 +20,7 @@ use fen_book::{AccountId, Transfer};
 use fen_connection::Connection;
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{Direction, Period, StatementQuery};
+use fen_messages::message;
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
@@ -83,8 +84,8 @@ pub fn reconcile(
 ) -> Result<Reconciliation, AccountingError> {
     let empty_error = || {
         AccountingError::rejected(
-            "the statements contain no entries and no balances",
-            "download the statements again",
+            message!("error-statements-contain-no-entries-and-no-balances"),
+            message!("error-download-statements-again"),
         )
     };
     let balances = |statement: &BankStatement| {
@@ -156,8 +157,11 @@ fn entries(
     let (mut entries, mut after) = (Vec::new(), None);
     loop {
         let Some((page, next)) = books.statement(request, after)? else {
-            let message = format!("account {} does not exist", account.get());
-            return Err(AccountingError::rejected(message, "`fen search accounts` lists accounts"));
+            let message = message!("error-account-does-not-exist", account = account.get());
+            return Err(AccountingError::rejected(
+                message,
+                message!("error-fen-search-accounts-lists-accounts"),
+            ));
         };
         if !page.faults.is_empty() {
             let errors: Vec<&str> = page.faults.iter().map(AsRef::as_ref).collect();

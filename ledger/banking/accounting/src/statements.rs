@@ -19,6 +19,7 @@ use fen_book::{Account, AccountId, Amount, Code};
 use fen_connection::Connection;
 use fen_ledger::search::{Bounds, FOUND_MAX};
 use fen_ledger::{Period, TransferSearch};
+use fen_messages::message;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -117,8 +118,8 @@ pub fn chart_index(chart: &Chart, source: BalanceSource) -> Result<usize, Accoun
             }
         };
         AccountingError::rejected(
-            format!("{subject} are not mapped in the chart"),
-            "run `fen gl chart FILE` against the ledger to list the missing mappings and the lines to add",
+            message!("error-are-not-mapped-in-chart", subject),
+            message!("error-run-fen-gl-chart-file-against-ledger"),
         )
     })
 }
@@ -234,7 +235,10 @@ pub fn drill_down(
 ) -> Result<(Vec<DrillDownAccount>, bool), AccountingError> {
     if chart.with_number(number).next().is_none() {
         let message = format!("the chart has no account {number}");
-        return Err(AccountingError::rejected(message, "`fen gl chart FILE` lists its accounts"));
+        return Err(AccountingError::rejected(
+            message,
+            message!("error-fen-gl-chart-file-lists-its-accounts"),
+        ));
     }
     let has_number = |index: Option<usize>| index.is_some_and(|index| chart.accounts[index].number == number);
     let is_shown_on = |source, side| has_number(chart.index_of_balance(source, side));

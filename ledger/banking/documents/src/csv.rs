@@ -17,7 +17,10 @@ pub(crate) fn write(document: &CustomerDocument, settings: &DocumentSettings) ->
     if !document.holder.is_empty() {
         write_line(
             &mut out,
-            &[crate::labels::PaperWords::of(document.language).customer, &document.holder.join(", ")],
+            &[
+                fen_messages::labels::DocumentLabels::of(document.language).customer,
+                &document.holder.join(", "),
+            ],
         );
     }
     for (name, value) in &document.facts {

@@ -1,6 +1,7 @@
 //! Errors from generating and sending documents.
 
 use fen_connection::ConnectionError;
+use fen_messages::{LocalizableMessage, message};
 use std::fmt;
 
 /// An error from generating or sending a document.
@@ -9,9 +10,9 @@ pub enum DocumentError {
     /// A ledger query failed.
     Ledger(ConnectionError),
     /// The account, loan or payment does not exist.
-    NotFound(String),
+    NotFound(LocalizableMessage),
     /// There is nothing to report, for example because the loan is not past due or no rate is known.
-    NothingToReport(String),
+    NothingToReport(LocalizableMessage),
     /// No installed font contains this character of a name.
     NoFont(char),
     /// The bank's settings are invalid.
@@ -28,21 +29,23 @@ impl From<ConnectionError> for DocumentError {
     }
 }
 
+impl DocumentError {
+    /// Returns the description of the error, which can be rendered in any language.
+    pub fn message(&self) -> LocalizableMessage {
+        match self {
+            Self::Ledger(error) => error.to_string().into(),
+            Self::NotFound(message) | Self::NothingToReport(message) => message.clone(),
+            Self::Settings(message) => message.into(),
+            Self::NoFont(character) => message!("error-no-installed-font-has-character", character),
+            Self::Render(reason) => message!("error-cannot-render-document", reason),
+            Self::Send(reason) => message!("error-cannot-send-mail", reason),
+        }
+    }
+}
+
 impl fmt::Display for DocumentError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Ledger(error) => error.fmt(out),
-            Self::NotFound(message) | Self::NothingToReport(message) | Self::Settings(message) => {
-                out.write_str(message)
-            }
-            Self::NoFont(character) => write!(
-                out,
-                "no installed font has the character {character}: install one, such as Debian's \
-                 fonts-noto-cjk, or set it in paper.toml: font = \"/path/to/font.ttf\""
-            ),
-            Self::Render(message) => write!(out, "cannot render the document: {message}"),
-            Self::Send(message) => write!(out, "cannot send the mail: {message}"),
-        }
+        out.write_str(&self.message())
     }
 }
 

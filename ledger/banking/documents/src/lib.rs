@@ -2,7 +2,6 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `labels` | all text that appears in documents, in one table |
 //! | `settings` | the bank's name, address, custom texts and font |
 //! | `model` | the format-independent document model: lines, facts and tables |
 //! | `source` | the data sources: the ledger, the customer file and remittance texts |
@@ -18,7 +17,6 @@ mod csv;
 mod error;
 mod fonts;
 mod format;
-mod labels;
 mod loan;
 mod mail;
 mod model;
@@ -39,4 +37,4 @@ pub use settings::{DocumentSettings, MailSettings};
 pub use source::DocumentSource;
 pub use statement::StatementDays;
 
-pub use fen_workflows::language::Language;
+pub use fen_messages::Language;

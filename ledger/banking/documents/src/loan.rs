@@ -1,13 +1,16 @@
 //! Loan documents: the repayment schedule and the overdue reminder.
 
 use crate::error::DocumentError;
-use crate::labels::{PaperWords, fill};
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::source::{DocumentSource, account_name};
 use fen_book::AccountId;
+use fen_messages::fill;
+use fen_messages::labels::DocumentLabels;
+use fen_messages::message;
 use fen_terms::Day;
 use fen_terms::shown::money;
 use fen_workflows::formatting::{id, money_in, parse_id};
+use fen_workflows::language::format_day;
 use fen_workflows::loan::{InstalmentView, LoanResponse, Minor};
 
 /// A loan and its repayment account.
@@ -33,7 +36,8 @@ impl DocumentSource<'_> {
     pub(crate) fn loan(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
         let name = id(number);
         let loan = self.connection.loan(number)?;
-        let loan = loan.ok_or_else(|| DocumentError::NotFound(format!("loan {name} does not exist")))?;
+        let loan =
+            loan.ok_or_else(|| DocumentError::NotFound(message!("error-loan-does-not-exist", loan = name)))?;
         let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
         Ok(LoanWithAccount { loan, account, ledger, name })
@@ -41,13 +45,13 @@ impl DocumentSource<'_> {
 
     /// Formats a loan's rate, such as `12 % a year`.
     pub(crate) fn format_rate(&self, loan: &LoanResponse) -> Option<String> {
-        let texts = PaperWords::of(self.language);
+        let texts = DocumentLabels::of(self.language);
         let template = match loan.rate_per.as_deref()? {
             "day" => texts.rate_a_day,
             "month" => texts.rate_a_month,
             _ => texts.rate_a_year,
         };
-        Some(fill(template, &[loan.rate.as_deref()?]))
+        Some(fill!(template, rate = loan.rate.as_deref()?))
     }
 
     /// Builds the schedule: all instalments of a loan, with the amount paid on each.
@@ -55,7 +59,7 @@ impl DocumentSource<'_> {
     /// # Errors
     /// Returns an error if the loan does not exist or a ledger query fails.
     pub fn schedule(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
-        let texts = PaperWords::of(self.language);
+        let texts = DocumentLabels::of(self.language);
         let entry = self.loan(number)?;
         let loan = &entry.loan;
         let mut document = self.document_for(entry.account, texts.schedule);
@@ -67,8 +71,9 @@ impl DocumentSource<'_> {
         if let Some(cost) = &loan.annual_cost {
             document.add_fact(texts.yearly_cost, format!("{cost} %"));
         }
-        let today = Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| self.language.day(day));
-        document.add_fact(&fill(texts.settles_today, &[&today]), entry.money_in(loan.payoff));
+        let today =
+            Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| format_day(self.language, day));
+        document.add_fact(&fill!(texts.settles_today, date = today), entry.money_in(loan.payoff));
         document.text.extend(self.settings.custom_text("schedule", self.language, &[]));
         document.table = Some(instalment_table(texts, &entry, loan.instalments.iter()));
         Ok(document)
@@ -79,18 +84,21 @@ impl DocumentSource<'_> {
     /// # Errors
     /// Returns an error if the loan does not exist, nothing is past due, or a ledger query fails.
     pub fn reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
-        let texts = PaperWords::of(self.language);
+        let texts = DocumentLabels::of(self.language);
         let entry = self.loan(number)?;
         let loan = &entry.loan;
         if loan.overdue.total().0 <= 0 {
-            return Err(DocumentError::NothingToReport(format!("loan {} is not past due", entry.name)));
+            return Err(DocumentError::NothingToReport(message!(
+                "error-loan-is-not-past-due",
+                loan = entry.name
+            )));
         }
         let mut document = self.document_for(entry.account, texts.reminder);
         document.file_name = format!("reminder-{}-{}", entry.name, loan.as_of);
         let (amount, days) = (entry.money_in(loan.overdue.total()), loan.days_past_due.to_string());
         let (account, name) =
             (account_name(entry.account), document.holder.first().cloned().unwrap_or_default());
-        let day = Day::parse(&loan.as_of).map_or_else(String::new, |day| self.language.day(day));
+        let day = Day::parse(&loan.as_of).map_or_else(String::new, |day| format_day(self.language, day));
         document.add_fact(texts.made_on, day.clone());
         document.add_fact(texts.loan, entry.name.clone());
         let placeholders = [
@@ -105,7 +113,7 @@ impl DocumentSource<'_> {
             document.text.push(custom);
         } else {
             document.text.push(self.greeting(&name));
-            document.text.push(fill(texts.reminder_text, &[&amount, &entry.name, &days, &account]));
+            document.text.push(fill!(texts.reminder_text, amount, loan = entry.name, days, account));
             document.closing.push(texts.reminder_end.to_owned());
         }
         let overdue =
@@ -115,15 +123,15 @@ impl DocumentSource<'_> {
     }
 
     pub(crate) fn greeting(&self, name: &str) -> String {
-        let texts = PaperWords::of(self.language);
-        if name.is_empty() { texts.dear_customer.to_owned() } else { fill(texts.dear, &[name]) }
+        let texts = DocumentLabels::of(self.language);
+        if name.is_empty() { texts.dear_customer.to_owned() } else { fill!(texts.dear, name) }
     }
 }
 
 /// Builds the schedule table with totals. The column for amounts paid by third parties or waived appears only
 /// if there are any.
 pub(crate) fn instalment_table<'a>(
-    texts: &PaperWords,
+    texts: &DocumentLabels,
     entry: &LoanWithAccount,
     rows: impl Iterator<Item = &'a InstalmentView>,
 ) -> DocumentTable {

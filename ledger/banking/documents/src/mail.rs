@@ -6,10 +6,11 @@
 
 use crate::error::DocumentError;
 use crate::format::DocumentFormat;
-use crate::labels::{PaperWords, fill};
 use crate::model::CustomerDocument;
 use crate::settings::DocumentSettings;
 use data_encoding::BASE64;
+use fen_messages::fill;
+use fen_messages::labels::DocumentLabels;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
@@ -56,11 +57,10 @@ impl CustomerDocument {
         (format, file): (DocumentFormat, &[u8]),
         settings: &DocumentSettings,
     ) -> String {
-        let texts = PaperWords::of(self.language);
+        let texts = DocumentLabels::of(self.language);
         let name = self.holder.first().map_or("", String::as_str);
-        let greeting =
-            if name.is_empty() { texts.dear_customer.to_owned() } else { fill(texts.dear, &[name]) };
-        let default_text = || format!("{greeting}\r\n\r\n{}", fill(texts.mail_text, &[&self.title]));
+        let greeting = if name.is_empty() { texts.dear_customer.to_owned() } else { fill!(texts.dear, name) };
+        let default_text = || format!("{greeting}\r\n\r\n{}", fill!(texts.mail_text, title = self.title));
         let text = settings.custom_text("mail", self.language, &[("name", name), ("title", &self.title)]);
         let text = format!("{}\r\n\r\n{}\r\n", text.unwrap_or_else(default_text), settings.bank);
         let from = match settings.bank.as_str() {

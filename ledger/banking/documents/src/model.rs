@@ -1,6 +1,6 @@
 //! The format-independent model of a document.
 
-use fen_workflows::language::Language;
+use fen_messages::Language;
 
 /// A column of a table.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -3,10 +3,11 @@
 
 use crate::error::DocumentError;
 use crate::fonts::{FaceKind, Fonts, Glyph, GlyphCache};
-use crate::labels::{PaperWords, fill};
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::pdf_writer::{DocumentInfo, PAGE, PdfDocument};
 use crate::settings::DocumentSettings;
+use fen_messages::fill;
+use fen_messages::labels::DocumentLabels;
 
 /// The page margin. All dimensions in this module are in points.
 const MARGIN: f32 = 52.0;
@@ -312,9 +313,9 @@ pub(crate) fn write(
 /// Adds the bank's footer and the page number to each page.
 fn add_footers(layout: &mut PageLayout<'_>, content: &CustomerDocument, settings: &DocumentSettings) {
     let (style, y, count) = (Style::muted(8.0), BOTTOM + 20.0, layout.pages.len());
-    let texts = PaperWords::of(content.language);
+    let texts = DocumentLabels::of(content.language);
     for index in 0..count {
-        let number = fill(texts.page, &[&(index + 1).to_string(), &count.to_string()]);
+        let number = fill!(texts.page, page = (index + 1).to_string(), pages = count.to_string());
         let x = MARGIN + WIDTH - layout.width(&number, style);
         let page = &mut layout.pages[index];
         page.push(PageElement::Text { x, y, style, text: number });

@@ -1,14 +1,17 @@
 //! Rate change notices for loans and interest-bearing accounts.
 
 use crate::error::DocumentError;
-use crate::labels::{PaperWords, fill};
 use crate::loan::instalment_table;
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, account_name};
 use fen_book::AccountId;
+use fen_messages::fill;
+use fen_messages::labels::DocumentLabels;
+use fen_messages::message;
 use fen_terms::Day;
 use fen_terms::shown::decimal;
 use fen_workflows::agreement;
+use fen_workflows::language::format_day;
 
 impl DocumentSource<'_> {
     /// Builds the notice of a loan's rate from a given date (today by default), with the resulting
@@ -17,16 +20,17 @@ impl DocumentSource<'_> {
     /// # Errors
     /// Returns an error if the loan does not exist or a ledger query fails.
     pub fn loan_rate(&self, number: u128, from: Option<Day>) -> Result<CustomerDocument, DocumentError> {
-        let texts = PaperWords::of(self.language);
+        let texts = DocumentLabels::of(self.language);
         let entry = self.loan(number)?;
         let rate = self.format_rate(&entry.loan);
         let rate = rate.ok_or_else(|| {
-            DocumentError::NothingToReport(format!("loan {} has no stated rate", entry.name))
+            DocumentError::NothingToReport(message!("error-loan-has-no-stated-rate", loan = entry.name))
         })?;
         let from = from.or_else(|| Day::parse(&entry.loan.as_of)).unwrap_or(Day::MIN);
         let mut document = self.document_for(entry.account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", entry.name);
-        let (day, name) = (self.language.day(from), document.holder.first().cloned().unwrap_or_default());
+        let (day, name) =
+            (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
         document.add_fact(texts.loan, entry.name.clone());
         document.add_fact(texts.rate, rate.clone());
         let placeholders = [("name", name.as_str()), ("day", &day), ("loan", &entry.name), ("rate", &rate)];
@@ -34,7 +38,7 @@ impl DocumentSource<'_> {
             document.text.push(custom);
         } else {
             document.text.push(self.greeting(&name));
-            document.text.push(fill(texts.rate_text, &[&day, &entry.name, &rate]));
+            document.text.push(fill!(texts.rate_text, date = day, loan = entry.name, rate));
         }
         let first = from.to_string();
         let upcoming = entry.loan.instalments.iter().filter(|row| row.due_on >= first);
@@ -51,19 +55,19 @@ impl DocumentSource<'_> {
         account: AccountId,
         from: Option<Day>,
     ) -> Result<CustomerDocument, DocumentError> {
-        let texts = PaperWords::of(self.language);
+        let texts = DocumentLabels::of(self.language);
         let name = account_name(account);
         let no_rate =
-            || DocumentError::NothingToReport(format!("account {name} has no interest rate of its own"));
+            || DocumentError::NothingToReport(message!("error-account-has-no-interest-rate", account = name));
         let deposit = agreement::deposit(self.connection, account)?.ok_or_else(no_rate)?;
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
-        let per_year = |rate: &str| fill(texts.rate_a_year, &[&decimal(rate)]);
+        let per_year = |rate: &str| fill!(texts.rate_a_year, rate = decimal(rate));
         let tiers = deposit.terms["tiers"].as_array().into_iter().flatten().filter_map(|tier| {
             let from = tier["from"].as_str().or(tier["over"].as_str()).unwrap_or("0");
             let from = from
                 .parse()
                 .map_or_else(|_| from.to_owned(), |minor| fen_workflows::formatting::money_in(ledger, minor));
-            Some(fill(texts.tiers, &[&per_year(tier["annual_rate"].as_str()?), &from]))
+            Some(fill!(texts.tiers, rate = per_year(tier["annual_rate"].as_str()?), balance = from))
         });
         let rate = deposit.terms["annual_rate"].as_str().map(per_year);
         let rate =
@@ -74,7 +78,8 @@ impl DocumentSource<'_> {
         let from = from.or(today).unwrap_or(Day::MIN);
         let mut document = self.document_for(account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", name.replace('/', "-"));
-        let (day, holder) = (self.language.day(from), document.holder.first().cloned().unwrap_or_default());
+        let (day, holder) =
+            (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
         document.add_fact(texts.account, name.clone());
         document.add_fact(texts.rate, rate.clone());
         let placeholders = [("name", holder.as_str()), ("day", &day), ("account", &name), ("rate", &rate)];
@@ -82,7 +87,7 @@ impl DocumentSource<'_> {
             document.text.push(custom);
         } else {
             document.text.push(self.greeting(&holder));
-            document.text.push(fill(texts.deposit_rate_text, &[&day, &name, &rate]));
+            document.text.push(fill!(texts.deposit_rate_text, date = day, account = name, rate));
         }
         Ok(document)
     }

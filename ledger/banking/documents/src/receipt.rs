@@ -1,15 +1,18 @@
 //! Payment receipts.
 
 use crate::error::DocumentError;
-use crate::labels::PaperWords;
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, account_name};
 use crate::statement::is_customer_account;
 use fen_book::{AccountId, TransferId};
 use fen_customers::text_key;
+use fen_messages::labels::DocumentLabels;
+use fen_messages::message;
 use fen_terms::Day;
 use fen_workflows::customer;
 use fen_workflows::formatting::{id, money_in};
+use fen_workflows::language::format_day;
+use fen_workflows::language::spell_amount;
 
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
@@ -20,8 +23,9 @@ impl DocumentSource<'_> {
     /// # Errors
     /// Returns an error if the payment does not exist or a ledger query fails.
     pub fn receipt(&self, payment: TransferId) -> Result<CustomerDocument, DocumentError> {
-        let texts = PaperWords::of(self.language);
-        let missing = || DocumentError::NotFound(format!("payment {} does not exist", id(payment.get())));
+        let texts = DocumentLabels::of(self.language);
+        let missing =
+            || DocumentError::NotFound(message!("error-payment-does-not-exist", payment = id(payment.get())));
         let transfer = self.connection.transfer(payment)?.ok_or_else(missing)?;
         let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
         let payer = self.connection.account(from)?;
@@ -33,9 +37,9 @@ impl DocumentSource<'_> {
         let (ledger, minor) = (transfer.ledger.get(), transfer.amount.get());
         let day =
             i32::try_from(transfer.timestamp.get() / NANOSECONDS_PER_DAY).ok().and_then(Day::from_number);
-        document.add_fact(texts.made_on, day.map_or_else(String::new, |day| self.language.day(day)));
+        document.add_fact(texts.made_on, day.map_or_else(String::new, |day| format_day(self.language, day)));
         document.add_fact(texts.amount, money_in(ledger, minor));
-        document.add_fact(texts.in_words, self.language.spell_amount(ledger, minor));
+        document.add_fact(texts.in_words, spell_amount(self.language, ledger, minor));
         document.add_fact(texts.from, self.party(from));
         document.add_fact(texts.to, self.party(to));
         let purpose = self.customers.and_then(|file| file.purposes(&[text_key(payment.get())]).ok());
@@ -53,7 +57,7 @@ impl DocumentSource<'_> {
     /// Formats an account with its holder's name. The bank's own cash is shown as the bank.
     fn party(&self, account: AccountId) -> String {
         if !is_customer_account(account) {
-            return PaperWords::of(self.language).banks_loans.to_owned();
+            return DocumentLabels::of(self.language).banks_loans.to_owned();
         }
         let holder = customer::of(account.get());
         let name = self.customers.and_then(|file| file.names(&[holder]).ok()?.remove(&holder));

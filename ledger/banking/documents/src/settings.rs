@@ -1,7 +1,7 @@
 //! The bank's document settings, read from `paper.toml` in the payment files directory.
 
 use crate::error::DocumentError;
-use fen_workflows::language::Language;
+use fen_messages::Language;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -5,9 +5,9 @@ use crate::settings::DocumentSettings;
 use fen_book::AccountId;
 use fen_connection::Connection;
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
+use fen_messages::Language;
 use fen_workflows::customer;
 use fen_workflows::formatting::id;
-use fen_workflows::language::Language;
 use std::path::Path;
 
 /// The inputs from which a document is built.

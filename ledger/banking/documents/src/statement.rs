@@ -1,16 +1,19 @@
 //! Account statements: the opening balance, the credits and debits, and the closing balance.
 
 use crate::error::DocumentError;
-use crate::labels::{PaperWords, fill};
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::source::{DocumentSource, account_name};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
 use fen_customers::text_key;
 use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery, Timestamp};
+use fen_messages::fill;
+use fen_messages::labels::DocumentLabels;
+use fen_messages::message;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
 use fen_workflows::files::{PaymentFiles, reason};
+use fen_workflows::language::format_day;
 use fen_workflows::language::term;
 use std::collections::{BTreeSet, HashMap};
 
@@ -33,7 +36,7 @@ impl DocumentSource<'_> {
         account: AccountId,
         days: StatementDays,
     ) -> Result<CustomerDocument, DocumentError> {
-        let labels = PaperWords::of(self.language);
+        let labels = DocumentLabels::of(self.language);
         let statement = self.fetch_lines(account, days)?;
         let ledger = statement.account.ledger.get();
         let mut document = self.document_for(account, labels.statement);
@@ -57,7 +60,7 @@ impl DocumentSource<'_> {
         document.add_fact(labels.paid_out, sum(false));
         document.add_fact(labels.closing, net(statement.closing));
         document.text.extend(self.settings.custom_text("statement", self.language, &[]));
-        document.text.extend(statement.faults.iter().map(|error| fill(labels.damaged, &[error])));
+        document.text.extend(statement.faults.iter().map(|error| fill!(labels.damaged, error)));
         if posted_lines.is_empty() {
             document.closing.push(labels.nothing.to_owned());
             return Ok(document);
@@ -85,12 +88,12 @@ impl DocumentSource<'_> {
 
     /// Formats the period, for example `1 March 2026 to 31 March 2026`.
     fn format_period(&self, days: StatementDays) -> String {
-        let labels = PaperWords::of(self.language);
-        let day = |day: Option<Day>| day.map_or_else(|| "…".to_owned(), |day| self.language.day(day));
+        let labels = DocumentLabels::of(self.language);
+        let day = |day: Option<Day>| day.map_or_else(|| "…".to_owned(), |day| format_day(self.language, day));
         if days == (None, None) {
             labels.everything.to_owned()
         } else {
-            fill(labels.from_to, &[&day(days.0), &day(days.1)])
+            fill!(labels.from_to, from = day(days.0), to = day(days.1))
         }
     }
 
@@ -119,7 +122,9 @@ impl DocumentSource<'_> {
             after: None,
             limit: PAGE_LINES,
         };
-        let missing = || DocumentError::NotFound(format!("account {} does not exist", account_name(account)));
+        let missing = || {
+            DocumentError::NotFound(message!("error-account-does-not-exist", account = account_name(account)))
+        };
         let (mut statement, mut next) = self.connection.statement(request, None)?.ok_or_else(missing)?;
         while let Some(after) = next.filter(|_| statement.lines.len() < LINES_MAX) {
             let (page, next_cursor) = self.connection.statement(request, Some(after))?.ok_or_else(missing)?;
@@ -128,8 +133,7 @@ impl DocumentSource<'_> {
             next = next_cursor;
         }
         if statement.lines.len() >= LINES_MAX {
-            let message =
-                format!("more than {LINES_MAX} entries: request a shorter period, or use `fen export`");
+            let message = message!("error-too-many-entries", limit = LINES_MAX);
             return Err(DocumentError::NothingToReport(message));
         }
         for line in statement.lines.iter_mut().filter(|_| uses_calendar_days) {
@@ -141,7 +145,7 @@ impl DocumentSource<'_> {
 
     /// Returns the description of each line: its type, counterparty and purpose.
     fn descriptions(&self, account: AccountId, lines: &[&StatementLine]) -> Vec<String> {
-        let labels = PaperWords::of(self.language);
+        let labels = DocumentLabels::of(self.language);
         let mut remittance_texts =
             self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
         let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
@@ -197,15 +201,15 @@ impl DocumentSource<'_> {
             return account_name(account);
         }
         let bank = &self.settings.bank;
-        if bank.is_empty() { PaperWords::of(self.language).banks_loans.to_owned() } else { bank.clone() }
+        if bank.is_empty() { DocumentLabels::of(self.language).banks_loans.to_owned() } else { bank.clone() }
     }
 
     /// Returns a short description of a transfer's type.
     pub(crate) fn transfer_kind(&self, transfer: &Transfer) -> String {
-        let labels = PaperWords::of(self.language);
+        let labels = DocumentLabels::of(self.language);
         if let Some(event) = fen_ledger::loan_posting(transfer) {
             let loan = fen_workflows::formatting::id(transfer.user_data_128);
-            return fill(labels.loan_of, &[&loan, &term(self.language, event)]);
+            return fill!(labels.loan_of, loan, event = term(self.language, event));
         }
         let posting = fen_ledger::deposit_posting(transfer).map(|name| term(self.language, name));
         posting.unwrap_or_else(|| labels.payment.to_owned())

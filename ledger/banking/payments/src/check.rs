@@ -8,6 +8,7 @@ use crate::duplicates::DuplicateDetector;
 use crate::item::{Block, DUE, FileElement, FileHeader, Format, Item, ItemSource, Operation, Sum};
 use crate::item_hash::{full_hash, hash};
 use crate::reason::{FileError, ItemError, Reason};
+use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashSet};
 use std::io;
@@ -171,17 +172,23 @@ impl FileValidator {
             [Reason::AmountInvalid, Reason::AmountZero, Reason::AmountNotAllowed].contains(&error.reason)
         });
         match invalid_amount {
-            Some((position, id, cause)) if error.reason == Reason::ControlSumWrong => error.help(format!(
-                "no item was executed; correct item {position} '{id}' first: {}",
-                cause.message
-            )),
+            Some((position, id, cause)) if error.reason == Reason::ControlSumWrong => {
+                error.help(LocalizableMessage::nested(
+                    "error-no-item-was-executed",
+                    [
+                        ("item", position.to_string().into()),
+                        ("id", id.into()),
+                        ("message", cause.message.clone()),
+                    ],
+                ))
+            }
             Some(_) | None => error,
         }
     }
 
     fn finish(self, format: Format) -> Result<CheckedFile, FileError> {
         if self.items == 0 {
-            return Err(FileError::format("", "the file has no items"));
+            return Err(FileError::format("", message!("error-file-has-no-items")));
         }
         let verified =
             verify_totals("group header", (self.head.items, self.items), (self.head.sum, self.sum));
@@ -226,7 +233,7 @@ fn verify_totals(
     if let (Some(declared), actual) = items
         && declared != actual
     {
-        let message = format!("NbOfTxs is {declared}, but the item count is {actual}");
+        let message = message!("error-nboftxs-is-but-item-count-is", declared, actual);
         return Err(FileError::of(Reason::CountWrong, location, message));
     }
     if let (Some(declared), actual) = sum
@@ -235,7 +242,7 @@ fn verify_totals(
         return Err(FileError::of(
             Reason::ControlSumWrong,
             location,
-            format!("CtrlSum is {declared}, but the items sum to {actual}"),
+            message!("error-ctrlsum-is-but-items-sum-to", declared, actual),
         ));
     }
     Ok(())

@@ -21,6 +21,7 @@ use crate::rows::{self, FIELDS, FieldRow};
 use crate::rules::Rules;
 use crate::values::{AmountSeparators, excerpt};
 use column::ColumnHints;
+use fen_messages::{LocalizableMessage, message};
 use fen_tabular::{
     EncodingError, SeparatorDetector, Table, TableConfig, TableError, TextEncoding, is_total_label, same_name,
 };
@@ -270,10 +271,6 @@ const COLUMN_SYNONYMS: [(&str, &[&str]); 6] = [
     ),
 ];
 
-/// The text that introduces suggested rules.
-const RULES_TEMPLATE_INTRO: &str = "rules define the values common to all items and the meaning of the columns: save these lines as \
-     rules.toml, correct them, and add --rules rules.toml";
-
 /// Builds the error for a header that cannot be mapped. It lists all missing and unknown columns and suggests
 /// initial rules.
 fn unmapped_header_error(
@@ -295,20 +292,7 @@ fn unmapped_header_error(
         .filter(|field| !has_loans || !field.ends_with("account"))
         .copied()
         .collect();
-    let mut problems = Vec::new();
-    if !missing.is_empty() {
-        let names: Vec<String> = missing.iter().map(|field| format!("'{field}'")).collect();
-        problems.push(format!("no column for {}", names.join(", ")));
-    }
-    if !unknown.is_empty() {
-        let names: Vec<String> = unknown.iter().take(10).map(|name| format!("'{}'", excerpt(name))).collect();
-        problems.push(format!(
-            "{} {} not a field",
-            names.join(", "),
-            if names.len() == 1 { "is" } else { "are" }
-        ));
-    }
-    let error = FileError::format(format!("line {line}"), problems.join("; "));
+    let error = FileError::format(format!("line {line}"), header_message(&missing, unknown));
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let (mut mappings, mut remaining) = (Vec::new(), missing);
     let mut ignored: Vec<&str> = unknown.to_vec();
@@ -326,7 +310,7 @@ fn unmapped_header_error(
             ignored.retain(|other| *other != name);
         }
     }
-    let mut template = vec![RULES_TEMPLATE_INTRO.to_owned()];
+    let mut template = Vec::new();
     let default_line = |field: &&str| {
         let value = match *field {
             "act" => "transfer",
@@ -356,14 +340,28 @@ fn unmapped_header_error(
     if !mappings.is_empty() {
         template.push(format!("[csv.columns]{}", mappings.concat()));
     }
-    error.help(template.join("\n\n"))
+    let rules = template.join("\n\n");
+    error.help(message!("error-rules-define-values-common-to-all-items", rules))
+}
+
+/// Describes the fields that have no column and the columns that are not fields.
+fn header_message(missing: &[&str], unknown: &[&str]) -> LocalizableMessage {
+    let fields = missing.iter().map(|field| format!("'{field}'")).collect::<Vec<_>>().join(", ");
+    let columns =
+        unknown.iter().take(10).map(|name| format!("'{}'", excerpt(name))).collect::<Vec<_>>().join(", ");
+    match (missing.len(), unknown.len()) {
+        (_, 0) => message!("error-missing-columns", fields),
+        (0, 1) => message!("error-unknown-column", columns),
+        (0, _) => message!("error-unknown-columns", columns),
+        (_, 1) => message!("error-missing-and-unknown-column", fields, columns),
+        (_, _) => message!("error-missing-and-unknown-columns", fields, columns),
+    }
 }
 
 /// Maps each field to its column index.
 fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>; FIELDS.len()], FileError> {
     let mut columns = [None; FIELDS.len()];
     let mut unknown: Vec<&str> = Vec::new();
-    let line_error = |message: String| FileError::format(format!("line {line}"), message);
     for (index, name) in header.iter().enumerate() {
         let mapped = |exact: bool| {
             let matches_name = |column: &str| if exact { column == name } else { same_name(column, name) };
@@ -380,7 +378,11 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
             continue;
         };
         if columns[field].replace(index).is_some() {
-            return Err(line_error(format!("column '{}' appears twice", FIELDS[field])).help(
+            return Err(FileError::format(
+                format!("line {line}"),
+                message!("error-column-appears-twice", column = FIELDS[field]),
+            )
+            .help(
                 "remove one of the two columns, or rename it and list the new name under csv.ignore \
                      in the rules",
             ));
@@ -414,7 +416,7 @@ pub(crate) fn encoding_error(error: &EncodingError) -> FileError {
     let (line, likely) = (error.line, error.likely);
     let file_error = FileError::format(format!("line {line}"), TableError::Encoding(*error).message());
     if likely == TextEncoding::UTF_8 {
-        return file_error.help("save the file as UTF-8");
+        return file_error.help(message!("error-save-file-as-utf-8"));
     }
     let label = likely.name().to_ascii_lowercase();
     file_error.help(format!("set it in the rules: [csv] encoding = \"{label}\"; or save the file as UTF-8"))

@@ -189,7 +189,7 @@ impl<'a> FrameReader<'a> {
 
     fn error(&mut self) -> Option<ItemError> {
         let reason = Reason::from_number(self.number()?.try_into().ok()?)?;
-        Some(ItemError { reason, message: self.text()? })
+        Some(ItemError { reason, message: self.text()?.into() })
     }
 
     fn take(&mut self, count: usize) -> Option<&'a [u8]> {

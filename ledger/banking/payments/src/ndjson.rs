@@ -183,7 +183,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 }
             };
             if texts[field].replace(text).is_some() {
-                return Err(format_error(format!("duplicate field '{name}'")));
+                return Err(FileError::format(self.location(), format!("duplicate field '{name}'")));
             }
         }
         let mut row = self.defaults;

@@ -7,6 +7,7 @@ use crate::ndjson::NdjsonFile;
 use crate::reason::FileError;
 use crate::rules::Rules;
 use crate::values::excerpt;
+use fen_messages::message;
 use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use std::io::{Cursor, Read};
 
@@ -46,7 +47,10 @@ pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn It
     }
     let input = Cursor::new(start).chain(file);
     Ok(match first {
-        None => return Err(FileError::format("byte 0", "the file is empty").help("save or send it again")),
+        None => {
+            return Err(FileError::format("byte 0", message!("error-file-is-empty"))
+                .help(message!("error-save-or-send-it-again")));
+        }
         Some('{') => Box::new(NdjsonFile::open(TextReader::new(input, rules.encoding()), rules)),
         Some('[') => {
             let error = FileError::format("byte 0", "the file is a single JSON array");
@@ -92,7 +96,7 @@ fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
     match TextEncoding::from_label(label) {
         Some(encoding) => Ok(Some(encoding).filter(|encoding| *encoding != TextEncoding::UTF_8)),
         None => Err(FileError::format("line 1", format!("unknown encoding '{}'", excerpt(label)))
-            .help("save the file as UTF-8")),
+            .help(message!("error-save-file-as-utf-8"))),
     }
 }
 

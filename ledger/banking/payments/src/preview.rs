@@ -19,6 +19,7 @@ use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountFlags, Amount, Position};
+use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
@@ -165,7 +166,10 @@ impl Preview {
         match item.operation {
             Operation::Transfer => {
                 if item.debit == item.credit {
-                    return Err(ItemError::new(Reason::AccountIncorrect, "both accounts are the same"));
+                    return Err(ItemError::new(
+                        Reason::AccountIncorrect,
+                        message!("error-both-accounts-are-same"),
+                    ));
                 }
                 self.check_debit(item, item.debit, amount)?;
                 self.check_credit(item, amount)?;
@@ -191,7 +195,7 @@ impl Preview {
                     }
                     _ if self.disbursed.contains(&item.loan_id) => item.debit,
                     _ => {
-                        let message = format!("loan {} does not exist", format_id(item.loan_id));
+                        let message = message!("error-loan-does-not-exist", loan = format_id(item.loan_id));
                         return Err(ItemError::new(Reason::LoanUnknown, message));
                     }
                 };
@@ -215,9 +219,9 @@ impl Preview {
             return Ok(());
         }
         let message = if item.product_id == 0 {
-            "neither a product nor an existing loan is specified".to_owned()
+            message!("error-neither-product-nor-existing-loan-is-specified")
         } else {
-            format!("product {} does not exist", format_id(item.product_id))
+            message!("error-product-does-not-exist", product = format_id(item.product_id))
         };
         Err(ItemError::new(Reason::Forbidden, message))
     }
@@ -244,8 +248,11 @@ impl Preview {
             return Ok(());
         };
         let reason = ItemStatus::Loan(rejection.number()).reason().unwrap_or(Reason::Forbidden);
-        let message =
-            format!("product {} does not allow it: {}", format_id(item.product_id), rejection.name());
+        let message = message!(
+            "error-product-does-not-allow-it",
+            product = format_id(item.product_id),
+            rejection = rejection.name()
+        );
         Err(ItemError::new(reason, message))
     }
 
@@ -257,12 +264,12 @@ impl Preview {
             .and_then(|account| account.debit_capacity)
             .filter(|available| is_today && *available < amount);
         let Some(available) = available else { return Ok(()) };
-        let message = format!(
-            "account {} has {} {} available, but {} is required",
-            format_id(id),
-            money(available, item.ledger),
-            currency_code(item.ledger),
-            money(amount, item.ledger)
+        let message = message!(
+            "error-account-has-available",
+            account = format_id(id),
+            available = money(available, item.ledger),
+            currency = currency_code(item.ledger),
+            required = money(amount, item.ledger)
         );
         Err(ItemError::new(Reason::FundsInsufficient, message))
     }
@@ -275,27 +282,40 @@ impl Preview {
         if headroom.is_none() || item.on.is_some_and(|on| on > self.today) {
             return Ok(());
         }
-        let message = format!("the credit would exceed the limit of account {}", format_id(item.credit));
+        let message =
+            message!("error-credit-would-exceed-limit-of-account", account = format_id(item.credit));
         Err(ItemError::new(Reason::LimitExceeded, message))
     }
 
     /// Validates and returns one of the item's accounts. Returns `None` if the file opens it.
     fn account(&self, item: &Item, id: u128, may_open: bool) -> Result<Option<PreviewAccount>, ItemError> {
-        let reject = |reason, message: &str| {
-            Err(ItemError::new(reason, format!("account {} {message}", format_id(id))))
-        };
+        let reject = |reason, message: LocalizableMessage| Err(ItemError::new(reason, message));
         if id == 0 {
-            return Err(ItemError::new(Reason::AccountIncorrect, "no account is specified"));
+            return Err(ItemError::new(Reason::AccountIncorrect, message!("error-no-account-is-specified")));
         }
         let Some(Some(account)) = self.accounts.get(&id) else {
-            return if may_open { Ok(None) } else { reject(Reason::AccountIncorrect, "does not exist") };
+            return if may_open {
+                Ok(None)
+            } else {
+                reject(
+                    Reason::AccountIncorrect,
+                    message!("error-account-does-not-exist", account = format_id(id)),
+                )
+            };
         };
         if account.flags.contains(AccountFlags::CLOSED) {
-            return reject(Reason::AccountClosed, "is closed");
+            return reject(
+                Reason::AccountClosed,
+                message!("error-account-is-closed", account = format_id(id)),
+            );
         }
         if account.ledger != item.ledger {
-            let message = format!("is denominated in {}", currency_code(account.ledger));
-            return reject(Reason::CurrencyNotAllowed, &message);
+            let message = message!(
+                "error-account-is-denominated-in",
+                account = format_id(id),
+                currency = currency_code(account.ledger)
+            );
+            return reject(Reason::CurrencyNotAllowed, message);
         }
         Ok(Some(*account))
     }

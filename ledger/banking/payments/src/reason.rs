@@ -1,6 +1,7 @@
 //! Rejection reasons for files and items: ISO 20022 external status reason codes, with a message and a
 //! remedy.
 
+use fen_messages::LocalizableMessage;
 use fen_terms::named;
 use std::fmt;
 
@@ -73,32 +74,32 @@ pub struct FileError {
     /// The location: a line, an element or a byte offset.
     pub location: String,
     /// Description of the problem.
-    pub message: String,
+    pub message: LocalizableMessage,
     /// Suggested remedy.
-    pub help: Option<String>,
+    pub help: Option<LocalizableMessage>,
 }
 
 impl FileError {
     /// Creates an error for a malformed file.
-    pub fn format(location: impl Into<String>, message: impl Into<String>) -> Self {
+    pub fn format(location: impl Into<String>, message: impl Into<LocalizableMessage>) -> Self {
         Self { reason: Reason::FormatInvalid, location: location.into(), message: message.into(), help: None }
     }
 
     /// Creates an error with the given reason.
-    pub fn of(reason: Reason, location: impl Into<String>, message: impl Into<String>) -> Self {
+    pub fn of(reason: Reason, location: impl Into<String>, message: impl Into<LocalizableMessage>) -> Self {
         Self { reason, location: location.into(), message: message.into(), help: None }
     }
 
     /// Adds a suggested remedy.
     #[must_use]
-    pub fn help(self, help: impl Into<String>) -> Self {
+    pub fn help(self, help: impl Into<LocalizableMessage>) -> Self {
         Self { help: Some(help.into()), ..self }
     }
 
     /// The former name of [`FileError::help`].
     #[doc(hidden)]
     #[must_use]
-    pub fn mend(self, help: impl Into<String>) -> Self {
+    pub fn mend(self, help: impl Into<LocalizableMessage>) -> Self {
         self.help(help)
     }
 }
@@ -120,12 +121,12 @@ pub struct ItemError {
     /// The reason code.
     pub reason: Reason,
     /// Description of the problem.
-    pub message: String,
+    pub message: LocalizableMessage,
 }
 
 impl ItemError {
     /// Creates an item error.
-    pub fn new(reason: Reason, message: impl Into<String>) -> Self {
+    pub fn new(reason: Reason, message: impl Into<LocalizableMessage>) -> Self {
         Self { reason, message: message.into() }
     }
 }

@@ -7,6 +7,7 @@ use crate::reason::{ItemError, Reason};
 use crate::rules::{DateOrder, Rules};
 use crate::values::{self, AmountSeparators, excerpt};
 use fen_book::loan::product::SpecifiedTerms;
+use fen_messages::message;
 use fen_tabular::{IntegerFormat, folded, is_scientific_notation, plain_number, tidy};
 use fen_terms::{Day, Percent, Rate};
 use std::borrow::Cow;
@@ -40,7 +41,10 @@ pub(crate) fn item(
         ..Item::default()
     };
     if id.is_empty() || truncate_id(id).len() < id.len() {
-        item.record_error(ItemError::new(Reason::FormatInvalid, "id must be 1 to 35 characters"));
+        item.record_error(ItemError::new(
+            Reason::FormatInvalid,
+            message!("error-id-must-be-1-to-35-characters"),
+        ));
     }
     if id.contains(char::is_control) {
         let message = format!("id '{}' contains an invisible character: retype it", excerpt(id));
@@ -54,7 +58,7 @@ pub(crate) fn item(
         Some(act) => item.operation = act,
         None => item.record_error(ItemError::new(
             Reason::OperationInvalid,
-            format!("'{}' is not one of transfer, disburse, repay", excerpt(act)),
+            message!("error-is-not-one-of-transfer", act = excerpt(act)),
         )),
     }
     for (name, target, message) in [
@@ -237,21 +241,19 @@ fn day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemError> {
     parsed.map(Some).ok_or_else(|| {
         let message = match (parse_serial_date(text), year_last, order) {
             (Some(day), ..) => {
-                format!(
-                    "'{}' is a spreadsheet's serial number for {day}: format the column as a date",
-                    excerpt(text)
-                )
+                message!("error-is-spreadsheet-serial-number", text = excerpt(text), day)
             }
             (None, Some(year_last), None) if year_last.is_ambiguous() => format!(
                 "'{}' could be day first or month first: set [csv] dates = \"dd/mm/yyyy\" or \
                  \"mm/dd/yyyy\" in the rules",
                 excerpt(text)
-            ),
+            )
+            .into(),
             (None, Some(_), Some(order)) => {
                 let order = if order == DateOrder::DayFirst { "day" } else { "month" };
-                format!("invalid date '{}': in this file the {order} comes first", excerpt(text))
+                format!("invalid date '{}': in this file the {order} comes first", excerpt(text)).into()
             }
-            (None, ..) => format!("invalid date '{}': write it as 2026-03-02", excerpt(text)),
+            (None, ..) => message!("error-invalid-date-write-it-as-2026-03", text = excerpt(text)),
         };
         ItemError::new(Reason::DateInvalid, message)
     })

@@ -9,6 +9,7 @@
 use crate::item::{FileElement, Format, Item, ItemSource};
 use crate::item_hash::{full_hash, hash, instruction};
 use crate::reason::{FileError, ItemError, Reason};
+use fen_messages::message;
 use std::collections::HashSet;
 
 /// Returns the qualifier that distinguishes items with the same id: the instruction id and the block id. It
@@ -59,7 +60,7 @@ impl<S: ItemSource> Disambiguator<S> {
         if is_duplicate {
             item.record_error(ItemError::new(
                 Reason::EndToEndDuplicate,
-                "the end-to-end id was used before in the file",
+                message!("error-end-to-end-id-was-used-before"),
             ));
         } else if !is_first {
             item.disambiguator = Some(suffix.into());

@@ -1,6 +1,7 @@
 //! Parses the values in payment files: amounts into minor units, and account identifiers into ids.
 
 use crate::reason::{ItemError, Reason};
+use fen_messages::message;
 use fen_tabular::{AmountErrorKind, AmountFormat, folded};
 use fen_terms::Currency;
 use std::fmt::{self, Write as _};
@@ -54,7 +55,7 @@ pub(crate) fn amount(text: &str, currency: Currency) -> Result<u128, ItemError> 
         ItemError::new(Reason::AmountInvalid, format!("the amount '{}' {message}", excerpt(text)))
     })?;
     if minor == 0 {
-        return Err(ItemError::new(Reason::AmountZero, "the amount is zero"));
+        return Err(ItemError::new(Reason::AmountZero, message!("error-amount-is-zero")));
     }
     if is_too_long(minor) { Err(too_long(text)) } else { Ok(minor) }
 }
@@ -130,15 +131,12 @@ impl AmountSeparators {
             ItemError::new(reason, format!("{error}; {}", error.help()))
         })?;
         match u128::try_from(minor) {
-            Ok(0) => Err(ItemError::new(Reason::AmountZero, "the amount is zero")),
+            Ok(0) => Err(ItemError::new(Reason::AmountZero, message!("error-amount-is-zero"))),
             Ok(minor) if is_too_long(minor) => Err(too_long(text)),
             Ok(minor) => Ok(minor),
             Err(_) => Err(ItemError::new(
                 Reason::AmountInvalid,
-                format!(
-                    "the amount '{}' is negative; swap the debit and credit accounts instead",
-                    excerpt(text)
-                ),
+                message!("error-amount-is-negative", text = excerpt(text)),
             )),
         }
     }
@@ -175,7 +173,10 @@ pub fn currency_code(ledger: u32) -> &'static str {
 /// Returns AM03 if the currency is unknown.
 pub(crate) fn currency(code: &str) -> Result<Currency, ItemError> {
     Currency::from_code(code).ok_or_else(|| {
-        ItemError::new(Reason::CurrencyNotAllowed, format!("'{}' is not an ISO 4217 currency", excerpt(code)))
+        ItemError::new(
+            Reason::CurrencyNotAllowed,
+            message!("error-is-not-iso-4217-currency", code = excerpt(code)),
+        )
     })
 }
 

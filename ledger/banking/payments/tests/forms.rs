@@ -101,7 +101,7 @@ fn resaved_csv_parses_identically() {
 fn ambiguous_values_are_rejected_with_a_reason() {
     let errors = |text: &str| -> Vec<String> {
         let items = items(text.as_bytes(), "").unwrap();
-        items.into_iter().filter_map(|item| item.error).map(|error| error.message).collect()
+        items.into_iter().filter_map(|item| item.error).map(|error| error.message.into()).collect()
     };
     let ambiguous = "id,act,debit_account,credit_account,amount,currency\nP-1,transfer,1,2,2.000,EUR\n";
     assert!(

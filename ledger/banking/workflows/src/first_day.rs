@@ -2,6 +2,7 @@
 //! only advances.
 
 use fen_book::loan::day_end::DAYS_AT_ONCE_MAX;
+use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 
 /// Maximum number of days in the future for a ledger's first date.
@@ -9,16 +10,16 @@ const DAYS_AHEAD_MAX: i64 = 31;
 
 /// Returns the reason why `first` is an implausible first business date, or `None` if it is plausible. Past
 /// dates are allowed as far back as a single day-end can close.
-pub fn implausibility(first: Day, today: Day) -> Option<String> {
+pub fn implausibility(first: Day, today: Day) -> Option<LocalizableMessage> {
     let ahead = i64::from(today.days_until(first));
     let is_near = (-DAYS_AT_ONCE_MAX..=DAYS_AHEAD_MAX).contains(&ahead);
-    let direction = if ahead > 0 { "after" } else { "before" };
+    let days = ahead.abs();
     (!is_near).then(|| {
-        format!(
-            "the ledger has no business date yet, and {first} would be its first: that is {} days \
-             {direction} today, {today}",
-            ahead.abs()
-        )
+        if ahead > 0 {
+            message!("error-first-day-too-late", first, days, today)
+        } else {
+            message!("error-first-day-too-early", first, days, today)
+        }
     })
 }
 

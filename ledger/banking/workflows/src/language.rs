@@ -1,77 +1,26 @@
 //! Localisation for customers and staff: dates, spelled-out amounts and translations of the ledger's terms.
 
-mod chinese;
-
+use fen_messages::{Language, message};
 use fen_terms::Day;
 use fen_terms::shown::currency;
 
-/// A language for pages and documents.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
-pub enum Language {
-    /// English.
-    #[default]
-    English,
-    /// Simplified Chinese.
-    Chinese,
+/// Formats a date: `2 March 2026`, `2026年3月2日`.
+pub fn format_day(language: Language, date: Day) -> String {
+    let (year, month, day) = date.ymd();
+    message!("format-date", year, month, day).render(language, str::to_owned)
 }
 
-impl Language {
-    /// Parses a language tag from a browser or the bank's settings, such as `zh-Hans` or `zh`. Returns `None`
-    /// for unsupported languages.
-    pub fn from_tag(name: &str) -> Option<Self> {
-        match name.split('-').next().unwrap_or_default().to_lowercase().as_str() {
-            "en" => Some(Self::English),
-            "zh" => Some(Self::Chinese),
-            _ => None,
+/// Spells out an amount as on receipts, so that it cannot be altered with a pen stroke.
+pub fn spell_amount(language: Language, ledger: u32, minor: u128) -> String {
+    let decimals = fen_terms::Currency::from_number(ledger).map_or(0, fen_terms::Currency::decimals);
+    let unit = 10_u128.pow(u32::from(decimals));
+    let (units, fraction) = (minor / unit, minor % unit);
+    match language {
+        Language::English => {
+            let fraction = if decimals == 0 { String::new() } else { format!(" and {fraction}/{unit}") };
+            format!("{}{fraction} {}", english(units), currency(ledger))
         }
-    }
-
-    /// Returns the language tag used in documents.
-    pub const fn tag(self) -> &'static str {
-        match self {
-            Self::English => "en",
-            Self::Chinese => "zh-Hans",
-        }
-    }
-
-    /// Formats a date: `2 March 2026`, `2026年3月2日`.
-    pub fn day(self, day: Day) -> String {
-        const MONTHS: [&str; 12] = [
-            "January",
-            "February",
-            "March",
-            "April",
-            "May",
-            "June",
-            "July",
-            "August",
-            "September",
-            "October",
-            "November",
-            "December",
-        ];
-        let (year, month, date) = day.ymd();
-        match self {
-            Self::English => {
-                let index = usize::try_from(month).unwrap_or(1).saturating_sub(1);
-                format!("{date} {} {year}", MONTHS.get(index).copied().unwrap_or_default())
-            }
-            Self::Chinese => format!("{year}年{month}月{date}日"),
-        }
-    }
-
-    /// Spells out an amount as on receipts, so that it cannot be altered with a pen stroke.
-    pub fn spell_amount(self, ledger: u32, minor: u128) -> String {
-        let decimals = fen_terms::Currency::from_number(ledger).map_or(0, fen_terms::Currency::decimals);
-        let unit = 10_u128.pow(u32::from(decimals));
-        let (units, fraction) = (minor / unit, minor % unit);
-        match self {
-            Self::English => {
-                let fraction = if decimals == 0 { String::new() } else { format!(" and {fraction}/{unit}") };
-                format!("{}{fraction} {}", english(units), currency(ledger))
-            }
-            Self::Chinese => chinese_money(ledger, decimals, units, fraction),
-        }
+        Language::Chinese => chinese_money(ledger, decimals, units, fraction),
     }
 }
 
@@ -180,11 +129,7 @@ fn chinese_number(number: u128) -> String {
 
 /// Returns the display name of a ledger term such as `special_mention` or `written off`.
 pub fn term(language: Language, name: &str) -> String {
-    let found = match language {
-        Language::English => None,
-        Language::Chinese => chinese::TERMS.iter().find(|(known, _)| *known == name),
-    };
-    found.map_or_else(|| name.replace('_', " "), |(_, translation)| (*translation).to_owned())
+    language.by_code("term", name).map_or_else(|| name.replace('_', " "), str::to_owned)
 }
 
 #[cfg(test)]
@@ -201,28 +146,19 @@ mod tests {
             (2_178, "twenty-one and 78/100 CNY", "人民币贰拾壹元柒角捌分"),
         ] {
             let spelled =
-                [Language::English, Language::Chinese].map(|language| language.spell_amount(156, minor));
+                [Language::English, Language::Chinese].map(|language| spell_amount(language, 156, minor));
             assert_eq!(spelled, [english, chinese], "{minor}");
         }
-        assert_eq!(Language::English.spell_amount(392, 1_015), "one thousand fifteen JPY");
+        assert_eq!(spell_amount(Language::English, 392, 1_015), "one thousand fifteen JPY");
     }
 
     #[test]
     fn dates_and_terms_are_localized() {
         let day = Day::parse("2026-03-02").expect("a day");
-        assert_eq!(Language::English.day(day), "2 March 2026");
-        assert_eq!(Language::Chinese.day(day), "2026年3月2日");
+        assert_eq!(format_day(Language::English, day), "2 March 2026");
+        assert_eq!(format_day(Language::Chinese, day), "2026年3月2日");
         assert_eq!(term(Language::English, "special_mention"), "special mention");
         assert_eq!(term(Language::Chinese, "special_mention"), "关注");
         assert_eq!(term(Language::Chinese, "act/365"), "act/365");
-    }
-
-    #[test]
-    fn languages_are_parsed_from_tags() {
-        for (name, language) in
-            [("zh-Hans", Some(Language::Chinese)), ("EN", Some(Language::English)), ("fr", None)]
-        {
-            assert_eq!(Language::from_tag(name), language, "{name}");
-        }
     }
 }

@@ -3,7 +3,7 @@
 use super::{command, send_request, unexpected_reply};
 use crate::connect::{ClusterArgs, block_on};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{sense, translate};
+use crate::i18n;
 use crate::print::{Column, table};
 use clap::Args;
 use fen_access::audit::format_timestamp;
@@ -76,16 +76,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Ok(Exit::Done);
     }
     if proposals.is_empty() {
-        print_stdout(&translate!("no proposals are awaiting approval\n"))?;
+        print_stdout(&translate_line!("cli-proposals-no-proposals-are-awaiting-approval"))?;
         return Ok(Exit::Done);
     }
     let columns = [
-        Column::Number("id"),
-        Column::Text("state"),
-        Column::Text("proposed by"),
-        Column::Text(sense("until (it expires)")),
-        Column::Text("operation"),
-        Column::Text("what"),
+        Column::Number(text!("cli-proposals-id")),
+        Column::Text(text!("cli-common-state")),
+        Column::Text(text!("cli-proposals-proposed-by")),
+        Column::Text(text!("cli-proposals-until-it-expires")),
+        Column::Text(text!("cli-proposals-operation")),
+        Column::Text(text!("cli-common-what")),
     ];
     let row = |view: &ProposalView| {
         let proposal = &view.proposal;
@@ -93,8 +93,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         vec![
             proposal.id.to_string(),
             rejection.map_or_else(
-                || translate(proposal.status_at(now)).to_owned(),
-                |rejection| translate!("rejected: {}", rejection),
+                || i18n::translate_name(proposal.status_at(now)).to_owned(),
+                |rejection| translate!("cli-common-rejected-rejection", rejection),
             ),
             proposal.by.to_string(),
             format_timestamp(proposal.expires_at).get(..16).unwrap_or_default().replace('T', " "),
@@ -106,10 +106,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     for view in &proposals {
         let (id, reason) = (view.proposal.id, &view.proposal.reason);
         if !reason.is_empty() {
-            output.extend([translate!("\nreason for proposal {}: {}\n", id, reason)]);
+            output.extend([translate_paragraph!("cli-proposals-reason-for-proposal", proposal = id, reason)]);
         }
         if !view.effects.is_empty() {
-            output = output + &translate!("\nproposal {} would change:\n", id) + &effects(&view.effects);
+            output = output
+                + &translate_paragraph!("cli-proposals-proposal-would-change", proposal = id)
+                + &effects(&view.effects);
         }
     }
     print_stdout(&output)?;
@@ -130,14 +132,14 @@ pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> 
         return command(
             connection,
             &Request::Withdraw { id: *id },
-            &translate!("proposal {} withdrawn", id),
+            &translate!("cli-proposals-proposal-proposal-withdrawn", proposal = id),
             json,
         );
     }
     let view = all(connection)?.into_iter().find(|view| view.proposal.id == *id);
     let ProposalView { proposal, effects: changes, .. } = view.ok_or_else(|| {
-        Failure::rejected(translate!("proposal {} does not exist", id))
-            .help("`fen proposals` lists the pending proposals")
+        Failure::rejected(translate!("cli-proposals-proposal-does-not-exist", proposal = id))
+            .help(text!("cli-proposals-fen-proposals-lists-pending-proposals"))
     })?;
     // The hash ensures that the approved proposal is the one shown here, even if something changes in
     // between.
@@ -147,8 +149,13 @@ pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> 
     print_stdout(&if json {
         format!("{}\n", serde_json::json!({"id": id, "operation": proposal.operation, "done": text}))
     } else {
-        translate!("{}\n  {}, requested by {}: {}\n", text, proposal.operation, proposal.by, proposal.text)
-            + &effects(&changes)
+        translate_line!(
+            "cli-proposals-text-operation-requested-by-by-proposal",
+            text,
+            operation = proposal.operation,
+            by = proposal.by,
+            proposal = proposal.text
+        ) + &effects(&changes)
     })?;
     Ok(Exit::Done)
 }

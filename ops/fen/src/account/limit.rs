@@ -35,10 +35,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let outcome = if outcome.status == "set" { outcome } else { require_success(outcome)? };
     let name = print::id(arguments.account);
     let message = translate!(
-        "Account {} may be overdrawn by {}.\n{}",
-        name,
-        money(ledger, minor_units),
-        next_step("to view it", &format!("account {name}"), &arguments.books)
+        "cli-account-account-may-be-overdrawn-by",
+        account = name,
+        amount = money(ledger, minor_units),
+        next_step = next_step(text!("cli-common-to-view-it"), &format!("account {name}"), &arguments.books)
     );
     print_outcome(&outcome, &[("account_id", arguments.account)], &message, json)
 }

@@ -41,15 +41,12 @@ pub(crate) struct Arguments {
 fn currency(code: &str) -> Result<Currency, String> {
     let currency = Currency::from_code(&code.to_uppercase());
     let currency = currency.ok_or_else(|| {
-        translate!("'{}' is not an ISO 4217 code such as CNY, as of {}", code, Currency::LISTED_ON)
+        translate!("cli-account-is-not-iso-4217-code-such", code, listed_on = Currency::LISTED_ON)
     })?;
     match currency.replaced_by() {
-        Some(new) => Err(translate!(
-            "{} was replaced by {}: existing accounts remain, but new ones must use {}",
-            currency,
-            new,
-            new
-        )),
+        Some(new) => {
+            Err(translate!("cli-account-was-replaced-by", currency, successor = new, currency_to_use = new))
+        }
         None => Ok(currency),
     }
 }
@@ -72,7 +69,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     };
     let mut limit = String::new();
     if let Some(overdraft) = overdraft {
-        limit = translate!(", may be overdrawn by {}", money(ledger, overdraft));
+        limit = translate!("cli-account-may-be-overdrawn-by", overdraft = money(ledger, overdraft));
     }
     let outcome = require_success(open_account(connection.as_ref(), account, overdraft)?)?;
     let name = print::id(id);
@@ -81,16 +78,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let current_limit =
             connection.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
         limit = translate!(
-            ", may be overdrawn by {}: change this with `fen account limit`",
-            money(ledger, current_limit)
+            "cli-account-may-be-overdrawn-by-change-this",
+            current_limit = money(ledger, current_limit)
         );
     }
     let message = translate!(
-        "Opened account {} in {}{}.\n{}",
-        name,
-        arguments.currency,
+        "cli-account-opened-account-in",
+        account = name,
+        currency = arguments.currency,
         limit,
-        next_step("to view it", &format!("account {name}"), &arguments.books)
+        next_step = next_step(text!("cli-common-to-view-it"), &format!("account {name}"), &arguments.books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }

@@ -1,10 +1,11 @@
 //! The output of `fen batch check` and `submit` about a file, before any of it is executed.
 
 use super::output::day;
-use crate::i18n::{translate, translate_error};
+use crate::i18n;
 use crate::print::{count, decimal, plural};
 use data_encoding::HEXLOWER;
 use fen_book::batches::BatchState;
+use fen_payments::booking_dates::MoveReason;
 use fen_payments::booking_dates::MovedItems;
 use fen_payments::file_store::{FileInspection, format_sum};
 use fen_payments::reason::ItemError;
@@ -17,7 +18,7 @@ use std::path::Path;
 type ItemErrorEntry = (u64, String, ItemError);
 
 fn item_errors_json(errors: &[ItemErrorEntry]) -> Vec<Value> {
-    let error = |(position, id, error): &ItemErrorEntry| json!({"position": position, "id": id, "reason": error.reason.code(), "what": error.message});
+    let error = |(position, id, error): &ItemErrorEntry| json!({"position": position, "id": id, "reason": error.reason.code(), "what": error.message.as_str()});
     errors.iter().map(error).collect()
 }
 
@@ -75,18 +76,17 @@ pub(super) fn moved_json(moved: &[MovedItems]) -> Value {
 pub(super) fn check_text(path: &Path, check: &Check) -> String {
     let (checked, file, today) = (&check.inspection.checked, &check.inspection.file, check.today);
     let [transfers, disbursements, repayments] = checked.action_counts;
-    let mut out = translate!(
-        "{}: {}, message id '{}'\n  {} {} ({} transfers, {} disbursements, {} repayments), {} {}\n",
-        path.display(),
-        file.format,
-        file.message_id,
-        count(checked.items),
-        plural(checked.items, "item", "items"),
-        count(transfers),
-        count(disbursements),
-        count(repayments),
-        decimal(&format_sum(file, file.sum)),
-        currency_code(file.ledger.get())
+    let mut out = translate_line!(
+        "cli-batch-message-id-transfers-disbursements-repayments",
+        path = path.display(),
+        format = file.format,
+        message_id = file.message_id,
+        items = count(checked.items),
+        transfers = count(transfers),
+        disbursements = count(disbursements),
+        repayments = count(repayments),
+        sum = decimal(&format_sum(file, file.sum)),
+        currency = currency_code(file.ledger.get())
     );
     let mut push_line = |text: &str| {
         out.push_str("  ");
@@ -95,46 +95,42 @@ pub(super) fn check_text(path: &Path, check: &Check) -> String {
     };
     if let Some(state) = check.existing_state {
         push_line(&translate!(
-            "it was already submitted and is {}: submitting it again resumes it",
-            translate(state.name())
+            "cli-batch-it-was-already-submitted",
+            state = i18n::translate_name(state.name())
         ));
     }
     if file.needs_release {
-        push_line(translate("it needs approval by a second person"));
+        push_line(text!("cli-batch-it-needs-approval-by-second-person"));
     }
     if let Some(day) = day(file.first_on.get()).filter(|_| file.first_on.get() > today.number()) {
         let requested = checked.first_on.unwrap_or(today);
-        let reason = if requested <= today {
-            translate(": the cut-off has passed, or today is not a business day")
-        } else {
-            ""
-        };
-        push_line(&translate!("its first items are due on {}{}", day, reason));
+        let reason = if requested <= today { text!("cli-batch-cut-off-has-passed-or-today") } else { "" };
+        push_line(&translate!("cli-batch-its-first-items-are-due-on", day, reason));
     }
     for line in moved_lines(&check.inspection, &check.rescheduled) {
         push_line(&line);
     }
-    push_errors(&mut push_line, checked.errors, "would be refused as written", &checked.listed_errors);
+    push_errors(
+        &mut push_line,
+        checked.errors,
+        text!("cli-batch-would-be-rejected-as-invalid"),
+        &checked.listed_errors,
+    );
     push_errors(
         &mut push_line,
         check.rejections.count,
-        "would be rejected by the ledger",
+        text!("cli-batch-would-be-rejected-by-ledger"),
         &check.rejections.examples,
     );
     if !checked.duplicates.is_empty() {
-        push_line(&translate!(
-            "{} ids occur more than once; only the first item with each would be executed",
-            checked.duplicates.len()
-        ));
+        push_line(&translate!("cli-batch-ids-occur-more-than-once", duplicates = checked.duplicates.len()));
     }
     if check.repeats.count > 0 {
         push_line(&repeats_text(&check.repeats));
-        push_line(translate(
-            "`fen batch submit` holds the file; with --only-new it pays what is new, with --confirm-repeats all of it",
-        ));
+        push_line(text!("cli-batch-fen-batch-submit-holds-file"));
     }
     if !check.needs_review() {
-        push_line(translate("no problems found"));
+        push_line(text!("cli-batch-no-problems-found"));
     }
     out
 }
@@ -143,44 +139,46 @@ fn push_errors(push_line: &mut impl FnMut(&str), total: u64, heading: &str, list
     if total == 0 {
         return;
     }
-    push_line(&translate!("{} {}:", count(total), translate(heading)));
+    push_line(&translate!("cli-batch-counted-heading", total = count(total), heading));
     for (position, id, error) in listed {
-        push_line(&translate!("  item {} '{}': {}", position, id, translate_error(&error.to_string())));
+        push_line(&translate!(
+            "cli-batch-item-item-id-reason",
+            item = position,
+            id,
+            reason = i18n::payment_error("", &error.message, error.reason)
+        ));
     }
 }
 
 /// Formats the payments that repeat an earlier file, one line per listed item.
 pub(super) fn repeats_text(repeats: &Duplicates) -> String {
-    let mut out = translate!(
-        "{} {} paid by an earlier file (same party, id and payee):",
-        count(repeats.count),
-        plural(repeats.count, "item is", "items are")
-    );
+    let mut out = translate!("cli-batch-paid-by-earlier-file-same-party", repeats = count(repeats.count));
     for repeat in &repeats.samples {
         if repeat.is_changed() {
             out += &changed_amount_text(repeat);
             continue;
         }
         let (amount, currency) = (money(repeat.amount, repeat.ledger), currency_code(repeat.ledger));
-        let payment_state = translate(if repeat.is_paid { "paid by" } else { "to be paid by" });
-        out += &translate!(
-            "\n    item {} '{}': {} {}, {} '{}'",
-            repeat.position,
-            repeat.id,
+        let payment_state =
+            if repeat.is_paid { text!("cli-batch-paid-by") } else { text!("cli-batch-to-be-paid-by") };
+        out += &translate_on_new_line!(
+            "cli-batch-item-item-repeat-amount-currency-payment-state",
+            item = repeat.position,
+            repeat = repeat.id,
             amount,
             currency,
             payment_state,
-            repeat.earlier_message_id
+            earlier_message_id = repeat.earlier_message_id
         );
     }
     push_remainder(&mut out, repeats.count, repeats.samples.len());
     if repeats.changed > 0 {
         out.push_str("\n  ");
-        out.push_str(translate(CHANGED_AMOUNT_HELP));
+        out.push_str(text!("cli-batch-to-correct-amount"));
     }
     out.push_str("\n  ");
     out.push_str(&if repeats.new_count == 0 {
-        translate!("the file has no new items")
+        translate!("cli-batch-file-has-no-new-items")
     } else {
         new_items_text(repeats)
     });
@@ -193,9 +191,9 @@ fn changed_amount_text(repeat: &Duplicate) -> String {
     let (position, id, earlier) = (repeat.position, &repeat.id, &repeat.earlier_message_id);
     let currency = currency_code(repeat.ledger);
     if repeat.is_paid {
-        translate!(
-            "\n    item {} '{}': {} {} was paid by '{}', but this file has {}",
-            position,
+        translate_on_new_line!(
+            "cli-batch-item-was-paid-by-but-this-file",
+            item = position,
             id,
             before,
             currency,
@@ -203,9 +201,9 @@ fn changed_amount_text(repeat: &Duplicate) -> String {
             amount
         )
     } else {
-        translate!(
-            "\n    item {} '{}': {} {} is to be paid by '{}', but this file has {}",
-            position,
+        translate_on_new_line!(
+            "cli-batch-item-is-to-be-paid",
+            item = position,
             id,
             before,
             currency,
@@ -215,17 +213,19 @@ fn changed_amount_text(repeat: &Duplicate) -> String {
     }
 }
 
-/// The remedy for an amount that differs from the one already paid.
-const CHANGED_AMOUNT_HELP: &str = "to correct an amount, pay the difference in an item with a new id, or reverse the first payment and \
-     confirm this one";
-
 /// Formats the items that no earlier file has paid, one line per listed item.
 fn new_items_text(repeats: &Duplicates) -> String {
     let total = repeats.new_count;
-    let mut out = translate!("{} {} new:", count(total), plural(total, "item is", "items are"));
+    let mut out = translate!("cli-batch-total-new", total = count(total));
     for new in &repeats.new_samples {
         let (amount, currency) = (money(new.amount, new.ledger), currency_code(new.ledger));
-        out += &translate!("\n    item {} '{}': {} {}", new.position, new.id, amount, currency);
+        out += &translate_on_new_line!(
+            "cli-batch-item-item-id-amount-currency",
+            item = new.position,
+            id = new.id,
+            amount,
+            currency
+        );
     }
     push_remainder(&mut out, total, repeats.new_samples.len());
     out
@@ -234,21 +234,18 @@ fn new_items_text(repeats: &Duplicates) -> String {
 fn push_remainder(out: &mut String, total: u64, listed_count: usize) {
     let rest = total.saturating_sub(u64::try_from(listed_count).unwrap_or(0));
     if rest > 0 {
-        *out += &translate!("\n    and {} more", count(rest));
+        *out += &translate_on_new_line!("cli-batch-and-rest-more", rest = count(rest));
     }
 }
 
 /// Formats which items are skipped and which are paid when earlier files have paid part of a file.
 pub(super) fn skipped_text(repeats: &Duplicates) -> String {
-    let skipped = plural(
-        repeats.count,
-        "item is skipped: an earlier file has paid it",
-        "items are skipped: earlier files have paid them",
-    );
-    let mut out = format!("{} {}", count(repeats.count), translate(skipped));
+    let skipped =
+        plural(repeats.count, text!("cli-batch-item-is-skipped"), text!("cli-batch-items-are-skipped"));
+    let mut out = format!("{} {}", count(repeats.count), skipped);
     out.extend(repeats.samples.iter().filter(|repeat| repeat.is_changed()).map(changed_amount_text));
     if repeats.changed > 0 {
-        out = format!("{out}\n  {}", translate(CHANGED_AMOUNT_HELP));
+        out = format!("{out}\n  {}", text!("cli-batch-to-correct-amount"));
     }
     format!("{out}\n{}\n", new_items_text(repeats))
 }
@@ -256,25 +253,26 @@ pub(super) fn skipped_text(repeats: &Duplicates) -> String {
 fn moved_lines(validated: &FileInspection, moved: &[MovedItems]) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(day) = validated.starts_on {
-        lines.push(translate!(
-            "the ledger has no business date yet: it will start on {}, the date of the first loan",
-            day
-        ));
+        lines.push(translate!("cli-batch-ledger-has-no-business-date-yet", day));
     }
     lines.extend(moved.iter().map(|moved| {
         let (items, specified) = (count(moved.items), moved.requested_on);
-        let reason = translate(moved.reason.description());
+        let reason = match moved.reason {
+            MoveReason::Past => text!("cli-batch-that-day-is-in-past"),
+            MoveReason::CutOff => text!("cli-batch-cut-off-of-that-day-has-passed"),
+            MoveReason::NonBusinessDay => text!("cli-batch-that-day-is-not-business-day"),
+        };
         match moved.booked_on {
             Some(day) if moved.items == 1 => {
-                translate!("{} item for {} will be booked on {} instead: {}", items, specified, day, reason)
+                translate!("cli-batch-item-for-will-be-booked-on-instead", items, specified, day, reason)
             }
             Some(day) => {
-                translate!("{} items for {} will be booked on {} instead: {}", items, specified, day, reason)
+                translate!("cli-batch-items-for-will-be-booked-on-instead", items, specified, day, reason)
             }
             None if moved.items == 1 => {
-                translate!("{} item for {} will be refused: {}", items, specified, reason)
+                translate!("cli-batch-item-for-will-be-rejected", items, specified, reason)
             }
-            None => translate!("{} items for {} will be refused: {}", items, specified, reason),
+            None => translate!("cli-batch-items-for-will-be-rejected", items, specified, reason),
         }
     }));
     lines

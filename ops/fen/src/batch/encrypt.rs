@@ -1,7 +1,7 @@
 //! `fen batch encrypt`: enables encryption at rest for payment files.
 
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::{count, plural};
+use crate::print::count;
 use clap::Args;
 use fen_payments::encrypted::{KeySource, encrypt_all};
 use std::path::PathBuf;
@@ -36,29 +36,24 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let directory =
         in_data_dir.or_else(|| arguments.files.clone()).unwrap_or_else(|| super::location::FILES.into());
     let io_failure = |error: std::io::Error| {
-        Failure::unreachable(format!("{}: {error}", directory.display())).help(
-            "check that this is the key they were encrypted with; older keys go on the lines below \
-                 the new one",
-        )
+        Failure::unreachable(format!("{}: {error}", directory.display()))
+            .help(text!("cli-batch-check-that-this-is-key-they-were"))
     };
     let source = match (&arguments.key, &arguments.key_command) {
         // Later commands may run in a different working directory.
         (Some(file), _) => KeySource::Key(std::path::absolute(file).map_err(io_failure)?),
         (None, Some(command)) => KeySource::KeyCommand(command.clone()),
-        (None, None) => return Err(Failure::usage("name the key with --key or --key-command")),
+        (None, None) => return Err(Failure::usage(text!("cli-batch-name-key-with-key-or-key-command"))),
     };
     let (newly_encrypted, total) = encrypt_all(&directory, &source).map_err(io_failure)?;
     print_stdout(&if json {
         format!("{}\n", serde_json::json!({"files": total, "encrypted_now": newly_encrypted}))
     } else {
-        translate!(
-            "{} payment {} in {} {} encrypted, {} of them by this command; future files will be \
-             encrypted too\n",
-            count(total),
-            plural(total, "file", "files"),
-            directory.display(),
-            plural(total, "is", "are"),
-            count(newly_encrypted)
+        translate_line!(
+            "cli-batch-payment-in-encrypted",
+            total = count(total),
+            directory = directory.display(),
+            newly_encrypted = count(newly_encrypted)
         )
     })?;
     Ok(Exit::Done)

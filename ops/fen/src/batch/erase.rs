@@ -6,7 +6,6 @@
 use super::location::BatchLocation;
 use super::{entry_failure, find};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
 use clap::Args;
 use fen_workflows::files::EraseResult;
 
@@ -37,14 +36,19 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     if !entry.state.has_ended() {
         return Err(Failure::rejected(translate!(
-            "'{}' is not finished: some items are still to be executed",
-            arguments.message_id
+            "cli-batch-is-not-finished",
+            message_id = arguments.message_id
         ))
-        .help("erase it once `fen batch status` shows it as done, or cancel it first"));
+        .help(text!("cli-batch-erase-it-once-fen-batch-status-shows")));
     }
     let erased = bank.files().erase(&entry, arguments.item.as_deref());
     let erased = erased.map_err(|error| entry_failure(&entry, error))?;
-    print_erased(&erased, ("message_id", &arguments.message_id), "the file has no such payment", json)
+    print_erased(
+        &erased,
+        ("message_id", &arguments.message_id),
+        text!("cli-batch-file-has-no-such-payment"),
+        json,
+    )
 }
 
 /// Prints the result of erasing the texts of the named file or instruction.
@@ -56,14 +60,13 @@ pub(super) fn print_erased(
 ) -> Result<Exit, Failure> {
     if !erased.missing.is_empty() {
         let missing = erased.missing.join("; ");
-        return Err(Failure::unreachable(translate!("not erased on every node: {}", missing)).help(
-            "a node that was down erases it when it returns; run the same command again then to confirm",
-        ));
+        return Err(Failure::unreachable(translate!("cli-batch-not-erased-on-every-node", missing))
+            .help(text!("cli-batch-node-that-was-down-erases-it-when")));
     }
     let text = match (json, erased.existed) {
         (true, _) => format!("{}\n", serde_json::json!({field: name, "erased": erased.existed})),
-        (false, true) => translate!("erased\n"),
-        (false, false) => translate(not_found_message).to_owned() + "\n",
+        (false, true) => translate_line!("cli-batch-erased"),
+        (false, false) => not_found_message.to_owned() + "\n",
     };
     print_stdout(&text)?;
     Ok(if erased.existed { Exit::Done } else { Exit::Rejected })

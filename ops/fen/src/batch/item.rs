@@ -9,7 +9,7 @@
 use super::find;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
+use crate::i18n;
 use crate::print::{account_name, currency, unsigned_money};
 use clap::Args;
 use fen_book::{Transfer, TransferId};
@@ -44,9 +44,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     let item = Item { end_to_end_id: arguments.end_to_end_id.clone(), ..Item::default() };
     if item.name().is_none() {
-        return Err(Failure::usage(
-            "END_TO_END_ID does not identify an item: specify the item's end-to-end id or instruction id",
-        ));
+        return Err(Failure::usage(text!("cli-batch-end-to-end-id-does-not-identify")));
     }
     let id = FileIds::from_key(entry.file.key).item(&item, 0);
     let found = bank.books.transfer(TransferId::new(id))?;
@@ -63,14 +61,20 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     } else {
         let description = match (&found, loan) {
             (Some(transfer), Some((event, loan_id))) => {
-                translate!("{}, loan {}\n{}", translate(event), loan_id, transfer_text(transfer))
+                translate!(
+                    "cli-batch-event-loan-loan-transfer",
+                    event = i18n::translate_name(event),
+                    loan = loan_id,
+                    transfer = transfer_text(transfer)
+                )
             }
-            (Some(transfer), None) => translate!("transferred\n{}", transfer_text(transfer)),
-            (None, _) => translate!(
-                "nothing was booked for this item; the file is {}: `fen batch result {}` shows each \
-                 item's result\n",
-                translate(entry.state.name()),
-                arguments.message_id
+            (Some(transfer), None) => {
+                translate!("cli-batch-transferred-transfer", transfer = transfer_text(transfer))
+            }
+            (None, _) => translate_line!(
+                "cli-batch-nothing-was-booked-for-this-item",
+                state = i18n::translate_name(entry.state.name()),
+                message_id = arguments.message_id
             ),
         };
         format!("{}  {description}", Uuid::from_u128(id))
@@ -83,5 +87,5 @@ fn transfer_text(transfer: &Transfer) -> String {
     let ledger = transfer.ledger.get();
     let (sum, currency) = (unsigned_money(ledger, transfer.amount.get()), currency(ledger));
     let (from, to) = (account_name(transfer.debit_account_id), account_name(transfer.credit_account_id));
-    translate!("{} {} from {} to {}, timestamp {}\n", sum, currency, from, to, transfer.timestamp)
+    translate_line!("cli-batch-from-to-timestamp", sum, currency, from, to, timestamp = transfer.timestamp)
 }

@@ -84,17 +84,17 @@ pub(super) fn json(entries: &[BatchEntry]) -> String {
 /// Formats files as a table. `now` is set if another process may be executing them.
 pub(super) fn table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
     if entries.is_empty() {
-        return translate!("no files have been submitted yet\n");
+        return translate_line!("cli-batch-no-files-have-been-submitted-yet");
     }
     let columns = [
-        Column::Text("message id"),
-        Column::Text("format"),
-        Column::Text("state"),
-        Column::Number("items"),
-        Column::Number("done"),
-        Column::Number("refused"),
-        Column::Number("sum"),
-        Column::Text("by"),
+        Column::Text(text!("cli-batch-message-id")),
+        Column::Text(text!("cli-batch-format")),
+        Column::Text(text!("cli-common-state")),
+        Column::Number(text!("cli-batch-items")),
+        Column::Number(text!("cli-batch-done")),
+        Column::Number(text!("cli-common-refused")),
+        Column::Number(text!("cli-batch-sum")),
+        Column::Text(text!("cli-batch-by")),
     ];
     let rows = entries.iter().map(|entry| {
         let file = &entry.file;
@@ -121,19 +121,33 @@ fn state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
     let is_active =
         now.is_some_and(|now| now.get().saturating_sub(entry.changed_at.get()) <= PAUSE_NANOSECONDS);
     match entry.state {
-        BatchState::AwaitsRelease => translate!("awaiting approval"),
+        BatchState::AwaitsRelease => translate!("cli-batch-awaiting-approval"),
         BatchState::GoesOn if is_active => {
-            let rate = throughput(entry)
-                .map_or_else(String::new, |(rate, _)| translate!(", {} a second", format_args!("{rate:.0}")));
-            translate!("at {} of {}{}", count(entry.progress.position), count(entry.file.items), rate)
+            let rate = throughput(entry).map_or_else(String::new, |(rate, _)| {
+                translate!("cli-batch-rate-second", rate = format_args!("{rate:.0}"))
+            });
+            translate!(
+                "cli-batch-at-position-of-items-rate",
+                position = count(entry.progress.position),
+                items = count(entry.file.items),
+                rate
+            )
         }
-        BatchState::GoesOn => translate!("stopped at {}", count(entry.progress.position)),
-        BatchState::Posts => translate!("reserved, posted up to {}", count(entry.progress.position)),
-        BatchState::Voids => translate!("voided up to {}", count(entry.progress.position)),
-        BatchState::Waits => day(entry.next_on.get())
-            .map_or_else(|| translate!("waits"), |day| translate!("scheduled for {}", day)),
-        BatchState::Done => translate!("done"),
-        BatchState::Cancelled => translate!("cancelled at {}", count(entry.progress.position)),
+        BatchState::GoesOn => {
+            translate!("cli-batch-stopped-at-position", position = count(entry.progress.position))
+        }
+        BatchState::Posts => {
+            translate!("cli-batch-reserved-posted-up-to", position = count(entry.progress.position))
+        }
+        BatchState::Voids => translate!("cli-batch-voided-up-to", position = count(entry.progress.position)),
+        BatchState::Waits => day(entry.next_on.get()).map_or_else(
+            || translate!("cli-batch-waits"),
+            |day| translate!("cli-batch-scheduled-for-day", day),
+        ),
+        BatchState::Done => translate!("cli-batch-done"),
+        BatchState::Cancelled => {
+            translate!("cli-batch-cancelled-at-position", position = count(entry.progress.position))
+        }
     }
 }
 
@@ -164,28 +178,23 @@ pub(super) fn run_text(
     let mut out = format!("{}: {}\n", file.message_id, state(current, None));
     if progress.position > 0 || outcome.is_some() {
         let open = file.items.saturating_sub(progress.taken + progress.refused);
-        out += &translate!(
-            "  {} of {} items done, {}; {} rejected, {} open\n",
-            count(progress.taken),
-            count(file.items),
-            moved(file, progress),
-            count(progress.refused),
-            count(open)
+        out += &translate_line!(
+            "cli-batch-of-items-done",
+            taken = count(progress.taken),
+            items = count(file.items),
+            amount = moved(file, progress),
+            refused = count(progress.refused),
+            open = count(open)
         );
     }
     if outcome.is_some() && seconds > 0.0 {
-        out += &translate!("  in {} s\n", format_args!("{seconds:.1}"));
+        out += &translate_line!("cli-batch-in-seconds-s", seconds = format_args!("{seconds:.1}"));
     }
     if current.state == BatchState::AwaitsRelease {
         let (id, by) = (shell_quote(&file.message_id), &file.submitted_by);
-        out += &translate!(
-            "  someone other than {} must approve it: fen batch release {}{} --by NAME\n",
-            by,
-            id,
-            books
-        );
+        out += &translate_line!("cli-batch-someone-other-than-must-approve-it", by, id, books);
     } else if progress.refused > 0 {
-        out += &translate!("  to see why: fen batch result {}{}\n", shell_quote(&file.message_id), books);
+        out += &translate_line!("cli-batch-to-see-why", message_id = shell_quote(&file.message_id), books);
     }
     out
 }

@@ -4,7 +4,7 @@
 use super::erase::print_erased;
 use super::{BatchLocation, failure, file_failure, rules, show_progress};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, sense, translate};
+use crate::i18n;
 use crate::ids::{day, person};
 use crate::print::{Column, count, table};
 use clap::{Args, Subcommand};
@@ -109,7 +109,7 @@ fn period(text: &str) -> Result<Period, String> {
     let every = if number.is_empty() { Some(1) } else { number.parse().ok().filter(|every| *every > 0) };
     match (unit, every) {
         (Some(unit), Some(every)) => Ok(Period { unit, every }),
-        _ => Err(translate!("expected day, week or month, or a multiple such as 2weeks")),
+        _ => Err(translate!("cli-batch-expected-day-week-or-month-or-multiple")),
     }
 }
 
@@ -121,12 +121,12 @@ fn period_name(period: Period) -> String {
 /// Formats a period for human-readable output.
 fn frequency_text(period: Period) -> String {
     match (period.unit, period.every) {
-        (PeriodUnit::Day, 1) => sense("day (each)").to_owned(),
-        (PeriodUnit::Week, 1) => sense("week (each)").to_owned(),
-        (PeriodUnit::Month, 1) => sense("month (each)").to_owned(),
-        (PeriodUnit::Day, every) => translate!("{} days", every),
-        (PeriodUnit::Week, every) => translate!("{} weeks", every),
-        (PeriodUnit::Month, every) => translate!("{} months", every),
+        (PeriodUnit::Day, 1) => text!("cli-batch-day-each").to_owned(),
+        (PeriodUnit::Week, 1) => text!("cli-batch-week-each").to_owned(),
+        (PeriodUnit::Month, 1) => text!("cli-batch-month-each").to_owned(),
+        (PeriodUnit::Day, every) => translate!("cli-batch-every-days", every),
+        (PeriodUnit::Week, every) => translate!("cli-batch-every-weeks", every),
+        (PeriodUnit::Month, every) => translate!("cli-batch-every-months", every),
     }
 }
 
@@ -154,23 +154,30 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let status = location.open_existing()?.files().cancel_standing(name, by);
             if let Err(FilesError::Rejected(status)) = &status {
                 let rejected = Failure::rejected(translate!(
-                    "'{}' was not cancelled: {}",
+                    "cli-batch-was-not-cancelled",
                     name,
-                    i18n::rejection(status.name()).unwrap_or(status.name())
+                    status = i18n::rejection(status.name()).unwrap_or(status.name())
                 ));
-                return Err(rejected.help("`fen batch standing list` shows the existing instructions"));
+                return Err(
+                    rejected.help(text!("cli-batch-fen-batch-standing-list-shows-existing-instructions"))
+                );
             }
             let status = status.map_err(failure)?;
             print_stdout(&if json {
                 format!("{}\n", json!({"name": name, "status": status.name()}))
             } else {
-                translate!("{}: cancelled\n", name)
+                translate_line!("cli-batch-name-cancelled", name)
             })?;
             Ok(Exit::Done)
         }
         Action::Erase { name, place: location } => {
             let erased = location.open_existing()?.files().erase_standing(name).map_err(failure)?;
-            print_erased(&erased, ("name", name), "no texts are stored for such an instruction", json)
+            print_erased(
+                &erased,
+                ("name", name),
+                text!("cli-batch-no-texts-are-stored-for-such-instruction"),
+                json,
+            )
         }
     }
 }
@@ -196,8 +203,12 @@ fn create(arguments: &Give, json: bool) -> Result<Exit, Failure> {
         format!("{}\n", json!({"given": summary.created, "known": summary.existing, "refused": rejections}))
     } else {
         let counts = [count(summary.created), count(summary.existing), summary.rejected.len().to_string()];
-        let mut text =
-            translate!("{} created, {} already existed, {} rejected\n", counts[0], counts[1], counts[2]);
+        let mut text = translate_line!(
+            "cli-batch-created-already-existed-rejected",
+            created = counts[0],
+            existing = counts[1],
+            rejected = counts[2]
+        );
         for (name, reason) in &summary.rejected {
             writeln!(text, "  '{name}': {reason}").expect("writing to a string cannot fail");
         }
@@ -243,35 +254,39 @@ fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
 
 fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut RemittanceStore) -> String {
     if found.is_empty() {
-        return translate!("there are no standing instructions\n");
+        return translate_line!("cli-batch-there-are-no-standing-instructions");
     }
     let columns = [
-        Column::Text("name"),
-        Column::Text("from"),
-        Column::Text("to"),
-        Column::Number("amount"),
-        Column::Text("every"),
-        Column::Text("next"),
-        Column::Text("for"),
-        Column::Text("by"),
+        Column::Text(text!("cli-common-name")),
+        Column::Text(text!("cli-common-from")),
+        Column::Text(text!("cli-common-to")),
+        Column::Number(text!("cli-common-amount")),
+        Column::Text(text!("cli-batch-every")),
+        Column::Text(text!("cli-batch-next")),
+        Column::Text(text!("cli-batch-for")),
+        Column::Text(text!("cli-batch-by")),
     ];
     let rows = found.iter().map(|instruction| {
         let from = instruction.debit_account_id;
         let next = instruction.next_after(business_date).map(date);
-        let ended = translate(if instruction.cancelled_by.is_empty() { "ended" } else { "cancelled" });
+        let ended = if instruction.cancelled_by.is_empty() {
+            text!("cli-batch-ended")
+        } else {
+            text!("cli-batch-cancelled")
+        };
         vec![
             instruction.name.clone(),
-            if from.is_zero() { translate!("the loan's account") } else { format_id(from.get()) },
+            if from.is_zero() { translate!("cli-batch-loan-account") } else { format_id(from.get()) },
             if instruction.loan_id == 0 {
                 format_id(instruction.credit_account_id.get())
             } else {
-                translate!("loan {}", format_id(instruction.loan_id))
+                translate!("cli-batch-loan-loan", loan = format_id(instruction.loan_id))
             },
             format!(
                 "{} {}",
                 instruction
                     .amount
-                    .map_or_else(|| sense("due (of a loan)").to_owned(), |_| amount(instruction)),
+                    .map_or_else(|| text!("cli-batch-due-of-loan").to_owned(), |_| amount(instruction)),
                 currency_code(instruction.ledger.get())
             ),
             frequency_text(instruction.every),

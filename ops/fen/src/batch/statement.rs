@@ -60,11 +60,12 @@ enum Message {
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let account = fen_payments::values::id(&arguments.account)
-        .ok_or_else(|| Failure::usage(translate!("ACCOUNT: '{}' is not an id", arguments.account)))?;
+    let account = fen_payments::values::id(&arguments.account).ok_or_else(|| {
+        Failure::usage(translate!("cli-batch-account-is-not-id", account = arguments.account))
+    })?;
     let (from, to) = (arguments.from, arguments.to.unwrap_or(arguments.from));
     if to < from {
-        return Err(Failure::usage("--from is later than --to"));
+        return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
     }
     let kind = match arguments.form {
         Message::Statement => Kind::Statement,
@@ -81,24 +82,21 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     // Before its first business date, a ledger uses the UTC calendar date.
     let today = bank.files().business_date().map_err(failure)?.unwrap_or(now(&Rules::default()).0);
     if from > today {
-        return Err(Failure::rejected(translate!(
-            "--from: {} has not come, the bank's day is {}",
-            from,
-            today
-        )));
+        return Err(Failure::rejected(translate!("cli-batch-from-has-not-come-bank-day-is", from, today)));
     }
     let mut context = StatementContext { today, payment_details: bank.files().remittance_store() };
     let mut pages = |after: Option<&str>| Ok(bank.books.statement(request, after.map(str::to_owned))?);
     let request = StatementRequest { kind, days: (from, to), created: &utc_now() };
     write_atomically(arguments.out.as_deref(), |out| {
         statement::write_with_context(out, &request, &mut context, &mut pages).map_err(|error| match error {
-            StatementError::NotFound => {
-                Failure::rejected(translate!("account {} does not exist", arguments.account))
-            }
+            StatementError::NotFound => Failure::rejected(translate!(
+                "cli-common-account-does-not-exist",
+                account = arguments.account
+            )),
             StatementError::Corrupt(reason) => Failure::rejected(reason),
             StatementError::Ledger(failure) => failure,
             StatementError::Write(error) => {
-                Failure::unreachable(translate!("the statement cannot be written: {}", error))
+                Failure::unreachable(translate!("cli-batch-statement-cannot-be-written", error))
             }
         })
     })?;

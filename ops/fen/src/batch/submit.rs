@@ -117,9 +117,9 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 /// Returns the error for a file that is held because it repeats earlier payments.
 pub(super) fn held_for_repeats(repeats: &Duplicates) -> FileError {
     let remedy = if repeats.new_count == 0 {
-        "nothing was executed: to pay every item again, resubmit the file with --confirm-repeats"
+        text!("cli-batch-nothing-was-executed-to")
     } else {
-        "nothing of it was done: submit the file again with --only-new to pay what is new, or with --confirm-repeats to pay all of it"
+        text!("cli-batch-nothing-was-executed-resubmit")
     };
     FileError::of(Reason::Duplicate, "", repeats_text(repeats)).help(remedy)
 }
@@ -130,11 +130,12 @@ fn rejection(error: &FilesError) -> Option<FileError> {
     match error {
         FilesError::Repeats(repeats) => Some(held_for_repeats(repeats)),
         FilesError::Stopped(error) => Some(
-            FileError::of(Reason::Narrative, "", translate!("cannot compare with earlier files: {}", error))
-                .help(
-                    "nothing was executed; run the same command again, or add --confirm-repeats to skip the \
-             comparison",
-                ),
+            FileError::of(
+                Reason::Narrative,
+                "",
+                translate!("cli-batch-cannot-compare-with-earlier-files", error),
+            )
+            .help(text!("cli-batch-nothing-was-executed-run")),
         ),
         FilesError::Store(_)
         | FilesError::Rejected(_)

@@ -4,7 +4,6 @@
 use crate::books::{LedgerArguments, LedgerLocation, cluster};
 use crate::confirm;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::sense;
 use crate::ids::id;
 use crate::print::{self, Column};
 use clap::Args;
@@ -37,9 +36,9 @@ pub(super) fn open_customer_file(books: &LedgerArguments) -> Result<Arc<dyn Cust
 
 fn customers(count: u64) -> String {
     if count == 1 {
-        translate!("{} customer", print::count(count))
+        translate!("cli-customer-count-customer", count = print::count(count))
     } else {
-        translate!("{} customers", print::count(count))
+        translate!("cli-customer-customers-customers", customers = print::count(count))
     }
 }
 
@@ -49,8 +48,8 @@ pub(super) fn report_lagging_nodes(lagging_nodes: &[String]) {
         eprintln!(
             "fen: {}",
             translate!(
-                "these nodes have not received the change yet and will catch up: {}",
-                lagging_nodes.join("; ")
+                "cli-customer-these-nodes-have-not-received-change-yet",
+                lagging_nodes = lagging_nodes.join("; ")
             )
         );
     }
@@ -85,15 +84,25 @@ pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
         print_stdout(&(json!({ "customers": matches.collect::<Vec<_>>() }).to_string() + "\n"))?;
     } else if !found.is_empty() {
         let fields = [DetailField::Name, DetailField::OtherName, DetailField::Identity, DetailField::Phone];
-        let columns =
-            ["customer", sense("name (a customer)"), "other name", "identity", "telephone"].map(Column::Text);
+        let columns = [
+            text!("cli-customer-customer"),
+            text!("cli-customer-name-customer"),
+            text!("cli-customer-other-name"),
+            text!("cli-customer-identity"),
+            text!("cli-customer-telephone"),
+        ]
+        .map(Column::Text);
         let rows = found.iter().map(|found| {
             let texts = fields.iter().map(|field| found.details.get(*field).to_owned());
             std::iter::once(found.customer.to_string()).chain(texts).collect()
         });
         print_stdout(&print::table(&columns, rows))?;
     }
-    if found.is_empty() { Err(Failure::rejected("no customer matches")) } else { Ok(Exit::Done) }
+    if found.is_empty() {
+        Err(Failure::rejected(text!("cli-customer-no-customer-matches")))
+    } else {
+        Ok(Exit::Done)
+    }
 }
 
 /// Enter customers from a CSV, or change those that are there.
@@ -117,8 +126,7 @@ pub(super) struct Import {
 }
 
 fn encoding(name: &str) -> Result<TextEncoding, String> {
-    TextEncoding::from_label(name)
-        .ok_or_else(|| translate!("'{}' is not a known encoding, such as gb18030", name))
+    TextEncoding::from_label(name).ok_or_else(|| translate!("cli-customer-is-not-known-encoding", name))
 }
 
 /// Runs the [`Import`] command.
@@ -138,7 +146,7 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
     let mut rows = CustomerImport::open(reader, options.encoding).map_err(|reason| invalid_input(&reason))?;
     let unknown = rows.unknown_columns().join(", ");
     if !unknown.is_empty() {
-        eprintln!("fen: {}", translate!("ignoring unknown columns: {}", unknown));
+        eprintln!("fen: {}", translate!("cli-customer-ignoring-unknown-columns", unknown));
     }
     let (mut imported, mut rejected, mut batch, mut lagging_nodes) =
         (0_u64, Vec::new(), Vec::new(), Vec::new());
@@ -158,7 +166,7 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
                 }
                 Err(error) => {
                     return Err(Failure::from(error)
-                        .help(translate!("{} customers were imported before the error", imported)));
+                        .help(translate!("cli-customer-customers-were-imported-before-error", imported)));
                 }
             }
         }
@@ -170,12 +178,22 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
         print_stdout(&(json!({ "entered": imported, "refused": rejected }).to_string() + "\n"))?;
     } else {
         for (line, reason) in rejected.iter().take(REPORTED_ROWS_MAX) {
-            eprintln!("fen: {}", translate!("line {}: {}", line, reason));
+            eprintln!("fen: {}", translate!("cli-customer-line-line-reason", line, reason));
         }
         if rejected.len() > REPORTED_ROWS_MAX {
-            eprintln!("fen: {}", translate!("and {} more rows", rejected.len() - REPORTED_ROWS_MAX));
+            eprintln!(
+                "fen: {}",
+                translate!(
+                    "cli-customer-and-more-rows",
+                    reported_rows_max = rejected.len() - REPORTED_ROWS_MAX
+                )
+            );
         }
-        print_stdout(&translate!("Imported {}, rejected {} rows.\n", customers(imported), rejected.len()))?;
+        print_stdout(&translate_line!(
+            "cli-customer-imported-rejected-rows",
+            imported = customers(imported),
+            rejected = rejected.len()
+        ))?;
     }
     Ok(if rejected.is_empty() { Exit::Done } else { Exit::Rejected })
 }
@@ -202,24 +220,23 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
     match customer::unsettled(connection.as_ref(), &customer::accounts(connection.as_ref(), number)?)? {
         None => {}
         Some(item) => {
-            return Err(unsettled(&item)
-                .help("settle it first: a customer with funds or debts must remain identifiable"));
+            return Err(unsettled(&item).help(text!("cli-customer-settle-it-first")));
         }
     }
     if confirm::is_interactive()
         && !confirm::prompt_yes_no(&translate!(
-            "Permanently erase all personal data of customer {}?",
-            number
+            "cli-customer-permanently-erase-all-personal-data-of-customer",
+            customer = number
         ))?
     {
-        return Err(Failure::rejected("nothing was erased"));
+        return Err(Failure::rejected(text!("cli-customer-nothing-was-erased")));
     }
     let lagging_nodes = open_customer_file(&options.books)?.erase(number)?;
     report_lagging_nodes(&lagging_nodes);
     print_stdout(&if json {
         json!({"customer": number.to_string(), "status": "erased"}).to_string() + "\n"
     } else {
-        translate!("Erased the name and contact details of customer {}.\n", number)
+        translate_line!("cli-customer-erased-name-and-contact-details-of-customer", customer = number)
     })?;
     Ok(Exit::Done)
 }
@@ -227,8 +244,10 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
 /// Returns the error that describes why a customer cannot be closed or erased.
 pub(super) fn unsettled(item: &Unsettled) -> Failure {
     Failure::rejected(match item {
-        Unsettled::Account(account) => translate!("account {} is not settled", print::id(account.get())),
-        Unsettled::Loan(loan) => translate!("loan {} is not repaid", loan),
+        Unsettled::Account(account) => {
+            translate!("cli-customer-account-is-not-settled", account = print::id(account.get()))
+        }
+        Unsettled::Loan(loan) => translate!("cli-customer-loan-is-not-repaid", loan),
     })
 }
 
@@ -249,8 +268,9 @@ struct Folders {
 impl Folders {
     fn open(&self) -> Result<BackupDirs, Failure> {
         let key = self.key.as_deref().map(Keys::from_file).transpose();
-        let encryption_keys =
-            key.map_err(|reason| Failure::usage(translate!("key: {}", reason)))?.map(Arc::new);
+        let encryption_keys = key
+            .map_err(|reason| Failure::usage(translate!("cli-customer-key-reason", reason)))?
+            .map(Arc::new);
         Ok(BackupDirs { records: self.records.clone(), keys: self.keys.clone(), encryption_keys })
     }
 }
@@ -280,11 +300,11 @@ pub(super) fn backup(options: &Backup, json: bool) -> Result<Exit, Failure> {
         json!({"customers": summary.customers, "expired": summary.expired}).to_string() + "\n"
     } else {
         let (copied, expired) = (customers(summary.customers), summary.expired);
-        translate!(
-            "Copied {}. Deleted {} copies of keys that were older than {} days.\n",
+        translate_line!(
+            "cli-customer-copied-deleted-copies-of-keys-that-were",
             copied,
             expired,
-            options.key_days
+            key_days = options.key_days
         )
     })?;
     Ok(Exit::Done)
@@ -311,7 +331,7 @@ pub(super) fn restore(options: &Restore, json: bool) -> Result<Exit, Failure> {
     print_stdout(&if json {
         json!({ "customers": restored }).to_string() + "\n"
     } else {
-        translate!("Restored {}.\n", customers(restored))
+        translate_line!("cli-customer-restored-restored", restored = customers(restored))
     })?;
     Ok(Exit::Done)
 }

@@ -54,12 +54,12 @@ pub(super) fn adjust(arguments: &Adjust, json: bool) -> Result<Exit, Failure> {
     let entry = late::entry(TransferId::new(id), accounts, (amount, ledger), *date);
     let outcome = require_success(pay(books.as_ref(), &[entry])?)?;
     let message = translate!(
-        "Debited {} and credited {} {}, effective {}.\n  entry {}",
-        print::id(*debit),
-        print::id(*credit),
-        order::money(ledger, amount),
+        "cli-gl-debited-and-credited",
+        debit = print::id(*debit),
+        credit = print::id(*credit),
+        amount = order::money(ledger, amount),
         date,
-        print::id(id)
+        id = print::id(id)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }

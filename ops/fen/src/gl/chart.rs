@@ -2,8 +2,8 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{self, sense, translate};
-use crate::print::{self, Column, count, plural};
+use crate::i18n;
+use crate::print::{self, Column, count};
 use clap::Args;
 use fen_accounting::balances::{accounts, source_balances};
 use fen_accounting::chart::UnmappedSource;
@@ -79,12 +79,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Ok(Exit::Done);
     }
     let missing = comparison.missing.iter().map(|missing| {
-        let accounts = plural(missing.accounts, "account", "accounts");
         translate!(
-            "{} is not mapped to the chart: {} {}",
-            missing.description(),
-            count(missing.accounts),
-            accounts
+            "cli-gl-is-not-mapped-to-chart",
+            missing = missing.description(),
+            accounts = count(missing.accounts)
         )
     });
     let errors: Vec<String> =
@@ -94,10 +92,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if remedies.is_empty() {
         return Err(failure);
     }
-    let advice = translate(
-        "add the codes and roles to accounts in the chart, or add these lines with your own number \
-             and name",
-    );
+    let advice = text!("cli-gl-add-codes-and-roles-to-accounts");
     Err(failure.help(format!("{advice}:\n\n{}", remedies.join("\n\n"))))
 }
 
@@ -113,42 +108,44 @@ fn sources(account: &ChartAccount) -> String {
     let mut all = codes.chain(roles).collect::<Vec<_>>().join(", ");
     if !account.products.is_empty() {
         let products: Vec<String> = account.products.iter().map(|product| print::id(*product)).collect();
-        let noun = plural(products.len() as u64, "product", "products");
-        all += &translate!(" (of {} {})", noun, products.join(", "));
+        all += &translate!("cli-gl-of-products", count = products.len(), products = products.join(", "));
     }
     all
 }
 
 fn to_text(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> String {
     let columns = [
-        Column::Text(sense("account (of a chart)")),
-        Column::Text("name"),
-        Column::Text("kind"),
-        Column::Text("branch"),
-        Column::Text("codes and control roles"),
+        Column::Text(text!("cli-gl-account-of-chart")),
+        Column::Text(text!("cli-common-name")),
+        Column::Text(text!("cli-common-kind")),
+        Column::Text(text!("cli-gl-branch")),
+        Column::Text(text!("cli-gl-codes-and-control-roles")),
     ];
     let rows = declared_accounts(chart).map(|account| {
         let ChartAccount { number, name, kind, branch, .. } = account;
         vec![
             number.clone(),
             name.clone(),
-            translate(kind.name()).to_owned(),
+            i18n::translate_name(kind.name()).to_owned(),
             branch.clone(),
             sources(account),
         ]
     });
-    let mut out = translate!("{}, in {}\n\n{}\n", chart.name, chart.currency, print::table(&columns, rows));
+    let mut out = translate_line!(
+        "cli-gl-chart-in-currency-table",
+        chart = chart.name,
+        currency = chart.currency,
+        table = print::table(&columns, rows)
+    );
     if !comparison.unused.is_empty() {
         let codes: Vec<String> = comparison.unused.iter().map(ToString::to_string).collect();
-        out += &translate!("No account in the ledger has code {} yet.\n", codes.join(", "));
+        out += &translate_line!("cli-gl-no-account-in-ledger-has-code-yet", code = codes.join(", "));
     }
     out += &match (is_standalone, comparison.missing.is_empty() && comparison.unknown.is_empty()) {
         (true, _) => {
-            translate!(
-                "Nothing has two places. With --data or --endpoint the chart is held against the books.\n"
-            )
+            translate_line!("cli-gl-no-code-or-role-is-mapped-twice")
         }
-        (false, true) => translate!("Everything in the ledger maps to exactly one account.\n"),
+        (false, true) => translate_line!("cli-gl-everything-in-ledger-maps-to-exactly-one"),
         (false, false) => String::new(),
     };
     out

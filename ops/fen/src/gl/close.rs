@@ -3,9 +3,8 @@
 use super::period::{self, ReportPeriod};
 use super::{ChartArguments, money};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::{sense, translate};
 use crate::order::print_outcome;
-use crate::print::{self, Column, count, plural};
+use crate::print::{self, Column, count};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_accounting::close::{self, Closing, ClosingLine};
@@ -101,24 +100,14 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
         return Ok(Exit::Done);
     }
     if *preview {
-        print_stdout(&translate!(
-            "Value dates up to {} would no longer be accepted; nothing is posted.\n{}",
-            last,
-            notes
-        ))?;
+        print_stdout(&translate!("cli-gl-value-dates-up-to-would-no-longer", last, notes))?;
         return Ok(Exit::Done);
     }
     let mut outcome = period::close(books.as_ref(), last)?;
     if let Some(fields) = outcome.result.as_object_mut() {
         fields.insert("forgotten".to_owned(), json!(forgotten));
     }
-    let message = translate!(
-        "Closed {} to {}: value dates up to {} are no longer accepted.\n{}",
-        first,
-        last,
-        last,
-        notes
-    );
+    let message = translate!("cli-gl-closed-to-value-dates-up", first, last, through = last, notes);
     print_outcome(&outcome, &[], message.trim_end(), json)
 }
 
@@ -127,19 +116,19 @@ fn notes(omissions: &[Omission], year: BusinessYear, ledger_arguments: &str) -> 
     if omissions.is_empty() {
         return String::new();
     }
-    let mut out = translate!("\nPossibly missed:\n");
+    let mut out = translate_paragraph!("cli-gl-possibly-missed");
     for omission in omissions {
         writeln!(out, "  {omission}").expect("writing to a string cannot fail");
     }
     if omissions.iter().any(|omission| matches!(omission, Omission::Revaluation { .. })) {
         let (last, name) = (year.last, period_name(year));
-        out += &translate!(
-            "To book it into {} all the same: fen gl reopen {}{}, fen gl revalue --on {} --rates FILE{}, then this command again.\n",
-            name,
-            name,
-            ledger_arguments,
+        out += &translate_line!(
+            "cli-gl-to-book-it-into-all-same",
+            account = name,
+            period = name,
+            books = ledger_arguments,
             last,
-            ledger_arguments
+            same_books = ledger_arguments
         );
     }
     out
@@ -160,15 +149,15 @@ fn period_name(year: BusinessYear) -> String {
 fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize)>) -> String {
     let year = closing.year;
     if closing.lines.is_empty() {
-        return translate!("{} has no income and no expense: there is nothing to close.\n", year);
+        return translate_line!("cli-gl-has-no-income-and-no-expense", year);
     }
     let columns = [
-        Column::Text(sense("account (of a chart)")),
-        Column::Text("name"),
-        Column::Text("ledger account"),
-        Column::Text("currency"),
-        Column::Number("debit"),
-        Column::Number("credit"),
+        Column::Text(text!("cli-gl-account-of-chart")),
+        Column::Text(text!("cli-common-name")),
+        Column::Text(text!("cli-gl-ledger-account")),
+        Column::Text(text!("cli-common-currency")),
+        Column::Number(text!("cli-common-debit")),
+        Column::Number(text!("cli-common-credit")),
     ];
     let rows = closing.lines.iter().map(|line| {
         let ClosingLine { chart_index: place, ledger, side, amount, account, .. } = *line;
@@ -190,9 +179,15 @@ fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize
     let mut out = print::table(&columns, rows) + "\n";
     for (ledger, result) in &closing.results {
         let (side, amount) = result.net();
-        let label = if side == PostingSide::Credit { translate("profit") } else { sense("loss (of a year)") };
-        out +=
-            &translate!("{} of {}: {} {}\n", label, year, money(*ledger, amount), print::currency(*ledger));
+        let label =
+            if side == PostingSide::Credit { text!("cli-gl-profit") } else { text!("cli-gl-loss-of-year") };
+        out += &translate_line!(
+            "cli-gl-label-of-year-amount-currency",
+            label,
+            year,
+            amount = money(*ledger, amount),
+            currency = print::currency(*ledger)
+        );
     }
     let retained = chart
         .with_number(&chart.retained_earnings)
@@ -200,11 +195,15 @@ fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize
         .map(|(_, account)| account.title())
         .unwrap_or_default();
     let summary = match posted_counts {
-        None => translate!("Nothing was posted: this is a preview.\n"),
-        Some((0, _)) => translate!("{} was already closed; nothing was posted again.\n", year),
+        None => translate_line!("cli-gl-nothing-was-posted"),
+        Some((0, _)) => translate_line!("cli-gl-was-already-closed", year),
         Some((posted, _)) => {
-            let transfers = plural(posted as u64, "transfer", "transfers");
-            translate!("Closed {} to {}: {} {}.\n", year, retained, count(posted as u64), transfers)
+            translate_line!(
+                "cli-gl-closed-year-to-retained-posted",
+                year,
+                retained,
+                posted = count(posted as u64)
+            )
         }
     };
     out + &summary

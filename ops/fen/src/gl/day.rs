@@ -53,7 +53,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
     let fault = |error: &dyn std::fmt::Display| {
-        Failure::unreachable(translate!("the journal cannot be written: {}", error))
+        Failure::unreachable(translate!("cli-gl-journal-cannot-be-written", error))
     };
     let mut writer = csv::Writer::from_writer(Vec::new());
     let header = ["date", "entry", "branch", "currency", "account", "name", "debit", "credit", "transfers"];

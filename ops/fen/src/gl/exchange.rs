@@ -4,7 +4,7 @@ use super::{ChartArguments, money};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
 use crate::order;
-use crate::print::{self, Column, plural};
+use crate::print::{self, Column};
 use clap::Args;
 use fen_accounting::days::ensure_closed;
 use fen_accounting::exchange::{self, CurrencyPosition, ExchangeOrder, PositionRevaluation, rate_date};
@@ -91,12 +91,7 @@ pub(super) struct Exchange {
 /// Parses a percentage into parts per million.
 fn percent(text: &str) -> Result<u128, String> {
     let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS);
-    parts.ok_or_else(|| {
-        translate!(
-            "invalid margin '{}': use a percentage like 0.5, below 100, with at most four decimals",
-            text
-        )
-    })
+    parts.ok_or_else(|| translate!("cli-gl-invalid-margin-use-percentage-like-0-5", text))
 }
 
 /// Formats the net balance, with a minus sign if it is not on the normal side.
@@ -113,13 +108,7 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
     let connection = arguments.charted.books.open()?;
     let positions = exchange::positions_and_results(connection.as_ref(), &chart)?;
     for omitted in exchange::unmapped_foreign_balances(connection.as_ref(), &chart)? {
-        eprintln!(
-            "fen: {}",
-            translate!(
-                "not included: {}; run `fen gl chart FILE` against the ledger to list the lines to add",
-                omitted
-            )
-        );
+        eprintln!("fen: {}", translate!("cli-gl-not-included-run-fen-gl-chart-file", omitted));
     }
     if json {
         let line = |(position, result): &(CurrencyPosition, DebitsAndCredits)| {
@@ -137,12 +126,16 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
         return Ok(Exit::Done);
     }
     if positions.is_empty() {
-        print_stdout(&translate!("The bank has no position in a foreign currency.\n"))?;
+        print_stdout(&translate_line!("cli-gl-bank-has-no-position-in-foreign-currency"))?;
         return Ok(Exit::Done);
     }
     let has_results = positions.iter().any(|(_, result)| !result.is_balanced());
-    let mut columns = vec![Column::Text("currency"), Column::Number("position"), Column::Number("cost")];
-    columns.extend(has_results.then_some(Column::Number("result not closed yet")));
+    let mut columns = vec![
+        Column::Text(text!("cli-common-currency")),
+        Column::Number(text!("cli-gl-position")),
+        Column::Number(text!("cli-gl-cost")),
+    ];
+    columns.extend(has_results.then_some(Column::Number(text!("cli-gl-result-not-closed-yet"))));
     let row = |(position, result): &(CurrencyPosition, DebitsAndCredits)| {
         let ledger = position.ledger;
         let mut row = vec![
@@ -154,9 +147,9 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
         row
     };
     print_stdout(&translate!(
-        "costs in {}\n\n{}",
+        "cli-gl-costs-in-base-currency-table",
         base_currency,
-        print::table(&columns, positions.iter().map(row))
+        table = print::table(&columns, positions.iter().map(row))
     ))?;
     Ok(Exit::Done)
 }
@@ -199,11 +192,11 @@ pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> 
         return Ok(Exit::Done);
     }
     let columns = [
-        Column::Text("currency"),
-        Column::Number("position"),
-        Column::Number("cost"),
-        Column::Number("worth"),
-        Column::Number("gain"),
+        Column::Text(text!("cli-common-currency")),
+        Column::Number(text!("cli-gl-position")),
+        Column::Number(text!("cli-gl-cost")),
+        Column::Number(text!("cli-gl-worth")),
+        Column::Number(text!("cli-gl-gain")),
     ];
     let row = |line: &PositionRevaluation| {
         let CurrencyPosition { ledger, position, equivalent } = &line.position;
@@ -220,9 +213,9 @@ pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> 
     };
     let out = print::table(&columns, revalued.iter().map(row));
     let summary = match (arguments.preview, posted) {
-        (true, _) => translate!("\nNothing was posted: this is a preview.\n"),
-        (false, 0) => translate!("\nEvery position is already at its current value; nothing was posted.\n"),
-        (false, posted) => translate!("\nPosted {} {}.\n", posted, plural(posted as u64, "entry", "entries")),
+        (true, _) => translate_paragraph!("cli-gl-nothing-was-posted"),
+        (false, 0) => translate_paragraph!("cli-gl-every-position-is-already-at-its-current"),
+        (false, posted) => translate_paragraph!("cli-gl-posted-posted", posted),
     };
     print_stdout(&(out + &summary))?;
     Ok(Exit::Done)
@@ -249,22 +242,22 @@ pub(super) fn exchange(arguments: &Exchange, json: bool) -> Result<Exit, Failure
         return Ok(Exit::Done);
     }
     let (paid, received) = (order::money(from, amount), order::money(to, plan.received));
-    let margin = translate!("  the bank's margin {}\n", order::money(base_currency, plan.margin));
+    let margin = translate_line!("cli-gl-bank-margin", margin = order::money(base_currency, plan.margin));
     print_stdout(&match is_new {
-        None => translate!("{} would be exchanged for {}.\n{}", paid, received, margin),
+        None => translate!("cli-gl-would-be-exchanged-for", paid, received, margin),
         Some(true) => {
             let (payer, payee) = (print::id(arguments.from), print::id(arguments.to));
-            translate!(
-                "Exchanged {} of {} for {}, paid to {}.\n{}  exchange {}\n",
+            translate_line!(
+                "cli-gl-exchanged-of-for",
                 paid,
                 payer,
                 received,
                 payee,
                 margin,
-                print::id(id)
+                id = print::id(id)
             )
         }
-        Some(false) => translate!("This was already done; nothing was repeated.\n"),
+        Some(false) => translate_line!("cli-common-this-was-already-done"),
     })?;
     Ok(Exit::Done)
 }

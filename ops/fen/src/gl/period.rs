@@ -35,8 +35,7 @@ fn month(text: &str) -> Option<(Day, Day)> {
 impl ReportPeriod {
     /// Parses `2026`, `2026-11`, `2026-Q4` or `2026-04..2027-03`.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let invalid =
-            || translate!("invalid period '{}': use 2026, 2026-11, 2026-Q4 or 2026-04..2027-03", text);
+        let invalid = || translate!("cli-gl-invalid-period-use-2026-2026-11-2026", text);
         if let Some((from, to)) = text.split_once("..") {
             let ((first, _), (_, last)) = month(from).zip(month(to)).ok_or_else(invalid)?;
             return if first < last { Ok(Self::Span(BusinessYear { first, last })) } else { Err(invalid()) };
@@ -98,7 +97,12 @@ pub(super) fn reopen(arguments: &Reopen, json: bool) -> Result<Exit, Failure> {
     let (first, _) = arguments.period.days(year_start_month)?;
     let connection = arguments.charted.books.open()?;
     let outcome = agree(connection.as_ref(), 0, AgreementAction::ReopenPeriod { from: first })?;
-    print_outcome(&outcome, &[], &translate!("Value dates from {} onwards are accepted again.", first), json)
+    print_outcome(
+        &outcome,
+        &[],
+        &translate!("cli-gl-value-dates-from-onwards-are-accepted-again", first),
+        json,
+    )
 }
 
 #[cfg(test)]

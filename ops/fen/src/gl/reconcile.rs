@@ -2,7 +2,6 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
 use crate::ids::id;
 use crate::order;
 use crate::print::{self, Column, count};
@@ -59,12 +58,12 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .find(|currency| currency.number() != ledger)
     {
         let message = translate!(
-            "the statement is in {}, but account {} is in {}",
+            "cli-gl-statement-is-in",
             currency,
-            print::id(arguments.account),
-            print::currency(ledger)
+            account = print::id(arguments.account),
+            ledger = print::currency(ledger)
         );
-        return Err(Failure::rejected(message).help("specify the nostro account for that currency"));
+        return Err(Failure::rejected(message).help(text!("cli-gl-specify-nostro-account-for-that-currency")));
     }
     let reconciled =
         reconcile(connection.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
@@ -127,7 +126,7 @@ fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> 
         (Err(message), _) => {
             let failure = Failure::rejected(format!("{}: {message}", path.display()));
             let is_other = !bank_statement::has_known_format(&bytes);
-            let help = "for a CSV add --map MAP.toml; `fen import --guess FILE` proposes the mapping";
+            let help = text!("cli-gl-for-csv-add-map-map-toml");
             Err(if is_other { failure.help(help) } else { failure })
         }
     }
@@ -149,13 +148,16 @@ fn select_account(
     if let Some(name) = requested {
         selected.retain(|statement| statement.belongs_to(name));
     } else if selected.iter().any(is_other) {
-        let message = translate!("the statements are for several accounts: {}", names.join(", "));
+        let message = translate!("cli-gl-statements-are-for-several-accounts", names = names.join(", "));
         let last = print::shell_quote(names.last().map_or("ACCOUNT", String::as_str));
-        return Err(Failure::usage(message).help(translate!("select one: --statement-of {}", last)));
+        return Err(Failure::usage(message).help(translate!("cli-gl-select-one-statement-of", last)));
     }
     if selected.is_empty() {
-        let message = translate!("there is no statement for account {}", requested.unwrap_or_default());
-        return Err(Failure::usage(message).help(translate!("the statements are for {}", names.join(", "))));
+        let message =
+            translate!("cli-gl-there-is-no-statement-for-account", account = requested.unwrap_or_default());
+        return Err(
+            Failure::usage(message).help(translate!("cli-gl-statements-are-for", names = names.join(", ")))
+        );
     }
     let is_ours =
         |statement: &BankStatement| statement.currency.is_none_or(|currency| currency.number() == ledger);
@@ -171,54 +173,61 @@ fn format_text(
     StatementFindings { unbooked, missing }: &StatementFindings<'_>,
 ) -> String {
     let money = |amount| print::money(ledger, amount);
-    let columns =
-        [Column::Text("date"), Column::Number("amount"), Column::Text("reference"), Column::Text("text")];
+    let columns = [
+        Column::Text(text!("cli-common-date")),
+        Column::Number(text!("cli-common-amount")),
+        Column::Text(text!("cli-common-reference")),
+        Column::Text(text!("cli-gl-text")),
+    ];
     let theirs = |entry: &BankEntry| {
         vec![entry.booked_on.to_string(), money(entry.amount), entry.references.join(" "), entry.text.clone()]
     };
     let ours = |entry: &LedgerEntry| {
-        let transfer = translate!("transfer {}", print::id(entry.transfer.id.get()));
+        let transfer = translate!("cli-gl-transfer-transfer", transfer = print::id(entry.transfer.id.get()));
         let own = Some(entry.transfer.user_data_128).filter(|reference| *reference != 0);
         let reference = own.map_or_else(String::new, |reference| format!("{}, ", print::id(reference)));
         vec![entry.booked_on.to_string(), money(entry.amount), reference + &transfer]
     };
     let (first, last) = reconciled.days;
-    let match_label = print::plural(reconciled.matched as u64, "entry matches", "entries match");
     let (currency, matched) = (print::currency(ledger), count(reconciled.matched as u64));
-    let mut out = translate!("from {} to {}, in {}: {} {}\n", first, last, currency, matched, match_label);
+    let mut out = translate_line!("cli-gl-from-to-in", first, last, currency, matched);
     if !reconciled.only_theirs.is_empty() {
-        out += &translate!(
-            "\nonly on the other bank's statement; book them here, or query them with that bank\n\n"
-        );
+        out += &(translate_paragraph!("cli-gl-only-on-other-bank-statement") + "\n");
         out += &print::table(&columns, reconciled.only_theirs.iter().map(theirs));
     }
     if !reconciled.only_ours.is_empty() {
-        out += &translate!("\nonly in our ledger; the other bank has not booked them yet, or never will\n\n");
+        out += &(translate_paragraph!("cli-gl-only-in-our-ledger") + "\n");
         out += &print::table(&columns[..3], reconciled.only_ours.iter().map(ours));
     }
     if !unbooked.is_empty() {
-        out += &translate!(
-            "\nskipped: these are listed in the files, but the other bank has not booked them\n\n"
-        );
+        out += &(translate_paragraph!("cli-gl-skipped-these-are-listed-in-files") + "\n");
         let row = |(reason, entry): &&(NotBooked, BankEntry)| {
             vec![
                 entry.booked_on.to_string(),
                 money(entry.amount),
-                translate(&reason.to_string()).to_owned(),
+                match reason {
+                    NotBooked::Expected => text!("cli-gl-expected-or-pending"),
+                    NotBooked::Interim => text!("cli-gl-in-interim-report"),
+                }
+                .to_owned(),
                 entry.text.clone(),
             ]
         };
-        let columns =
-            [Column::Text("date"), Column::Number("amount"), Column::Text("why"), Column::Text("text")];
+        let columns = [
+            Column::Text(text!("cli-common-date")),
+            Column::Number(text!("cli-common-amount")),
+            Column::Text(text!("cli-gl-why")),
+            Column::Text(text!("cli-gl-text")),
+        ];
         out += &print::table(&columns, unbooked.iter().map(row));
     }
-    let mut balances = vec![vec![translate!("our balance"), money(reconciled.our_balance)]];
+    let mut balances = vec![vec![translate!("cli-gl-our-balance"), money(reconciled.our_balance)]];
     if reconciled.booked_later != 0 {
-        balances.push(vec![translate!("booked here later"), money(reconciled.booked_later)]);
+        balances.push(vec![translate!("cli-gl-booked-here-later"), money(reconciled.booked_later)]);
     }
     if let Some((theirs, carried)) = reconciled.their_balance.zip(reconciled.carried_forward()) {
-        balances.push(vec![translate!("their balance"), money(theirs)]);
-        balances.push(vec![translate!("open before this period"), money(carried)]);
+        balances.push(vec![translate!("cli-gl-their-balance"), money(theirs)]);
+        balances.push(vec![translate!("cli-gl-open-before-this-period"), money(carried)]);
     }
     out.push('\n');
     out += &print::table(&[Column::Text(""), Column::Number("")], balances);
@@ -226,7 +235,7 @@ fn format_text(
         out.extend(["\n", message, "\n"]);
     }
     if reconciled.is_reconciled() && missing.is_empty() {
-        out += &translate!("\nThere are no open entries.\n");
+        out += &translate_paragraph!("cli-gl-there-are-no-open-entries");
     }
     out
 }

@@ -3,7 +3,6 @@
 
 use super::{ChartArguments, money, signed};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
 use crate::ids;
 use crate::print::{self, Column};
 use clap::Args;
@@ -100,7 +99,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit
     // After conversion to one currency, a sheet may be off by revaluation differences that have not been
     // posted yet.
     let is_balanced = shared.rates.is_some() || sheets.iter().all(|sheet| sheet.total().is_balanced());
-    let title = translate!("balance sheet of {}, {}\n", date, chart.name);
+    let title = translate_line!("cli-gl-balance-sheet-of", date, chart = chart.name);
     print_stdout(&if json {
         let to_json = |sheets: &[BalanceSheetReport]| -> Vec<Value> {
             sheets.iter().map(|sheet| sheet_json(&chart, sheet)).collect()
@@ -111,7 +110,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit
         }
         all.to_string() + "\n"
     } else if sheets.is_empty() {
-        title + &translate!("\nNothing is booked.\n")
+        title + &translate_paragraph!("cli-gl-nothing-is-booked")
     } else {
         let headings = (shared.previous).then(|| [date.to_string(), before.to_string()]);
         let none =
@@ -124,10 +123,10 @@ pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit
             format_sheet(&chart, &all, headings.as_ref())
         };
         let sheets: String = sheets.iter().map(format_one).collect();
-        let help = translate!(
-            "\nTo break down an amount: fen gl balance-sheet {} --detail ACCOUNT{}\n",
+        let help = translate_paragraph!(
+            "cli-gl-to-break-down-amount-fen",
             date,
-            shared.charted.arguments()
+            charted = shared.charted.arguments()
         );
         title + &sheets + &help
     })?;
@@ -194,7 +193,7 @@ fn rows(
 }
 
 fn total(name: &str, amounts: impl IntoIterator<Item = String>) -> Vec<String> {
-    [String::new(), translate(name).to_owned()].into_iter().chain(amounts).collect()
+    [String::new(), name.to_owned()].into_iter().chain(amounts).collect()
 }
 
 /// Formats a balance sheet, optionally alongside the previous year's.
@@ -208,29 +207,26 @@ fn format_sheet(chart: &Chart, sheets: &[&BalanceSheetReport], headings: Option<
     };
     let (mut assets, mut liabilities, mut equity) = (none.clone(), none.clone(), none);
     let mut table = rows(chart, ledger, AccountKind::Asset, &all, &mut assets);
-    table.push(total("ASSETS", amounts(AccountKind::Asset, &assets)));
+    table.push(total(text!("cli-gl-assets"), amounts(AccountKind::Asset, &assets)));
     table.push(blank());
     table.extend(rows(chart, ledger, AccountKind::Liability, &all, &mut liabilities));
-    table.push(total("LIABILITIES", amounts(AccountKind::Liability, &liabilities)));
+    table.push(total(text!("cli-gl-liabilities"), amounts(AccountKind::Liability, &liabilities)));
     table.push(blank());
     table.extend(rows(chart, ledger, AccountKind::Equity, &all, &mut equity));
     if sheets.iter().any(|sheet| !sheet.result.is_balanced()) {
         let results: Vec<DebitsAndCredits> = sheets.iter().map(|sheet| sheet.result).collect();
         equity.iter_mut().zip(&results).for_each(|(equity, result)| equity.include(result));
-        table.push(total("result not closed yet", amounts(AccountKind::Equity, &results)));
+        table.push(total(text!("cli-gl-result-not-closed-yet"), amounts(AccountKind::Equity, &results)));
     }
-    table.push(total("EQUITY", amounts(AccountKind::Equity, &equity)));
+    table.push(total(text!("cli-gl-equity"), amounts(AccountKind::Equity, &equity)));
     table.push(blank());
     liabilities.iter_mut().zip(&equity).for_each(|(liabilities, equity)| liabilities.include(equity));
-    table.push(total("LIABILITIES AND EQUITY", amounts(AccountKind::Equity, &liabilities)));
+    table.push(total(text!("cli-gl-liabilities-and-equity"), amounts(AccountKind::Equity, &liabilities)));
     let net_total = sheets[0].total();
     let summary = if net_total.is_balanced() {
-        translate!("Assets equal liabilities and equity.")
+        translate!("cli-gl-assets-equal-liabilities-and-equity")
     } else {
-        translate!(
-            "They differ by {}, due to unposted revaluations and rounding.",
-            money(ledger, net_total.net().1)
-        )
+        translate!("cli-gl-they-differ-by", net_total = money(ledger, net_total.net().1))
     };
     format!("\n{}\n\n{}\n{summary}\n", print::currency(ledger), format_table(table, headings))
 }
@@ -254,8 +250,8 @@ fn sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
 pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
     let Income { from, to, shared } = arguments;
     if from > to {
-        return Err(Failure::usage(translate!("{} is after {}", from, to))
-            .help("specify the first day, then the last"));
+        return Err(Failure::usage(translate!("cli-gl-from-is-after-to", from, to))
+            .help(text!("cli-gl-specify-first-day")));
     }
     let chart = shared.charted.read()?;
     let connection = shared.charted.books.open()?;
@@ -293,36 +289,32 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
         print_stdout(&(all.to_string() + "\n"))?;
         return Ok(Exit::Done);
     }
-    let mut out = translate!("income statement from {} to {}, {}\n", from, to, chart.name);
-    let headings =
-        shared.previous.then(|| [days, before].map(|(first, last)| translate!("{} to {}", first, last)));
+    let mut out = translate_line!("cli-gl-income-statement-from-to", from, to, chart = chart.name);
+    let headings = shared
+        .previous
+        .then(|| [days, before].map(|(first, last)| translate!("cli-common-first-to-last", first, last)));
     for ledger in &ledgers {
         let (current, prior) = (for_ledger(&balances, *ledger), for_ledger(&previous, *ledger));
         let all: &[ColumnAmounts<'_>] = if shared.previous { &[&current, &prior] } else { &[&current] };
         out += &format_income(&chart, *ledger, all, headings.as_ref());
     }
     let footer = if ledgers.is_empty() {
-        translate!("\nThere was no income and no expense.\n")
+        translate_paragraph!("cli-gl-there-was-no-income-and-no-expense")
     } else {
-        translate!(
-            "\nTo break down an amount: fen gl income {} {} --detail ACCOUNT{}\n",
-            from,
-            to,
-            shared.charted.arguments()
-        )
+        translate_paragraph!("cli-gl-to-break-down-amount", from, to, charted = shared.charted.arguments())
     };
     print_stdout(&(out + &footer))?;
     Ok(Exit::Done)
 }
 
-/// Returns the net result of a ledger's amounts, labelled as profit or loss.
-fn result(balances: &[(usize, DebitsAndCredits)]) -> (&'static str, Total) {
+/// Returns whether the result is a loss, and its amount.
+fn result(balances: &[(usize, DebitsAndCredits)]) -> (bool, Total) {
     let mut net_total = DebitsAndCredits::default();
     for (_, sum) in balances {
         net_total.include(sum);
     }
     let (side, amount) = net_total.net();
-    (if side == PostingSide::Credit || amount == Total::default() { "PROFIT" } else { "LOSS" }, amount)
+    (side != PostingSide::Credit && amount != Total::default(), amount)
 }
 
 /// Formats an income statement, optionally alongside the previous year's.
@@ -333,17 +325,20 @@ fn format_income(
     headings: Option<&[String; 2]>,
 ) -> String {
     let mut table = Vec::new();
-    for (kind, name) in [(AccountKind::Income, "INCOME"), (AccountKind::Expense, "EXPENSE")] {
+    for (kind, name) in
+        [(AccountKind::Income, text!("cli-gl-income")), (AccountKind::Expense, text!("cli-gl-expense"))]
+    {
         let mut totals = vec![DebitsAndCredits::default(); all.len()];
         table.extend(rows(chart, ledger, kind, all, &mut totals));
         table.push(total(name, totals.iter().map(|sum| format_amount(ledger, kind, sum))));
         table.push(vec![String::new(); all.len() + 2]);
     }
-    let results: Vec<(&str, Total)> = all.iter().map(|balances| result(balances)).collect();
-    let name = results[0].0;
+    let results: Vec<(bool, Total)> = all.iter().map(|balances| result(balances)).collect();
+    let is_loss_row = results[0].0;
+    let name = if is_loss_row { text!("cli-gl-loss") } else { text!("cli-gl-profit-heading") };
     // A loss in a profit row, or vice versa, gets a minus sign.
-    let amount = |(label, amount): &(&str, Total)| {
-        let is_other = *label != name && *amount != Total::default();
+    let amount = |(is_loss, amount): &(bool, Total)| {
+        let is_other = *is_loss != is_loss_row && *amount != Total::default();
         format!("{}{}", if is_other { "-" } else { "" }, money(ledger, *amount))
     };
     table.push(total(name, results.iter().map(amount)));
@@ -352,8 +347,8 @@ fn format_income(
 
 fn income_json(chart: &Chart, ledger: u32, balances: &[(usize, DebitsAndCredits)]) -> Value {
     let lines: Vec<Value> = balances.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
-    let (name, amount) = result(balances);
-    let sign = if name == "LOSS" { "-" } else { "" };
+    let (is_loss, amount) = result(balances);
+    let sign = if is_loss { "-" } else { "" };
     json!({"currency": print::currency(ledger), "ledger": ledger, "figures": lines, "result": format!("{sign}{amount}")})
 }
 
@@ -390,10 +385,10 @@ fn detail(
         return Ok(Exit::Done);
     }
     let columns = [
-        Column::Text("account"),
-        Column::Text("currency"),
-        Column::Number("balance"),
-        Column::Text("its transfers"),
+        Column::Text(text!("cli-common-account")),
+        Column::Text(text!("cli-common-currency")),
+        Column::Number(text!("cli-common-balance")),
+        Column::Text(text!("cli-gl-its-transfers")),
     ];
     let row = |source_account: &DrillDownAccount| {
         let ledger = source_account.account.ledger.get();
@@ -409,26 +404,20 @@ fn detail(
         "{}, {}\n\n",
         chart.accounts[index].title(),
         first.map_or_else(
-            || translate!("at the end of {}", last),
-            |first| translate!("from {} to {}", first, last)
+            || translate!("cli-gl-at-end-of", last),
+            |first| translate!("cli-gl-from-first-to-last", first, last)
         )
     );
     out += &if found.is_empty() {
-        translate!("Nothing was booked.\n")
+        translate_line!("cli-common-nothing-was-booked")
     } else {
         print::table(&columns, found.iter().map(row))
     };
     if found.iter().any(|source_account| source_account.was_closed) {
-        out += &translate!(
-            "A year was closed in this period: account statements show the closing transfer, but \
-             these balances exclude it.\n"
-        );
+        out += &translate_line!("cli-gl-year-was-closed-in-this-period");
     }
     if has_more {
-        out += &translate!(
-            "There are more accounts: raise --limit to list more, or use `fen search accounts` to \
-                 list all.\n"
-        );
+        out += &translate_line!("cli-gl-there-are-more-accounts");
     }
     print_stdout(&out)?;
     Ok(Exit::Done)

@@ -2,30 +2,13 @@
 //! another language, the texts are replaced before parsing, and the few that `clap` adds itself are replaced
 //! afterwards.
 
-use super::{IN_ENGLISH, active_dictionary, translate, translate_error};
+use super::{IN_ENGLISH, language, translate_uncoded};
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorFormatter, ErrorKind};
 use clap::{Arg, Command, Parser};
+use fen_messages::{Language, ids};
 use std::error::Error as _;
 use std::sync::atomic::Ordering;
-
-/// The texts that `clap` generates itself. Longer ones come first, because some are substrings of others.
-pub(super) const CLAP_TEXTS: [&str; 14] = [
-    "Print this message or the help of the given subcommand(s)",
-    "Print help (see more with '--help')",
-    "Print help (see a summary with '-h')",
-    "Print help",
-    "Print version",
-    "Possible values:",
-    "[possible values: ",
-    "[default: ",
-    "Usage:",
-    "Commands:",
-    "Arguments:",
-    "Options:",
-    "[OPTIONS]",
-    "COMMAND",
-];
 
 /// The commands used by bank staff, which are translated. All others stay in English, because their output is
 /// mostly read by programs.
@@ -60,9 +43,11 @@ pub(super) const STAFF_COMMANDS: [&str; 26] = [
 
 /// Parses the command line, like [`Parser::parse`].
 pub(crate) fn parse<T: Parser>() -> T {
-    let Some(dictionary) = active_dictionary() else { return T::parse() };
-    let mut look_up = |english: &str| dictionary.get(english);
-    let mut command = translate_command(T::command(), &mut look_up);
+    let language = language();
+    if language == Language::English {
+        return T::parse();
+    }
+    let mut command = translate_command(T::command(), "help", &mut |id, _english| language.find(id));
     let parsed = command.try_get_matches_from_mut(std::env::args_os());
     let parsed = parsed.and_then(|mut matches| {
         let is_for_staff = matches.subcommand_name().is_some_and(|name| STAFF_COMMANDS.contains(&name));
@@ -94,30 +79,43 @@ fn exit_with(error: &clap::Error, command: &Command) -> ! {
         translate_value_help(translate_clap_texts(&error.render().ansi().to_string()), command)
     } else {
         let style = command.get_styles().get_error();
-        format!("{style}{}{style:#}{}", translate("error: "), format_usage_error(error))
+        format!("{style}{}{style:#}{}", text!("cli-usage-error"), format_usage_error(error))
     };
     let mut translated_error = clap::error::Error::<TranslatedFormatter>::new(error.kind()).with_cmd(command);
     translated_error.insert(ContextKind::Custom, ContextValue::StyledStr(text.into()));
     translated_error.exit()
 }
 
+/// Translates the texts that `clap` generates itself.
 fn translate_clap_texts(text: &str) -> String {
-    CLAP_TEXTS.iter().fold(text.to_owned(), |text, english| text.replace(english, translate(english)))
+    ids(Language::English, "cli-clap").iter().fold(text.to_owned(), |text, id| {
+        match (Language::English.find(id), language().find(id)) {
+            (Some(english), Some(translation)) => text.replace(english, translation),
+            _ => text,
+        }
+    })
 }
 
 /// Translates the help of option values in the rendered text, since it cannot be replaced beforehand.
 fn translate_value_help(text: String, command: &Command) -> String {
-    let text = command.get_arguments().flat_map(value_help_texts).fold(text, |text, english| {
-        let translation = translate(&english);
-        text.replace(&english, translation)
-    });
-    command.get_subcommands().fold(text, translate_value_help)
+    value_help(command, "help").into_iter().fold(text, |text, (id, english)| match language().find(&id) {
+        Some(translation) => text.replace(&english, translation),
+        None => text,
+    })
 }
 
-/// Returns the help texts of an option's possible values.
-pub(super) fn value_help_texts(argument: &Arg) -> Vec<String> {
-    let values = argument.get_possible_values();
-    values.iter().filter_map(|value| Some(value.get_help()?.to_string())).collect()
+/// Returns the id and the English help of each possible value, in a command and its subcommands.
+pub(super) fn value_help(command: &Command, parent: &str) -> Vec<(String, String)> {
+    let id = format!("{parent}-{}", command.get_name());
+    let mut found = Vec::new();
+    for argument in command.get_arguments() {
+        for value in argument.get_possible_values() {
+            let id = format!("{id}.value-{}-{}", argument_key(argument), key(value.get_name()));
+            found.extend(value.get_help().map(|help| (id, help.to_string())));
+        }
+    }
+    found.extend(command.get_subcommands().flat_map(|subcommand| value_help(subcommand, &id)));
+    found
 }
 
 /// Formats a translated usage error with its suggestions.
@@ -130,27 +128,34 @@ fn format_usage_error(error: &clap::Error) -> String {
     let (argument, value) = (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue));
     let mut out = match error.kind() {
         ErrorKind::InvalidValue if value.is_empty() => {
-            translate!("a value is required for '{}' but none was supplied", argument)
+            translate!("cli-usage-value-is-required-for-but-none-was", argument)
         }
         ErrorKind::InvalidValue | ErrorKind::ValueValidation => {
-            translate!("invalid value '{}' for '{}'", value, argument)
+            translate!("cli-usage-invalid-value-for", value, argument)
         }
-        ErrorKind::UnknownArgument => translate!("unexpected argument '{}' found", argument),
+        ErrorKind::UnknownArgument => translate!("cli-usage-unexpected-argument-found", argument),
         ErrorKind::InvalidSubcommand => {
-            translate!("unrecognized subcommand '{}'", context(ContextKind::InvalidSubcommand))
+            translate!(
+                "cli-usage-unrecognized-subcommand-invalid-subcommand",
+                invalid_subcommand = context(ContextKind::InvalidSubcommand)
+            )
         }
         ErrorKind::MissingRequiredArgument => {
-            translate!("the following required arguments were not provided: {}", argument)
+            translate!("cli-usage-following-required-arguments-were-not-provided", argument)
         }
         ErrorKind::MissingSubcommand => {
             let command = context(ContextKind::InvalidSubcommand);
-            translate!("'{}' requires a subcommand but one was not provided", command)
+            translate!("cli-usage-requires-subcommand-but-one-was-not-provided", command)
         }
         ErrorKind::ArgumentConflict if argument == context(ContextKind::PriorArg) => {
-            translate!("the argument '{}' cannot be used multiple times", argument)
+            translate!("cli-usage-argument-cannot-be-used-multiple-times", argument)
         }
         ErrorKind::ArgumentConflict => {
-            translate!("the argument '{}' cannot be used with: {}", argument, context(ContextKind::PriorArg))
+            translate!(
+                "cli-usage-argument-cannot-be-used-with",
+                argument,
+                prior_arg = context(ContextKind::PriorArg)
+            )
         }
         _ => {
             let text = error.render().to_string();
@@ -159,16 +164,16 @@ fn format_usage_error(error: &clap::Error) -> String {
         }
     };
     if let Some(reason) = error.source() {
-        out += &translate!(": {}", translate_reason(&reason.to_string()));
+        out += &translate!("cli-usage-reason-suffix", message = translate_reason(&reason.to_string()));
     }
     let choices = [ContextKind::ValidValue, ContextKind::ValidSubcommand].map(context).concat();
     if !choices.is_empty() {
-        out += &["\n  ", translate("[possible values: "), &choices, "]"].concat();
+        out += &["\n  ", text!("cli-clap-possible-values"), &choices, "]"].concat();
     }
     let similar = [ContextKind::SuggestedSubcommand, ContextKind::SuggestedArg, ContextKind::SuggestedValue];
     let similar = similar.map(context).concat();
     if !similar.is_empty() {
-        out += &translate!("\n\n  tip: there is '{}'", similar);
+        out += &["\n", &translate_on_new_line!("cli-usage-tip-there-is", similar)].concat();
     }
     let usage = match error.get(ContextKind::Usage) {
         Some(ContextValue::StyledStr(usage)) => {
@@ -176,76 +181,54 @@ fn format_usage_error(error: &clap::Error) -> String {
         }
         _ => String::new(),
     };
-    out + &usage + &translate!("\n\nFor more information, try '--help'.\n")
+    out + &usage + &["\n", &translate_paragraph!("cli-usage-for-more-information")].concat()
 }
 
 /// Translates the reason that a value is invalid. Most come from this program, but `clap` parses numbers.
 fn translate_reason(english: &str) -> String {
     match english.split_once(" is not in ") {
-        Some((value, range)) => translate!("{} is not in {}", value, range),
-        None => translate_error(english),
+        Some((value, range)) => translate!("cli-usage-is-not-in", value, range),
+        None => translate_uncoded(english),
     }
 }
 
-/// A function that returns the translation of an English text.
-pub(super) type LookUp<'d> = &'d mut dyn FnMut(&str) -> Option<&'static str>;
+/// A function that returns the translation of a help text, given its id and the English text.
+pub(super) type LookUp<'d> = &'d mut dyn FnMut(&str, &StyledStr) -> Option<&'static str>;
 
-/// Translates a command and all its subcommands.
-pub(super) fn translate_command(mut command: Command, look_up: LookUp<'_>) -> Command {
-    if let Some(about) = command.get_about().map(|text| help_text(text, look_up)) {
+/// Translates a command and all its subcommands. A command's id is its parent's id followed by its name.
+pub(super) fn translate_command(mut command: Command, parent: &str, look_up: LookUp<'_>) -> Command {
+    let id = format!("{parent}-{}", command.get_name());
+    let mut find =
+        |attribute: &str, english: Option<&StyledStr>| look_up(&format!("{id}{attribute}"), english?);
+    if let Some(about) = find("", command.get_about()) {
         command = command.about(about);
     }
-    if let Some(about) = command.get_long_about().map(|text| help_text(text, look_up)) {
+    if let Some(about) = find(".long-about", command.get_long_about()) {
         command = command.long_about(about);
     }
-    if let Some(after) = command.get_after_help().map(|text| help_text(text, look_up)) {
+    if let Some(after) = find(".after-help", command.get_after_help()) {
         command = command.after_help(after);
     }
     let command = command.mut_args(|mut argument| {
-        if let Some(help) = argument.get_help().map(|text| help_text(text, look_up)) {
+        let key = argument_key(&argument);
+        if let Some(help) = find(&format!(".arg-{key}"), argument.get_help()) {
             argument = argument.help(help);
         }
-        if let Some(help) = argument.get_long_help().map(|text| help_text(text, look_up)) {
+        if let Some(help) = find(&format!(".long-arg-{key}"), argument.get_long_help()) {
             argument = argument.long_help(help);
         }
         argument
     });
-    command.mut_subcommands(|subcommand| translate_command(subcommand, look_up))
+    command.mut_subcommands(|subcommand| translate_command(subcommand, &id, look_up))
 }
 
-/// Translates each paragraph separately, leaving unknown ones unchanged.
-fn help_text(text: &StyledStr, look_up: LookUp<'_>) -> String {
-    let text = text.to_string();
-    text.split("\n\n").map(|text| paragraph(text, look_up)).collect::<Vec<_>>().join("\n\n")
+/// Returns the name that the help shows for an argument: the long option, or else the value name.
+fn argument_key(argument: &Arg) -> String {
+    let value_name = || Some(argument.get_value_names()?.first()?.as_str());
+    key(argument.get_long().or_else(value_name).unwrap_or(argument.get_id().as_str()))
 }
 
-/// Translates a paragraph, with the exit codes on a separate line. English line breaks are arbitrary, so
-/// lines are joined before the lookup.
-fn paragraph(text: &str, look_up: LookUp<'_>) -> String {
-    if let Some((head @ ("Example:" | "Examples:"), lines)) = text.split_once('\n') {
-        let head = look_up(head).unwrap_or(head).to_owned();
-        return lines.lines().fold(head, |out, line| out + "\n" + &example(line, look_up));
-    }
-    let (message, codes) = text.split_at(text.find("Exit codes:").unwrap_or(text.len()));
-    let translations: Vec<String> = [message, codes]
-        .into_iter()
-        .map(str::trim)
-        .filter(|context| !context.is_empty())
-        .map(|context| look_up(&context.replace('\n', " ")).unwrap_or(context).to_owned())
-        .collect();
-    translations.join("\n")
-}
-
-/// Translates an example line: the command is unchanged, and an optional remark follows it after several
-/// spaces.
-fn example(line: &str, look_up: LookUp<'_>) -> String {
-    let command = line.trim_start();
-    match command.split_once("   ") {
-        Some((_, remark)) if !remark.trim().is_empty() => {
-            let remark = remark.trim_start();
-            let before = &line[..line.len() - remark.len()];
-            before.to_owned() + look_up(remark).unwrap_or(remark)
-        }
-        _ => line.to_owned(),
-    }
+/// Replaces the characters that an id cannot contain.
+fn key(name: &str) -> String {
+    name.replace(|character: char| !character.is_ascii_alphanumeric(), "-")
 }

@@ -1,14 +1,15 @@
-//! Checks that each language translates every text that bank staff read, and has no unused entries.
+//! Checks that everything bank staff read comes from the catalogue, and checks the areas that are keyed by
+//! commands and statuses. `fen-messages` checks the others.
 
-use super::errors::{ERROR_TEMPLATES, parts};
-use super::help::{CLAP_TEXTS, STAFF_COMMANDS, translate_command, value_help_texts};
-use super::*;
+use super::help::{STAFF_COMMANDS, translate_command, value_help};
+use super::uncoded::{TEMPLATES, parts};
 use crate::Fen;
 use clap::{Command, CommandFactory as _};
 use fen_book::loan::product_status::ProductStatus;
 use fen_deposits::DepositStatus;
+use fen_messages::{Language, ids};
 use fen_terms::TermsStatus;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -137,191 +138,118 @@ fn sources(directory: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// Returns a module's literal if it requires a translation.
-fn to_translate(module: &str, literal: Literal) -> Option<String> {
-    let Literal { before, text } = literal;
-    let text = text.trim_matches('\n');
+/// Returns the languages other than English.
+fn translations() -> impl Iterator<Item = Language> {
+    Language::ALL.into_iter().filter(|language| *language != Language::English)
+}
+
+/// Returns whether a literal in a staff module is English text that belongs in the catalogue.
+fn needs_translation(Literal { before, text }: &Literal) -> bool {
     let follows_call = |calls: &[&str]| calls.iter().any(|call| before.ends_with(call));
-    let is_translated = follows_call(&["translate!(", "translate(", "sense("]);
-    let is_staff_module =
-        STAFF_MODULES.iter().any(|known| module == *known || module.starts_with(&format!("{known}/")));
     let is_column_header = follows_call(&["Column::Text(", "Column::Number("]);
-    // Commands for copy and paste are built with `format!` and not translated. Other languages omit English
-    // plurals.
+    // Commands for copy and paste are built with `format!` and not translated.
     let is_exempt = follows_call(&["expect(", "format!(", "starts_with("]) || before.contains("plural(");
-    let needs_translation =
-        is_translated || is_staff_module && (is_column_header || is_sentence(text) && !is_exempt);
-    (needs_translation && text.chars().any(char::is_alphabetic)).then(|| text.to_owned())
-}
-
-/// Looks up the help texts of all staff commands.
-fn help(look_up: &mut dyn FnMut(&str) -> Option<&'static str>) {
-    let root = Fen::command();
-    let about =
-        |command: &Command| Command::new("fen").about(command.get_about().cloned().unwrap_or_default());
-    for command in root.get_subcommands() {
-        translate_command(about(command), look_up);
-    }
-    translate_command(about(&root).args(root.get_arguments().cloned()), look_up);
-    for name in STAFF_COMMANDS {
-        if let Some(command) = root.find_subcommand(name) {
-            choices(command, look_up);
-            translate_command(command.clone(), look_up);
-        }
-    }
-    for text in CLAP_TEXTS.into_iter().chain(ERROR_TEMPLATES) {
-        look_up(text);
-    }
-}
-
-fn choices(command: &Command, look_up: &mut dyn FnMut(&str) -> Option<&'static str>) {
-    for text in command.get_arguments().flat_map(value_help_texts) {
-        look_up(&text);
-    }
-    command.get_subcommands().for_each(|subcommand| choices(subcommand, look_up));
+    (is_column_header || is_sentence(text) && !is_exempt) && text.chars().any(char::is_alphabetic)
 }
 
 #[test]
-fn every_language_covers_exactly_the_staff_texts() {
+fn staff_commands_have_no_inline_text() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut files = Vec::new();
+    let (mut files, mut inline) = (Vec::new(), Vec::new());
     sources(&source, &mut files);
-    let (mut literals, mut required) = (BTreeSet::new(), BTreeSet::new());
     for file in files {
-        let module = file.strip_prefix(&source).unwrap().with_extension("").display().to_string();
-        if module.starts_with("i18n/chinese") || module == "i18n/tests" {
-            continue;
-        }
-        for literal in string_literals(&fs::read_to_string(&file).unwrap()) {
-            literals.insert(literal.text.trim_matches('\n').to_owned());
-            required.extend(to_translate(&module, literal));
+        let module = file.strip_prefix(&source).unwrap().with_extension("");
+        if STAFF_MODULES.iter().any(|known| module.starts_with(known)) {
+            let literals = string_literals(&fs::read_to_string(&file).unwrap()).into_iter();
+            inline.extend(literals.filter(needs_translation).map(|literal| (module.clone(), literal.text)));
         }
     }
-    // Names of states, roles and postings that are defined in lower layers.
-    let (mut lower_layer_files, mut names) = (Vec::new(), String::new());
-    sources(&source.join("../../../ledger"), &mut lower_layer_files);
-    lower_layer_files.push(source.join("../../../cluster/access/src/proposal.rs"));
-    for file in &lower_layer_files {
-        // Joins string literals that continue on the next line.
-        names.extend(fs::read_to_string(file).unwrap().split("\\\n").map(str::trim_start));
-    }
-    for language in LANGUAGES {
-        let dictionary = Dictionary::new(language);
-        let mut missing: BTreeSet<String> =
-            required.iter().filter(|text| dictionary.get(text).is_none()).cloned().collect();
-        let mut used = BTreeSet::new();
-        help(&mut |english| {
-            let found = dictionary.get(english);
-            if found.is_some() { &mut used } else { &mut missing }.insert(english.to_owned());
-            found
-        });
-        let is_used = |english: &str| {
-            // A name may be combined with a disambiguation or a currency.
-            let word = english.split(" (").next().unwrap();
-            let forms = [english.to_owned(), word.to_owned(), word.replace(' ', "_"), format!("{word} {{}}")];
-            used.contains(english)
-                || literals.contains(english)
-                || STD_ERRORS.contains(&english)
-                || forms.iter().any(|text| names.contains(&format!("\"{text}\"")))
-        };
-        let stale: Vec<&str> = dictionary.texts.keys().copied().filter(|text| !is_used(text)).collect();
-        let count: usize = language.texts.iter().map(|texts| texts.len()).sum();
-        let mut known = BTreeSet::new();
-        let duplicates =
-            language.texts.iter().flat_map(|texts| texts.iter()).filter(|(text, _)| !known.insert(text));
-        let duplicates: Vec<&str> = duplicates.map(|(text, _)| *text).collect();
-        let list = |texts: Vec<&str>| format!("{texts:#?}");
-        assert!(
-            missing.is_empty() && stale.is_empty() && duplicates.is_empty(),
-            "{}, {count} texts\nmissing:{}\nunused:{}\nduplicated:{}",
-            language.locale,
-            list(missing.iter().map(String::as_str).collect()),
-            list(stale),
-            list(duplicates)
-        );
+    assert!(inline.is_empty(), "move these texts to the catalogue: {inline:#?}");
+}
+
+/// Returns the id and the English text of each help text of a command and its subcommands.
+fn help_texts(command: &Command) -> BTreeMap<String, String> {
+    let mut texts: BTreeMap<String, String> = value_help(command, "help").into_iter().collect();
+    translate_command(command.clone(), "help", &mut |id, english| {
+        texts.insert(id.to_owned(), english.to_string());
+        None
+    });
+    texts
+}
+
+#[test]
+fn help_of_staff_commands_is_translated() {
+    let root = Fen::command();
+    let all = help_texts(&root);
+    let mut required = help_texts(&Command::new("fen").args(root.get_arguments().cloned()));
+    let summaries = root.get_subcommands().map(|command| format!("help-fen-{}", command.get_name()));
+    required.extend(
+        summaries.chain(["help-fen".to_owned()]).filter_map(|id| Some((id.clone(), all.get(&id)?.clone()))),
+    );
+    let staff_commands = STAFF_COMMANDS.iter().map(|name| root.find_subcommand(name).unwrap().clone());
+    required.extend(help_texts(&Command::new("fen").subcommands(staff_commands)));
+    for language in translations() {
+        let missing: Vec<_> = required.iter().filter(|(id, _)| language.find(id).is_none()).collect();
+        let unused: Vec<_> = ids(language, "help").into_iter().filter(|id| !all.contains_key(id)).collect();
+        assert!(missing.is_empty() && unused.is_empty(), "missing: {missing:#?}\nunused: {unused:#?}");
+        for (id, english) in &required {
+            // A remark may follow an example after several spaces.
+            let examples = english.lines().filter(|line| line.starts_with("  fen "));
+            for example in examples.filter_map(|line| line.trim().split("   ").next()) {
+                assert!(language.find(id).unwrap().contains(example), "{id} lacks the example {example}");
+            }
+        }
     }
 }
 
 #[test]
-fn translations_have_the_english_placeholders() {
-    for (english, text) in LANGUAGES.iter().flat_map(|language| language.texts.concat()) {
-        // Braces in JSON examples are not placeholders.
-        if !english.contains("{}") {
-            continue;
-        }
-        let placeholders: Vec<&str> = text
-            .split('{')
-            .skip(1)
-            .map(|placeholder| placeholder.split('}').next().unwrap_or_default())
-            .collect();
-        let count = placeholder_count(english);
-        let are_numbered = placeholders
-            .iter()
-            .all(|placeholder| placeholder.parse().is_ok_and(|placeholder: usize| placeholder < count));
-        assert!(are_numbered || placeholders == vec![""; count], "{english:?}: {text:?}");
-    }
-}
-
-#[test]
-fn terms_help_is_translated_in_every_language() {
-    let products = ProductStatus::ALL.iter().map(|status| status.help());
-    let loans = TermsStatus::ALL.iter().map(|status| status.help());
-    let deposits = DepositStatus::ALL.iter().map(|status| status.help());
-    let all: Vec<&str> = products.chain(loans).chain(deposits).filter(|help| !help.is_empty()).collect();
-    for language in LANGUAGES {
-        let dictionary = Dictionary::new(language);
-        let missing: Vec<&&str> = all.iter().filter(|help| dictionary.get(help).is_none()).collect();
-        assert!(missing.is_empty(), "{}: {missing:#?}", language.locale);
+fn remedies_for_invalid_terms_are_translated() {
+    let products = ProductStatus::ALL.iter().map(|status| ("product", status.name(), status.help()));
+    let loans = TermsStatus::ALL.iter().map(|status| ("loan", status.name(), status.help()));
+    let deposits = DepositStatus::ALL.iter().map(|status| ("deposit", status.name(), status.help()));
+    let with_help = products.chain(loans).chain(deposits).filter(|(_, _, help)| !help.is_empty());
+    let expected: BTreeSet<_> =
+        with_help.map(|(subject, status, _)| format!("terms-remedy-{subject}-{status}")).collect();
+    for language in translations() {
+        assert_eq!(ids(language, "terms-remedy").into_iter().collect::<BTreeSet<_>>(), expected);
     }
 }
 
 #[test]
 fn rejections_with_a_remedy_are_translated() {
-    for language in LANGUAGES {
-        let rejections = Dictionary::new(language).rejections;
-        let untranslated: Vec<&str> = crate::order::HELP
-            .iter()
-            .map(|(status, _)| *status)
-            .filter(|status| !rejections.contains_key(status))
-            .collect();
-        assert!(untranslated.is_empty(), "{}: {untranslated:?}", language.locale);
+    for language in translations() {
+        for id in ids(language, "cli-remedy") {
+            let status = id.trim_start_matches("cli-remedy-");
+            let message = language.by_code("cli-status", status).or(language.by_code("status", status));
+            assert!(message.is_some(), "{}: {status}", language.tag());
+        }
     }
 }
 
 #[test]
-fn first_non_empty_variable_selects_the_language() {
-    for (variables, locale) in [
-        (&[("LANG", "zh_CN.UTF-8")][..], Some("zh")),
-        (&[("LANG", "zh_CN.UTF-8"), ("LC_MESSAGES", "en_GB.UTF-8")], None),
-        (&[("LANG", "en_US.UTF-8"), ("LC_MESSAGES", "zh_CN"), ("LC_ALL", "")], Some("zh")),
-        (&[("LANG", "zh_CN.UTF-8"), ("LC_ALL", "C")], None),
-        (&[("LC_ALL", "de_DE.UTF-8"), ("FEN_LANG", "zh")], Some("zh")),
-        (&[("LC_ALL", "zh_CN.UTF-8"), ("FEN_LANG", "en")], None),
-        (&[], None),
-    ] {
-        let value = |name: &str| {
-            variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
-        };
-        assert_eq!(select_language(value).map(|language| language.locale), locale, "{variables:?}");
+fn uncoded_errors_are_still_produced() {
+    let mut files = Vec::new();
+    for layer in ["ledger", "cluster"] {
+        sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(layer), &mut files);
     }
+    let mut code = STD_ERRORS.concat();
+    for file in &files {
+        // Joins string literals that continue on the next line.
+        code.extend(fs::read_to_string(file).unwrap().split("\\\n").map(str::trim_start));
+    }
+    let is_produced = |template: &str| {
+        let phrases = template.split("{}").flat_map(|text| text.split([':', ';', '\'', '"']));
+        code.contains(phrases.max_by_key(|phrase| phrase.len()).unwrap().trim())
+    };
+    let stale: Vec<_> = TEMPLATES.iter().filter(|(_, template)| !is_produced(template)).collect();
+    assert!(stale.is_empty(), "{stale:#?}");
 }
 
 #[test]
-fn lower_layer_errors_match_their_templates() {
+fn uncoded_errors_match_their_templates() {
     let template = "{} is in use by process {}: stop it";
     assert_eq!(parts(template, "/a is in use by process 7: stop it"), Some(vec!["/a", "7"]));
     assert_eq!(parts(template, "/a is in use by process 7"), None);
     assert_eq!(parts("refused: {}", "the file was refused: it is empty"), None);
-}
-
-#[test]
-fn arguments_follow_the_translation_order() {
-    assert_eq!(fill("\nPaid {} from {}.\n", &[&"5.00", &7]), "\nPaid 5.00 from 7.\n");
-    assert_eq!(substitute("从 {1} 付 {0}", &[&"5.00", &7]), "从 7 付 5.00");
-    assert_eq!(
-        substitute("{} and {}", &[&"{1}", &"b"]),
-        "{1} and b",
-        "arguments are not expanded as templates"
-    );
-    assert_eq!((placeholder_count("{} of {}"), placeholder_count("")), (2, 0));
+    assert_eq!(parts("the file is empty", "the file is empty"), Some(Vec::new()));
 }

@@ -3,7 +3,7 @@
 
 use super::operations::{LoanAmount, LoanEventOptions, fetch_loan, send_event};
 use crate::exit::{Exit, Failure};
-use crate::i18n::translate;
+use crate::i18n;
 use crate::ids::{day, id};
 use crate::print;
 use clap::{Args, ValueEnum};
@@ -144,7 +144,7 @@ pub(crate) struct Sell {
 pub(crate) fn prepay(arguments: &Prepay, json: bool) -> Result<Exit, Failure> {
     let Prepay { sum, from, event } = arguments;
     let action = |amount| LoanAction::Prepay { account_id: input::payer(*from), amount };
-    sum.send(event, action, |sum, loan| translate!("Repaid {} of loan {} early", sum, loan), json)
+    sum.send(event, action, |sum, loan| translate!("cli-loan-repaid-of-loan-early", sum, loan), json)
 }
 
 /// Runs `fen loan charge`.
@@ -155,7 +155,9 @@ pub(crate) fn charge(arguments: &Charge, json: bool) -> Result<Exit, Failure> {
     sum.send(
         event,
         action,
-        |sum, loan| translate!("Charged a {} of {} on loan {}", translate(kind.name()), sum, loan),
+        |sum, loan| {
+            translate!("cli-loan-charged-of-on-loan", kind = i18n::translate_name(kind.name()), sum, loan)
+        },
         json,
     )
 }
@@ -164,8 +166,9 @@ pub(crate) fn charge(arguments: &Charge, json: bool) -> Result<Exit, Failure> {
 pub(crate) fn waive(arguments: &Waive, json: bool) -> Result<Exit, Failure> {
     let kind = arguments.kind.to_kind();
     let action = |amount| LoanAction::Waive { event_id: 0, forgive: Some((kind, amount)) };
-    let message =
-        |sum: &str, loan: &str| translate!("Waived a {} of {} on loan {}", translate(kind.name()), sum, loan);
+    let message = |sum: &str, loan: &str| {
+        translate!("cli-loan-waived-of-on-loan", kind = i18n::translate_name(kind.name()), sum, loan)
+    };
     arguments.sum.send(&arguments.event, action, message, json)
 }
 
@@ -182,7 +185,7 @@ pub(crate) fn reschedule(arguments: &Reschedule, json: bool) -> Result<Exit, Fai
         is_reamortisation: arguments.spread_overdue,
     });
     let name = print::id(arguments.loan);
-    let message = translate!("Rescheduled loan {}: `fen loan {}` lists its instalments", name, name);
+    let message = translate!("cli-loan-rescheduled-loan-fen-loan-lists-its-instalments", loan = name, name);
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }
 
@@ -191,6 +194,10 @@ pub(crate) fn sell(arguments: &Sell, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
     fetch_loan(connection.as_ref(), arguments.loan)?;
     let action = LoanAction::Sell { owner: arguments.buyer };
-    let message = translate!("Sold loan {} to {}", print::id(arguments.loan), print::id(arguments.buyer));
+    let message = translate!(
+        "cli-loan-sold-loan-to",
+        loan = print::id(arguments.loan),
+        buyer = print::id(arguments.buyer)
+    );
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }

@@ -3,7 +3,7 @@
 use super::LoanResponse;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::i18n::translate;
+use crate::i18n;
 use crate::ids::{day, id};
 use crate::order::{account, amount, money, new_id, new_number, next_step, print_outcome, require_success};
 use crate::print;
@@ -188,10 +188,8 @@ fn check_first_business_date(on: Day) -> Result<(), Failure> {
     let (today, _) = fen_workflows::files::now(&fen_payments::rules::Rules::default());
     let Some(reason) = fen_workflows::first_day::implausibility(on, today) else { return Ok(()) };
     let before = on.plus_days(-1).unwrap_or(on);
-    Err(Failure::rejected(reason).help(translate!(
-        "check the year; if it is correct, set the business date first: fen day-end run --through {}",
-        before
-    )))
+    Err(Failure::rejected(i18n::render(&reason))
+        .help(translate!("cli-loan-check-year-if-it-is-correct-set", before)))
 }
 
 /// Runs `fen loan disburse`.
@@ -200,9 +198,8 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
     let connection = connection.as_ref();
     if connection.day_end_status()?.business_date.is_none() {
         let Some(on) = arguments.event.on else {
-            return Err(
-                Failure::usage("the ledger has no business date yet").help("specify the date with --on DATE")
-            );
+            return Err(Failure::usage(text!("cli-common-ledger-has-no-business-date-yet"))
+                .help(text!("cli-loan-specify-date-with-on-date")));
         };
         check_first_business_date(on)?;
     }
@@ -219,14 +216,19 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
     let price = super::format_price(&fetch_loan(connection, loan)?).unwrap_or_default();
     let name = print::id(loan);
     let message = translate!(
-        "Disbursed {} to {}: loan {}, {}.\n  event {}\n{}\n{}",
-        money(ledger, minor),
-        print::id(arguments.account),
-        name,
+        "cli-loan-disbursed-to-loan-event",
+        amount = money(ledger, minor),
+        account = print::id(arguments.account),
+        loan = name,
         price,
-        print::id(event),
-        next_step("to view it", &format!("loan {name}"), &arguments.event.books),
-        next_step("to reverse it", &format!("reverse {}", print::id(event)), &arguments.event.books)
+        event = print::id(event),
+        next_step =
+            next_step(text!("cli-common-to-view-it"), &format!("loan {name}"), &arguments.event.books),
+        books = next_step(
+            text!("cli-common-to-reverse-it"),
+            &format!("reverse {}", print::id(event)),
+            &arguments.event.books
+        )
     );
     print_outcome(&outcome, &[("id", event), ("loan_id", loan)], &message, json)
 }
@@ -247,45 +249,47 @@ pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
     let outcome = Repayment { id: event, loan, sum, from, on }.send(connection, before.payoff.0)?;
     if sum == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
         let name = print::id(arguments.loan);
-        return Err(Failure::rejected(translate!("nothing is due on loan {}", name)).help(translate!(
-            "`fen loan {}{}` shows the next instalments; use `all` instead of `due` to settle the loan",
-            name,
-            arguments.event.books.arguments()
-        )));
+        return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name)).help(
+            translate!(
+                "cli-loan-fen-loan-shows-next-instalments",
+                loan = name,
+                books = arguments.event.books.arguments()
+            ),
+        ));
     }
     let outcome = require_success(outcome)?;
     let after = fetch_loan(connection, arguments.loan)?;
     let parts = [
-        ("principal", after.paid.principal.0 - before.paid.principal.0),
-        ("interest", after.paid.interest.0 - before.paid.interest.0),
-        ("fees", after.paid.fees.0 - before.paid.fees.0),
-        ("penalties", after.paid.penalties.0 - before.paid.penalties.0),
-        ("overpayment", after.overpaid.0 - before.overpaid.0),
+        (text!("cli-common-principal"), after.paid.principal.0 - before.paid.principal.0),
+        (text!("cli-common-interest"), after.paid.interest.0 - before.paid.interest.0),
+        (text!("cli-common-fees"), after.paid.fees.0 - before.paid.fees.0),
+        (text!("cli-common-penalties"), after.paid.penalties.0 - before.paid.penalties.0),
+        (text!("cli-common-overpayment"), after.overpaid.0 - before.overpaid.0),
     ];
     let breakdown = parts.iter().filter(|(_, part)| *part != 0);
-    let breakdown: Vec<String> = breakdown
-        .map(|(name, part)| format!("{} {}", translate(name), print::money(ledger, *part)))
-        .collect();
+    let breakdown: Vec<String> =
+        breakdown.map(|(name, part)| format!("{} {}", name, print::money(ledger, *part))).collect();
     let total: i128 = parts.iter().map(|(_, part)| part).sum();
     let books = &arguments.event.books;
     let name = print::id(arguments.loan);
     let refund_hint = (after.overpaid.0 > 0).then(|| {
         let sum = money(ledger, after.overpaid.0.unsigned_abs());
-        next_step(
-            &translate!("{} is owed to the customer; to refund it", sum),
-            &format!("loan refund {name}"),
-            books,
-        )
+        next_step(&translate!("cli-loan-is-owed-to-customer", sum), &format!("loan refund {name}"), books)
     });
     let message = translate!(
-        "Repaid {} of loan {}: {}.\n  payoff amount today: {}\n  event {}\n{}{}",
-        money(ledger, total.unsigned_abs()),
-        name,
-        if breakdown.is_empty() { translate!("nothing new") } else { breakdown.join(translate(", ")) },
-        print::money(ledger, after.payoff.0),
-        print::id(event),
-        next_step("to reverse it", &format!("reverse {}", print::id(event)), books),
-        refund_hint.map(|refund_hint| format!("\n{refund_hint}")).unwrap_or_default()
+        "cli-loan-repaid-of-loan",
+        total = money(ledger, total.unsigned_abs()),
+        loan = name,
+        breakdown = if breakdown.is_empty() {
+            translate!("cli-loan-nothing-new")
+        } else {
+            breakdown.join(text!("cli-common-list-separator"))
+        },
+        payoff = print::money(ledger, after.payoff.0),
+        event = print::id(event),
+        next_step =
+            next_step(text!("cli-common-to-reverse-it"), &format!("reverse {}", print::id(event)), books),
+        refund_hint = refund_hint.map(|refund_hint| format!("\n{refund_hint}")).unwrap_or_default()
     );
     print_outcome(&outcome, &[("id", event)], &message, json)
 }
@@ -302,13 +306,17 @@ pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failur
     let after = fetch_loan(connection, arguments.loan)?;
     let written_off = after.given_up.unwrap_or_default();
     let message = translate!(
-        "Wrote off loan {}: principal {}, interest {}, in {}.\n  event {}\n{}",
-        print::id(arguments.loan),
-        print::money(ledger, written_off.principal.0),
-        print::money(ledger, written_off.interest.0),
-        print::currency(ledger),
-        print::id(event),
-        next_step("to reverse it", &format!("reverse {}", print::id(event)), &arguments.event.books)
+        "cli-loan-wrote-off-loan",
+        loan = print::id(arguments.loan),
+        principal = print::money(ledger, written_off.principal.0),
+        interest = print::money(ledger, written_off.interest.0),
+        currency = print::currency(ledger),
+        event = print::id(event),
+        next_step = next_step(
+            text!("cli-common-to-reverse-it"),
+            &format!("reverse {}", print::id(event)),
+            &arguments.event.books
+        )
     );
     print_outcome(&outcome, &[("id", event)], &message, json)
 }
@@ -317,7 +325,7 @@ pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failur
 pub(crate) fn recover(arguments: &Recover, json: bool) -> Result<Exit, Failure> {
     let Recover { sum, from, event } = arguments;
     let action = |amount| LoanAction::Recover { account_id: input::payer(*from), amount };
-    sum.send(event, action, |sum, loan| translate!("Recovered {} on loan {}", sum, loan), json)
+    sum.send(event, action, |sum, loan| translate!("cli-loan-recovered-on-loan", sum, loan), json)
 }
 
 /// Runs `fen loan refund`.
@@ -331,12 +339,14 @@ pub(crate) fn refund(arguments: &Refund, json: bool) -> Result<Exit, Failure> {
     };
     let name = print::id(arguments.loan);
     if minor == 0 {
-        return Err(Failure::rejected(translate!(
-            "loan {} was not overpaid: there is nothing to refund",
-            name
-        )));
+        return Err(Failure::rejected(translate!("cli-loan-loan-was-not-overpaid", loan = name)));
     }
-    let message = translate!("Refunded {} of loan {} to {}", money(ledger, minor), name, loan.account_id);
+    let message = translate!(
+        "cli-loan-refunded-of-loan-to",
+        amount = money(ledger, minor),
+        loan = name,
+        account_id = loan.account_id
+    );
     let action = LoanAction::Refund { account_id: input::payer(None), amount: Amount::new(minor) };
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }
@@ -352,11 +362,12 @@ pub(super) fn send_event(
     let event = options.id.unwrap_or_else(new_id);
     let outcome = require_success(loan_event(connection, event, loan, options.on, action)?)?;
     let name = print::id(event);
-    let reverse_hint = next_step("to reverse it", &format!("reverse {name}"), &options.books);
+    let reverse_hint =
+        next_step(text!("cli-common-to-reverse-it"), &format!("reverse {name}"), &options.books);
     print_outcome(
         &outcome,
         &[("id", event)],
-        &translate!("{}.\n  event {}\n{}", message, name, reverse_hint),
+        &translate!("cli-loan-message-event-event-reverse-hint", message, event = name, reverse_hint),
         json,
     )
 }

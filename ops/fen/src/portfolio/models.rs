@@ -1,7 +1,6 @@
 //! Model performance: approval rates by month, loans and bad loans by score, first-time borrowers, and drift.
 
 use crate::exit::Failure;
-use crate::i18n::translate;
 use crate::print::{self, Column, count};
 use fen_connection::{Connection, ConnectionError, question};
 use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
@@ -20,18 +19,22 @@ pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure>
 pub(super) fn to_text(model: &ModelReport) -> String {
     let ledger = model.ledger;
     let short = model.model.get(..12).unwrap_or(&model.model);
-    let score = translate(if model.is_risk() { "the probability of default" } else { "points" });
+    let score = if model.is_risk() {
+        text!("cli-portfolio-probability-of-default")
+    } else {
+        text!("cli-portfolio-points")
+    };
     let drift = model.drift.as_ref().map_or_else(
-        || translate!("needs 100 decisions in the last month and 100 before it"),
-        |index| format!("{index} ({})", translate(interpret_drift(index))),
+        || translate!("cli-portfolio-needs-100-decisions-in-last-month"),
+        |index| format!("{index} ({})", interpret_drift(index)),
     );
-    translate!(
-        "model {}, amounts in {}; scores are {}\n\n{}\n{}\ndrift of scores: {}\n",
-        short,
-        print::currency(ledger),
+    translate_line!(
+        "cli-portfolio-model-amounts-in-scores-are-drift",
+        model = short,
+        currency = print::currency(ledger),
         score,
-        months(&model.months),
-        bands(ledger, &model.bands, &model.first_time_borrowers),
+        months = months(&model.months),
+        first_time_borrowers = bands(ledger, &model.bands, &model.first_time_borrowers),
         drift
     )
 }
@@ -39,9 +42,9 @@ pub(super) fn to_text(model: &ModelReport) -> String {
 /// Returns the conventional interpretation of a population stability index.
 fn interpret_drift(index: &str) -> &'static str {
     match index.parse::<f64>() {
-        Ok(index) if index < 0.1 => "steady",
-        Ok(index) if index <= 0.25 => "moderate shift",
-        Ok(_) | Err(_) => "significant shift in applicants",
+        Ok(index) if index < 0.1 => text!("cli-portfolio-steady"),
+        Ok(index) if index <= 0.25 => text!("cli-portfolio-moderate-shift"),
+        Ok(_) | Err(_) => text!("cli-portfolio-significant-shift-in-applicants"),
     }
 }
 
@@ -51,12 +54,12 @@ fn share(part: u64, total: u64) -> String {
 
 fn months(months: &[MonthReport]) -> String {
     let columns = [
-        Column::Text("month"),
-        Column::Number("decisions"),
-        Column::Number("approved"),
-        Column::Number("approval rate"),
-        Column::Number("referred"),
-        Column::Number("refused"),
+        Column::Text(text!("cli-portfolio-month")),
+        Column::Number(text!("cli-portfolio-decisions")),
+        Column::Number(text!("cli-portfolio-approved")),
+        Column::Number(text!("cli-portfolio-approval-rate")),
+        Column::Number(text!("cli-portfolio-referred")),
+        Column::Number(text!("cli-common-refused")),
     ];
     let rows = months.iter().map(|month| {
         vec![
@@ -73,13 +76,13 @@ fn months(months: &[MonthReport]) -> String {
 
 fn bands(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String {
     let columns = [
-        Column::Text("score"),
-        Column::Number("decisions"),
-        Column::Number("loans"),
-        Column::Number("drawn"),
-        Column::Number("bad loans"),
-        Column::Number("bad"),
-        Column::Number("of drawn"),
+        Column::Text(text!("cli-portfolio-score")),
+        Column::Number(text!("cli-portfolio-decisions")),
+        Column::Number(text!("cli-portfolio-loans")),
+        Column::Number(text!("cli-common-drawn")),
+        Column::Number(text!("cli-portfolio-bad-loans")),
+        Column::Number(text!("cli-portfolio-bad")),
+        Column::Number(text!("cli-portfolio-of-drawn")),
     ];
     let row = |name: String, decided: String, loans: &LoansReport| {
         vec![
@@ -93,11 +96,14 @@ fn bands(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String 
         ]
     };
     let name = |band: &BandReport| match (&band.from, &band.below) {
-        (Some(from), Some(below)) => translate!("{} to {}", from, below),
-        (None, Some(below)) => translate!("below {}", below),
-        (Some(from), None) => translate!("{} and above", from),
-        (None, None) => translate!("all"),
+        (Some(from), Some(below)) => translate!("cli-common-first-to-last", first = from, last = below),
+        (None, Some(below)) => translate!("cli-portfolio-below-below", below),
+        (Some(from), None) => translate!("cli-portfolio-from-and-above", from),
+        (None, None) => translate!("cli-common-all"),
     };
     let rows = bands.iter().map(|band| row(name(band), count(band.decided), &band.loans));
-    print::table(&columns, rows.chain([row(translate!("first-time borrowers"), String::new(), first_time)]))
+    print::table(
+        &columns,
+        rows.chain([row(translate!("cli-portfolio-first-time-borrowers"), String::new(), first_time)]),
+    )
 }

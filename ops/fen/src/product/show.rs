@@ -2,7 +2,6 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::i18n::translate;
 use crate::ids::id;
 use clap::Args;
 use fen_book::loan::product::Product;
@@ -30,8 +29,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let id = arguments.product;
     let Some(found) = connection.products(vec![id])?.pop().flatten() else {
-        return Err(Failure::rejected(translate!("product {} does not exist", id))
-            .help("`fen portfolio` lists the products in force"));
+        return Err(Failure::rejected(translate!("cli-common-product-does-not-exist", product = id))
+            .help(text!("cli-product-fen-portfolio-lists-products-in-force")));
     };
     if json {
         print_stdout(&(found.fields.to_string() + "\n"))?;
@@ -39,10 +38,15 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let version = &found.fields["product_version"];
     let product = found.product.ok_or_else(|| {
-        Failure::unreachable("the product has terms that this version of fen does not support")
-            .help("--json prints it as it came")
+        Failure::unreachable(text!("cli-product-product-has-terms-that-this-version"))
+            .help(text!("cli-product-json-prints-it-as-it-came"))
     })?;
-    print_stdout(&translate!("# Product {}, version {}.\n{}", id, version, to_toml(&product)))?;
+    print_stdout(&translate!(
+        "cli-product-product-product-version-version-to-toml",
+        product = id,
+        version,
+        to_toml = to_toml(&product)
+    ))?;
     Ok(Exit::Done)
 }
 
@@ -57,11 +61,11 @@ fn to_toml(product: &Product) -> String {
     for term in terms_from(TermSource::Product) {
         append(format_args!("{} = {}\n", term.name, value(term)));
     }
-    append(format_args!("\n# {}\n", translate("Not specified, so the default applies:")));
+    append(format_args!("\n# {}\n", text!("cli-product-not-specified-so-default-applies-label")));
     for term in terms_from(TermSource::Default) {
         append(format_args!("{} = {}\n", term.name, value(term)));
     }
-    append(format_args!("\n# {}\n", translate("Set by each loan:")));
+    append(format_args!("\n# {}\n", text!("cli-product-set-by-each-loan-label")));
     for term in terms_from(TermSource::Loan) {
         append(format_args!("# {}\n", describe_per_loan_term(term)));
     }
@@ -72,11 +76,11 @@ fn to_toml(product: &Product) -> String {
 pub(super) fn describe_per_loan_term(term: &Term) -> String {
     match (&term.value, term.name) {
         (Some(_), "annual_rate") => {
-            translate!("annual_rate or daily_rate (a loan that specifies neither is interest-free)")
+            translate!("cli-product-annual-rate-or-daily-rate-loan")
         }
-        (Some(_), name) => translate!("{} (default {})", name, value(term)),
-        (None, "periods") => translate!("periods or due_dates (one must be specified)"),
-        (None, name) => translate!("{} (required)", name),
+        (Some(_), name) => translate!("cli-product-name-default-term", name, term = value(term)),
+        (None, "periods") => translate!("cli-product-periods-or-due-dates-one-must-be"),
+        (None, name) => translate!("cli-product-name-required", name),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
-use crate::i18n::{Staff, fill};
+use crate::i18n::{Staff, Template, fill};
 use crate::layout::{self, Severity, TableColumn, items, table};
 use crate::session::Session;
 use fen_payments::file_store::format_sum;
@@ -58,33 +58,38 @@ fn notes(strings: &Staff, check: &Check) -> Markup {
     let (inspection, file) = (&check.inspection, &check.inspection.file);
     let mut notes: Vec<String> = Vec::new();
     if let Some(state) = check.existing_state {
-        notes.push(fill(strings.was_submitted, &[&state.name().replace('_', " ")]));
+        notes.push(fill!(strings.was_submitted, state = state.name().replace('_', " ")));
     }
     if file.needs_release {
         notes.push(strings.needs_approval.to_owned());
     }
     let first_on = Day::from_number(file.first_on.get()).filter(|day| *day > check.today);
-    notes.extend(first_on.map(|day| fill(strings.earliest_date, &[&day])));
-    notes.extend(inspection.starts_on.map(|day| fill(strings.ledger_starts_on, &[&day])));
+    notes.extend(first_on.map(|day| fill!(strings.earliest_date, day)));
+    notes.extend(inspection.starts_on.map(|day| fill!(strings.ledger_starts_on, day)));
     notes.extend(check.rescheduled.iter().map(|moved| match moved.booked_on {
-        Some(day) => fill(
+        Some(day) => fill!(
             strings.booked_instead,
-            &[&count(moved.items), &moved.requested_on, &day, &moved.reason.description()],
+            items = count(moved.items),
+            requested_on = moved.requested_on,
+            day,
+            reason = moved.reason.description()
         ),
-        None => fill(
+        None => fill!(
             strings.rejected_for_day,
-            &[&count(moved.items), &moved.requested_on, &moved.reason.description()],
+            items = count(moved.items),
+            requested_on = moved.requested_on,
+            reason = moved.reason.description()
         ),
     }));
     if !inspection.checked.duplicates.is_empty() {
-        notes.push(fill(strings.duplicate_ids, &[&inspection.checked.duplicates.len()]));
+        notes.push(fill!(strings.duplicate_ids, duplicates = inspection.checked.duplicates.len()));
     }
     html! {
         @if !notes.is_empty() { (layout::message(Severity::Warning, &html! { @for note in &notes { p { (note) } } })) }
     }
 }
 
-fn errors(strings: &Staff, total: u64, title: &str, listed: &[(u64, String, ItemError)]) -> Markup {
+fn errors(strings: &Staff, total: u64, title: Template, listed: &[(u64, String, ItemError)]) -> Markup {
     if total == 0 {
         return html! {};
     }
@@ -97,7 +102,7 @@ fn errors(strings: &Staff, total: u64, title: &str, listed: &[(u64, String, Item
         vec![html! { (position) }, html! { (id) }, html! { (error.message) " (" (error.reason.code()) ")" }]
     };
     html! {
-        h2 { (fill(title, &[&count(total)])) }
+        h2 { (fill!(title, count = count(total))) }
         (table(&columns, &listed.iter().map(row).collect::<Vec<_>>()))
     }
 }
@@ -128,10 +133,10 @@ fn repeats(strings: &Staff, check: &Check) -> Markup {
         ]
     };
     html! {
-        h2 { (fill(strings.paid_before, &[&count(check.repeats.count)])) }
+        h2 { (fill!(strings.paid_before, repeats = count(check.repeats.count))) }
         (table(&columns, &check.repeats.samples.iter().map(row).collect::<Vec<_>>()))
         @if check.repeats.new_count > 0 {
-            h2 { (fill(strings.new_items, &[&count(check.repeats.new_count)])) }
+            h2 { (fill!(strings.new_items, new_count = count(check.repeats.new_count))) }
             (table(&columns[..3], &check.repeats.new_samples.iter().map(new).collect::<Vec<_>>()))
         }
     }
@@ -148,7 +153,7 @@ fn form(session: &Session, check: &Check, parameters: &SubmitParameters<'_>) -> 
             @if check.repeats.new_count > 0 {
                 label.line {
                     input type="radio" name="repeats" value="new" required;
-                    span { (fill(strings.pay_only_new, &[&count(check.repeats.new_count)])) }
+                    span { (fill!(strings.pay_only_new, new_count = count(check.repeats.new_count))) }
                 }
             }
             label.line { input type="radio" name="repeats" value="pay" required; span { (strings.pay_again) } }

@@ -17,6 +17,7 @@ use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::Rules;
 use crate::values::{self, excerpt};
 use fen_book::batches::Acceptance;
+use fen_messages::{LocalizableMessage, message};
 use fen_terms::{Currency, Day};
 use std::io::Read;
 
@@ -169,7 +170,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         }
     }
 
-    fn format_error(&self, message: impl Into<String>) -> FileError {
+    fn format_error(&self, message: impl Into<LocalizableMessage>) -> FileError {
         let mut error = self.xml.format_error(message);
         if self.is_in_block {
             error.location =
@@ -477,7 +478,8 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             texts.reference.clear();
         }
         item.texts = Some(Box::new(texts)).filter(|texts| **texts != Texts::default());
-        let missing = || Err(ItemError::new(Reason::AccountIncorrect, "no account is specified"));
+        let missing =
+            || Err(ItemError::new(Reason::AccountIncorrect, message!("error-no-account-is-specified")));
         let item_account = account.unwrap_or_else(missing);
         let block_account = self.block_defaults.account.clone().unwrap_or_else(missing);
         let (debit, credit) = match self.format {

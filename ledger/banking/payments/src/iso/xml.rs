@@ -8,6 +8,7 @@
 
 use crate::parser_bounds::{TokenBytes, TokenLimiter};
 use crate::reason::FileError;
+use fen_messages::LocalizableMessage;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use std::io::{BufReader, Chain, Cursor, Read};
@@ -114,7 +115,7 @@ impl<R: Read> Xml<R> {
         &self.text
     }
 
-    pub(crate) fn format_error(&self, message: impl Into<String>) -> FileError {
+    pub(crate) fn format_error(&self, message: impl Into<LocalizableMessage>) -> FileError {
         FileError::format(format!("byte {}", self.position()), message)
     }
 

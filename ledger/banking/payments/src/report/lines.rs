@@ -59,7 +59,7 @@ pub fn write(
 /// Returns the text for the `result_text` column: the item's validation error, or else the ledger's status.
 fn result_text<'a>(item: &'a Item, outcome: &Outcome) -> &'a str {
     match &item.error {
-        Some(error) if outcome.is_final() => &error.message,
+        Some(error) if outcome.is_final() => error.message.as_str(),
         Some(_) | None => outcome.status.name(),
     }
 }

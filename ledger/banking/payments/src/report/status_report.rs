@@ -188,7 +188,7 @@ fn item<W: Write>(
     writer.text("TxSts", code(status, is_accepted))?;
     if let Some(status_reason) = outcome.status.reason() {
         let info = match &item.error {
-            Some(error) => error.message.clone(),
+            Some(error) => error.message.to_string(),
             None if is_partial(outcome) => partial_collection_info(item, outcome),
             None => outcome.status.name().to_owned(),
         };

@@ -1,0 +1,13 @@
+### Messages of `ops/fen/src/paper`.
+
+cli-paper-written-in-folder-sent = { $written } { COUNT($written) ->
+        [one] statement
+       *[other] statements
+    } in { $folder }{ $sent }
+cli-paper-of-them-sent = , { $mailed } of them sent
+cli-paper-is-not-closed-yet = { $last } is not closed yet, and statements are sent only once
+cli-paper-output-file-must-end-in-pdf = the output file must end in .pdf or .csv, not .{ $extension }
+cli-paper-document-cannot-be-written = the document cannot be written: { $error }
+cli-paper-is-not-supported-document-language = '{ $text }' is not a supported document language: use en or zh
+cli-paper-is-not-month-like-2026-11 = '{ $text }' is not a month like 2026-11
+cli-paper-fen-day-end-status-shows-business-date = `fen day-end status` shows the business date; without --mail the statements are only written

@@ -1,0 +1,24 @@
+### Messages of `ops/fen/src/product`.
+
+cli-product-cannot-be-read = { $name } cannot be read: { $error }
+cli-product-labelled-line = {"  "}{ $label }: { $descriptions }
+cli-product-warning-file-warning = warning: { $file }: { $warning }
+cli-product-is-in-force = is in force
+cli-product-was-already-in-force = was already in force, unchanged
+cli-product-is-valid-it-was-only-checked-because = is valid; it was only checked, because no ledger was specified
+cli-product-fen-exec-help-names-every-field = `fen exec --help` names every field of put_product
+cli-product-set-by-each-loan = set by each loan
+cli-product-not-specified-so-default-applies = not specified, so the default applies
+cli-product-rate-min-and-rate-max-do-not = rate_min and rate_max do not specify whether they are annual or daily, so a loan at 12 % a day is accepted just like one at 12 % a year; add rate_per = "year" or rate_per = "day"
+cli-product-name-required = { $name } (required)
+cli-product-periods-or-due-dates-one-must-be = periods or due_dates (one must be specified)
+cli-product-name-default-term = { $name } (default { $term })
+cli-product-annual-rate-or-daily-rate-loan = annual_rate or daily_rate (a loan that specifies neither is interest-free)
+cli-product-product-product-version-version-to-toml =
+    # Product { $product }, version { $version }.
+    { $to_toml }
+cli-product-set-by-each-loan-label = Set by each loan:
+cli-product-not-specified-so-default-applies-label = Not specified, so the default applies:
+cli-product-json-prints-it-as-it-came = --json prints it as it came
+cli-product-product-has-terms-that-this-version = the product has terms that this version of fen does not support
+cli-product-fen-portfolio-lists-products-in-force = `fen portfolio` lists the products in force

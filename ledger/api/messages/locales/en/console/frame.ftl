@@ -1,0 +1,33 @@
+### The layout shared by all pages.
+
+console-frame-home = Start
+console-frame-skip = Skip to content
+console-frame-menu = Menu
+console-frame-close-menu = Close the menu
+console-frame-operations = Operations
+console-frame-customers = Customers
+console-frame-books = Books
+console-frame-control = Control
+console-frame-search = Search
+console-frame-search-for = Name, customer, account, loan, payment
+console-frame-log-in = Log in
+console-frame-log-out = Log out
+console-frame-continue-to-console = Continue to the console
+console-frame-log-in-help = Log in to the console in one of these ways:
+console-frame-by-link = A single-use link, printed by fen console, fen dev and fen demo --keep.
+console-frame-by-certificate = A client certificate in your browser, issued with fen access issue.
+console-frame-by-token = A token from your bank's single sign-on:
+console-frame-token = Token
+console-frame-token-too-long = This token has { $token } characters, but a browser stores at most { $token_bytes_max }. Have the issuer omit claims, or log in with a certificate.
+console-frame-invalid-token = invalid token: only letters, digits and . - _ are allowed
+console-frame-link-expired = This link has been used or has expired: each link works once, within an hour. Run fen console for a new one.
+console-frame-empty-list = There is nothing to show.
+console-frame-next = Next page
+console-frame-as-table = as a table
+console-frame-at = At
+console-frame-pause = Pause live updates
+console-frame-resume = Resume live updates
+console-frame-logged-out = You were logged out
+console-frame-logged-out-help = Nothing has been submitted yet, and your input is kept on this page. Log in again in a new window, then return here and submit it.
+console-frame-log-in-again = Log in using a new window
+console-frame-submit-now = Submit now

@@ -1,0 +1,10 @@
+### Messages of `ops/fen/src/paper`.
+
+cli-paper-written-in-folder-sent = { $written } 份对账单已存入 { $folder }{ $sent }
+cli-paper-of-them-sent = ，其中已发送 { $mailed } 份
+cli-paper-is-not-closed-yet = { $last } 尚未结束，而对账单只发送一次
+cli-paper-output-file-must-end-in-pdf = 只能生成 .pdf 或 .csv，不能生成 .{ $extension }
+cli-paper-document-cannot-be-written = 无法写入文件：{ $error }
+cli-paper-is-not-supported-document-language = “{ $text }”不是可用的语言：en 或 zh
+cli-paper-is-not-month-like-2026-11 = “{ $text }”不是月份，请按 2026-11 的格式输入
+cli-paper-fen-day-end-status-shows-business-date = `fen day-end status` 显示营业日期；不带 --mail 则只生成、不发送

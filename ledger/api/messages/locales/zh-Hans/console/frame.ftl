@@ -1,0 +1,33 @@
+### The layout shared by all pages.
+
+console-frame-home = 起始页
+console-frame-skip = 跳到正文
+console-frame-menu = 菜单
+console-frame-close-menu = 关闭菜单
+console-frame-operations = 运行
+console-frame-customers = 客户
+console-frame-books = 账务
+console-frame-control = 内控
+console-frame-search = 搜索
+console-frame-search-for = 姓名、客户、账户、贷款、付款
+console-frame-log-in = 登录
+console-frame-log-out = 退出
+console-frame-continue-to-console = 进入控制台
+console-frame-log-in-help = 控制台需要确认您的身份，有以下方式：
+console-frame-by-link = 一次性链接：由 fen console 生成；fen dev 和 fen demo --keep 也会给出。
+console-frame-by-certificate = 浏览器中的客户端证书：由 fen access issue 签发。
+console-frame-by-token = 本行单点登录的令牌：
+console-frame-token = 令牌
+console-frame-token-too-long = 此令牌有 { $token } 个字符，浏览器最多保存 { $token_bytes_max } 个：请让签发方去掉部分声明，或使用证书登录。
+console-frame-invalid-token = 这不是令牌：令牌只含字母、数字和 . - _
+console-frame-link-expired = 此链接已使用或已过期：每个链接一小时内有效，只能用一次。请用 fen console 重新生成。
+console-frame-empty-list = 没有内容。
+console-frame-next = 下一页
+console-frame-as-table = 以表格显示
+console-frame-at = 时间
+console-frame-pause = 暂停实时刷新
+console-frame-resume = 恢复实时刷新
+console-frame-logged-out = 您已退出登录
+console-frame-logged-out-help = 操作尚未执行，您填写的内容保留在本页：请在新窗口重新登录，然后回到这里提交。
+console-frame-log-in-again = 在新窗口登录
+console-frame-submit-now = 立即提交

@@ -1,0 +1,3 @@
+### Date formats.
+
+format-date = { $year }年{ $month }月{ $day }日
