@@ -102,21 +102,57 @@ fn includes(current: &Value, recorded: &Value) -> bool {
     }
 }
 
+/// A feed position: each shard's part, by shard number.
+type Position = BTreeMap<String, String>;
+
+fn parse_position(text: &str) -> Position {
+    let parts = text.trim().split(',').map(|part| part.split_once(':').unwrap());
+    parts.map(|(shard, position)| (shard.to_owned(), position.to_owned())).collect()
+}
+
+fn take_position(event: &mut Value) -> Position {
+    parse_position(event.as_object_mut().unwrap().remove("position").unwrap().as_str().unwrap())
+}
+
+/// Checks that the positions describe one path from `start`, on which each event advances only its own shard.
+/// The path itself varies between runs, because the feed interleaves shards in the order of their responses.
+fn assert_one_path(mut position: Position, mut events: Vec<(String, Position)>) {
+    while !events.is_empty() {
+        let follows = |(shard, next): &(String, Position)| {
+            let is_unchanged = |(other, part): (&String, &String)| other == shard || next[other] == *part;
+            next.len() == position.len() && position.iter().all(is_unchanged)
+        };
+        let record_count = |(shard, next): &(String, Position)| {
+            next[shard].split('.').next().unwrap().parse::<u64>().unwrap()
+        };
+        let candidates = (0..events.len()).filter(|index| follows(&events[*index]));
+        let next = candidates.min_by_key(|index| record_count(&events[*index]));
+        position =
+            events.swap_remove(next.unwrap_or_else(|| panic!("none follows {position:?}: {events:?}"))).1;
+    }
+}
+
 /// The configuration starts from the beginning of the feed, so a relay that ignored the stored position would
 /// deliver older events.
 fn assert_resumes(release: &Path, directory: &Path, bodies: &Receiver<String>) {
     let recorded = std::fs::read_to_string(release.join("relay-resumed.jsonl")).unwrap();
     let mut expected: BTreeMap<String, Value> = recorded.lines().map(parse_event).collect();
     assert!(!expected.is_empty());
+    let stored = std::fs::read_to_string(directory.join("state/webhooks/shop/position")).unwrap();
+    let mut positions = Vec::new();
     let process = Process(relay(directory).spawn().unwrap());
     while !expected.is_empty() {
         let body = bodies.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("not delivered: {expected:#?}"));
-        let (id, event) = parse_event(&body);
-        let recorded = expected.remove(&id).unwrap_or_else(|| panic!("delivered again: {event}"));
+        let (id, mut event) = parse_event(&body);
+        let mut recorded = expected.remove(&id).unwrap_or_else(|| panic!("delivered again: {event}"));
+        let (shard, position) = (recorded["shard"].to_string(), take_position(&mut event));
+        assert_eq!(position[&shard], take_position(&mut recorded)[&shard], "{id}");
         assert!(includes(&event, &recorded), "{recorded} changed to {event}");
+        positions.push((shard, position));
     }
     drop(process);
     assert_eq!(bodies.try_recv().ok(), None);
+    assert_one_path(parse_position(&stored), positions);
 }
 
 fn assert_replays_once(release: &Path, directory: &Path, bodies: &Receiver<String>) {
