@@ -41,4 +41,25 @@ rules! {
     avoids_step_id_collisions since FIFTH;
     /// A reservation that a shard split recreates is not counted as spending again.
     preserves_spending_across_splits since FIFTH;
+
+    /// The home shard of a loan, receivable or decision id holds the object or a forwarding record.
+    forwards_ids_from_home_slots since SIXTH;
+
+    /// Backpressure on cross-shard transfers applies per target shard, and reservations do not count.
+    exempts_reservations_from_backpressure since SIXTH;
+    /// Cross-shard transfers between two shards form a numbered stream.
+    numbers_cross_shard_streams since SIXTH;
+
+    /// No part of a request is executed if any part needs approval.
+    authorises_requests_as_a_whole since SIXTH;
+    /// The id of a rejected post or void is never accepted later, on any shard.
+    burns_ids_of_rejected_posts since SIXTH;
+
+    /// Changes to customer records are ordered by the log of the customer's shard.
+    logs_customer_records since SIXTH;
+
+    /// The cluster directory's leader balances replicas and leaders, and a split can be cancelled.
+    balances_replicas since SIXTH;
+    /// After a split, each shard drops the state that it no longer serves.
+    drops_unserved_state since SIXTH;
 }
