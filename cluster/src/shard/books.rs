@@ -8,6 +8,7 @@
 //! Threads and disks are deliberately absent; see `shard.rs`. Tested in `crossing/tests.rs`.
 
 mod admission;
+mod amount_limit;
 pub(crate) mod grants;
 mod source;
 pub mod split_command;

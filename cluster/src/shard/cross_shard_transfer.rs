@@ -37,12 +37,17 @@
 //! If it is in the same batch as that transfer, it is resubmitted on its own once the transfer is decided, in
 //! this attempt or an earlier one.
 //!
-//! Limits: [`table::OPEN_MAX`] open cross-shard transfers per shard, after which requests get `Busy`.
+//! **Limits.** Once [`table::IN_FLIGHT_MAX`] transfers wait for a step on one target shard, a batch that starts
+//! another transfer to that shard gets `Busy` (see [`outcome_board`]). Posts, voids and transfers to other shards
+//! are admitted regardless, and reservations that wait for their client do not count. The amount of a transfer
+//! is limited too (`books/amount_limit.rs`).
+//!
 //! Deliberately not implemented: chains that span shards, and ending a cross-shard reservation with
 //! `end_chains` or with receipts.
 //!
-//! Tested by `cross_shard_transfer/tests.rs` (two books with repeated, lost and reordered steps) and `tests/cross_shard.rs`
-//! (three nodes whose leaders are killed).
+//! Tested by `cross_shard_transfer/tests.rs` (three books with repeated, lost and reordered steps) and
+//! `tests/cross_shard.rs` (three nodes whose leaders are killed). `testing/sim/tests/cross_shard_model.rs` checks a
+//! model of the protocol exhaustively.
 
 pub mod outcome_board;
 pub mod requesters;

@@ -35,8 +35,8 @@ enum SourceStep {
     Wait(TransferId),
     /// The payer's spending rule needs the code of the payee's account.
     NeedsCode,
-    /// The event posts a reservation that has closed one of its accounts.
-    Closed(Status),
+    /// The event is rejected for a reason that the book cannot see.
+    Reject(Status),
 }
 
 /// Whether cross-shard flags are trusted, which they are only in commands built by the cluster.
@@ -54,6 +54,8 @@ impl ShardLedger {
         events: &[Transfer],
         trust: CrossShardFlags,
     ) -> io::Result<Bytes> {
+        let limited = self.limit_balancing(events)?;
+        let events = &limited[..];
         let has_resolutions = events.iter().any(|event| event.flags.intersects(RESOLVES_PENDING));
         let mut created_in_batch = BTreeSet::new();
         let mut steps = Vec::with_capacity(events.len());
@@ -118,7 +120,7 @@ impl ShardLedger {
                 SourceStep::NeedsCode => {
                     (Outcome { status: Status::PayeeNotAllowed, ..waiting_outcome }, Disposition::NeedsCode)
                 }
-                SourceStep::Closed(status) => {
+                SourceStep::Reject(status) => {
                     (Outcome { status: *status, ..waiting_outcome }, Disposition::Final)
                 }
                 SourceStep::Plain => (next()?.1, Disposition::Final),
@@ -164,7 +166,7 @@ impl ShardLedger {
             if self.is_awaiting_decision(event.pending_id) || created_in_batch.contains(&event.pending_id) {
                 Some(SourceStep::Wait(event.pending_id))
             } else {
-                self.closed_account_status(event).map(SourceStep::Closed)
+                self.closed_account_status(event).map(SourceStep::Reject)
             };
         if let Some(step) = standalone_step {
             let linked = |event: &Transfer| event.flags.contains(TransferFlags::LINKED);
@@ -218,6 +220,9 @@ impl ShardLedger {
         }
         let clearing = clearing_account(self.number, target, requested.ledger);
         Ok(match clearing.filter(|_| is_well_formed(requested)) {
+            Some(_) if self.is_too_large(requested)? => {
+                (SourceStep::Reject(Status::OverflowsCreditsPosted), None)
+            }
             Some(clearing) if has_one_record => {
                 (SourceStep::Send(target), Some(clearing::sent(&steps::plain(requested), clearing)))
             }

@@ -154,8 +154,8 @@ impl ShardLedger {
         let mut carried: Vec<(Transfer, CrossShardTransfer)> = Vec::new();
         let mut clearing = ClearingAccounts::default();
         for ((transfer, expires_at), released) in between.iter().zip(released) {
-            // A reservation that has just expired is not carried over.
-            if released != Status::Created {
+            // A reservation that has just expired, or that could fill a clearing account, is not carried over.
+            if released != Status::Created || self.exceeds_clearing_limit(transfer.amount) {
                 continue;
             }
             let moves = command.moving.holds(transfer.debit_account_id);
@@ -255,12 +255,14 @@ impl ShardLedger {
         self.drain_parent_funds(proposal, slot_ownership.shard)?;
         self.shard.split_loans(&served, Side::Child);
         let source = slot_ownership.shard;
+        let contested = self.cross_shard_transfers.contested_ids();
         let dropped = self.cross_shard_transfers.retain(|cross_shard| {
             served
                 .holds(cross_shard.transfer.debit_account_id)
                 .then(|| cross_shard.with_source(cross_shard.source(source)))
         });
         self.shard.forget_sent(&dropped);
+        self.burn_moved_ids(proposal, &contested)?;
         let since = self.split_timestamp(proposal)?;
         let book = self.shard.book();
         let shard_split = ShardSplit {
@@ -349,10 +351,12 @@ impl ShardLedger {
         self.shard.split_loans(&leaving.slots, Side::Parent);
         let has_moved =
             |cross_shard: &CrossShardTransfer| leaving.slots.holds(cross_shard.transfer.debit_account_id);
+        let contested = self.cross_shard_transfers.contested_ids();
         let moved = self
             .cross_shard_transfers
             .retain(|cross_shard| (!has_moved(cross_shard)).then_some(*cross_shard));
         self.shard.forget_sent(&moved);
+        self.burn_moved_ids(proposal, &contested)?;
         let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);
         let before: BTreeMap<u128, [u128; 4]> = before.iter().copied().collect();
         let excluded_balances = self.excluded_balances(&served, |account| {

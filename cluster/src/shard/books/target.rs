@@ -3,6 +3,7 @@
 
 use super::{ClearingAccounts, ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd};
+use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use bytes::{Bytes, BytesMut};
 use fen_api::replies;
 use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
@@ -54,6 +55,9 @@ impl ShardLedger {
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for ((transfer, leg), outcome) in requested.iter().zip(&legs).zip(outcomes) {
             let leg_decision = if transfer.flags.contains(TransferFlags::TO_ELSEWHERE) {
+                if outcome.status.tells_of_the_id() && self.is_held_by_undecided_payment(leg.id) {
+                    self.cross_shard_transfers.mark_contested(leg.id);
+                }
                 self.arrival_decision(transfer, leg.id, outcome.status)?
             } else {
                 let decided =
@@ -123,11 +127,33 @@ impl ShardLedger {
             {
                 LegDecision::new(requested.id, Status::Created, record.amount)
             }
+            // The id is held by a payment that is itself undecided. It may still fail, and it must if it goes
+            // in the opposite direction, so this payment is not told that it exists.
+            None if status.tells_of_the_id() && self.is_held_by_undecided_payment(id) => {
+                rejected(Status::IdAlreadyFailed)
+            }
             // The id belongs to a different transfer on this shard.
             Some(_) | None => {
                 rejected(if status == Status::Exists { Status::IdAlreadyFailed } else { status })
             }
         })
+    }
+
+    /// Burns the contested ids of payments that a split has moved to another shard. Such an id was the only
+    /// reason for rejecting an incoming payment, whose late duplicate would otherwise be credited.
+    pub(super) fn burn_moved_ids(&mut self, proposal: u64, contested: &[TransferId]) -> io::Result<()> {
+        for id in contested {
+            if self.cross_shard_transfers.get(*id).is_none() {
+                self.shard.takes_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
+                self.post(proposal, &Command::Pulse)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn is_held_by_undecided_payment(&self, id: TransferId) -> bool {
+        self.shard.book().behaviour().numbers_cross_shard_streams()
+            && self.cross_shard_transfers.get(id).is_some_and(CrossShardTransfer::has_one_record)
     }
 
     /// Returns the decision for a leg, or `None` if it never arrived.

@@ -1,10 +1,11 @@
 //! Shared state between a shard's state machine and its node's tasks: the number of transfers in flight, a
 //! work notification, and the listeners that wait for transfer outcomes.
 
+use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_api::records::PackedResult;
-use fen_book::TransferId;
 use fen_book::slots::{SlotIndex, hash_of};
+use fen_book::{Transfer, TransferId};
 use std::collections::HashMap;
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -133,7 +134,9 @@ impl WaitingListeners {
 #[derive(Default)]
 pub struct OutcomeBoard {
     open: AtomicUsize,
-    turns: AtomicU64,
+    last_sequence: AtomicU64,
+    /// The target shards to which no new transfer is admitted.
+    congested: Mutex<Vec<u32>>,
     work: Notify,
     waiting: Arc<Mutex<WaitingListeners>>,
 }
@@ -144,11 +147,25 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl OutcomeBoard {
     /// Publishes the state of the machine's cross-shard transfers.
-    pub fn publish(&self, crossings: &CrossShardTable) {
-        self.open.store(crossings.len(), Ordering::Relaxed);
-        if self.turns.swap(crossings.last_sequence(), Ordering::Relaxed) != crossings.last_sequence() {
+    pub fn publish(&self, table: &CrossShardTable) {
+        self.open.store(table.len(), Ordering::Relaxed);
+        *locked(&self.congested) = table.congested_targets().collect();
+        if self.last_sequence.swap(table.last_sequence(), Ordering::Relaxed) != table.last_sequence() {
             self.work.notify_one();
         }
+    }
+
+    /// Returns the table's [last sequence number](CrossShardTable::last_sequence).
+    pub fn last_sequence(&self) -> u64 {
+        self.last_sequence.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether a batch of `out` may be submitted: none of its events starts a transfer to a congested
+    /// shard. Posts and voids start none.
+    pub fn admits(&self, events: &[Transfer]) -> bool {
+        let congested = locked(&self.congested).clone();
+        let mut targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
+        congested.is_empty() || !targets.any(|target| congested.contains(&target))
     }
 
     /// Returns the number of open cross-shard transfers.

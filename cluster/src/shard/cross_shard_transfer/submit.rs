@@ -5,7 +5,6 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::shard::cross_shard_transfer::outcome_board::{Milestone, OutcomeBoard, OutcomeListener};
 use crate::shard::cross_shard_transfer::steps::{self, Disposition, kind};
-use crate::shard::cross_shard_transfer::table::OPEN_MAX;
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
@@ -79,7 +78,7 @@ pub(crate) async fn submit_cross_shard(
     let events = steps::copy::<Transfer>(&body).ok_or_else(|| {
         ServeError::Rejected(format!("{} bytes are not a whole number of records", body.len()))
     })?;
-    if board.open() >= OPEN_MAX {
+    if !board.admits(&events) {
         return Err(ServeError::Busy);
     }
     let results = run_batch(proposer, board, &body, &events).await?;

@@ -1,6 +1,7 @@
 //! The table of open cross-shard transfers on their source shard. It is part of the shard's replicated state.
 
 use crate::shard::cross_shard_transfer::requesters::RequesterNames;
+use fen_book::clearing::SHARD_NUMBER_MAX;
 use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{Amount, Book, LedgerCode, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_ledger::Total;
@@ -9,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hint::black_box;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The maximum number of open cross-shard transfers per shard, including reservations. A checkpoint copies
-/// them all at once, which is 10 MiB.
-pub const OPEN_MAX: usize = 65_536;
+/// The number of transfers that may wait for a step on one target shard before new ones get `Busy`.
+/// Reservations that wait for their client do not count.
+pub const IN_FLIGHT_MAX: usize = 65_536;
 
 /// The table's id in a checkpoint.
 pub const TABLE: u16 = 256;
@@ -51,7 +52,8 @@ pub struct CrossShardTransfer {
     /// The payee's shard at the time of the request, which determines the shard pair's clearing account.
     pub target: u32,
     stage: u8,
-    reserved: u8,
+    /// Whether an incoming payment was rejected because this one holds its id. From behaviour version 6.
+    contested: u8,
     /// The payer's shard at that time, if it differs from the shard that holds this entry.
     source: [u8; 2],
 }
@@ -68,7 +70,7 @@ impl CrossShardTransfer {
         };
         let expires_at = expiry.map_or(0, fen_book::Timestamp::get);
         let stage = Stage::Out as u8;
-        Self { transfer, posted: Amount::ZERO, expires_at, target, stage, reserved: 0, source: [0; 2] }
+        Self { transfer, posted: Amount::ZERO, expires_at, target, stage, contested: 0, source: [0; 2] }
     }
 
     /// Sets the shard on which the transfer started.
@@ -144,6 +146,8 @@ pub struct CrossShardTable {
     due: VecDeque<(u64, u32)>,
     /// The number of queue entries that are not stale.
     due_len: usize,
+    /// The same number for each target shard, indexed by its number.
+    due_by_target: Vec<usize>,
     last_sequence: u64,
     initiators: RequesterNames,
 }
@@ -185,7 +189,16 @@ impl CrossShardTable {
 
     /// Iterates over all open transfers in id order.
     pub fn iter(&self) -> impl Iterator<Item = &CrossShardTransfer> {
-        let mut all: Vec<&CrossShardTransfer> = self.rows.iter().flatten().map(|row| &row.entry).collect();
+        self.filtered(|_| true)
+    }
+
+    /// Iterates over the open transfers that match a predicate, in id order.
+    pub fn filtered(
+        &self,
+        is_match: impl FnMut(&&CrossShardTransfer) -> bool,
+    ) -> std::vec::IntoIter<&CrossShardTransfer> {
+        let entries = self.rows.iter().flatten().map(|row| &row.entry);
+        let mut all: Vec<&CrossShardTransfer> = entries.filter(is_match).collect();
         all.sort_unstable_by_key(|entry| entry.transfer.id);
         all.into_iter()
     }
@@ -228,6 +241,11 @@ impl CrossShardTable {
         self.due_len
     }
 
+    /// Returns the target shards for which at least [`IN_FLIGHT_MAX`] transfers await a step.
+    pub fn congested_targets(&self) -> impl Iterator<Item = u32> {
+        (0..).zip(&self.due_by_target).filter(|(_, due)| **due >= IN_FLIGHT_MAX).map(|(target, _)| target)
+    }
+
     /// Prefetches the entries of several payments, so that their cache misses overlap.
     pub fn prefetch(&self, ids: &(impl Iterator<Item = TransferId> + Clone)) {
         let hashes = || ids.clone().map(|id| hash_of(id.get()));
@@ -258,6 +276,19 @@ impl CrossShardTable {
         self.enqueue(slot);
     }
 
+    /// Records that an incoming payment was rejected because an undecided payment holds its id, if one does.
+    pub fn mark_contested(&mut self, id: TransferId) {
+        let row = self.find(id).and_then(|slot| self.rows[row_index(slot)].as_mut());
+        if let Some(row) = row.filter(|row| row.entry.has_one_record()) {
+            row.entry.contested = 1;
+        }
+    }
+
+    /// Returns the ids that were [marked](Self::mark_contested).
+    pub fn contested_ids(&self) -> Vec<TransferId> {
+        self.filtered(|entry| entry.contested != 0).map(|entry| entry.transfer.id).collect()
+    }
+
     /// Removes a transfer from the table.
     pub fn remove(&mut self, id: TransferId) {
         let Some(slot) = self.find(id) else { return };
@@ -265,6 +296,7 @@ impl CrossShardTable {
         self.free.push(slot);
         let Some(row) = self.rows[row_index(slot)].take() else { return };
         self.due_len -= usize::from(row.sequence != 0);
+        self.due_by_target[row_index(row.entry.target)] -= usize::from(row.sequence != 0);
         if row.entry.expires_at != 0 {
             self.expiries.remove(&(row.entry.expires_at, id));
         }
@@ -298,7 +330,12 @@ impl CrossShardTable {
     /// Puts a transfer into the step queue or the expiry index, according to its stage.
     fn enqueue(&mut self, slot: u32) {
         let row = self.rows[row_index(slot)].as_mut().expect("an open cross-shard transfer has a row");
+        let target = row_index(row.entry.target);
+        if self.due_by_target.len() <= target {
+            self.due_by_target.resize(target + 1, 0);
+        }
         self.due_len -= usize::from(row.sequence != 0);
+        self.due_by_target[target] -= usize::from(row.sequence != 0);
         row.sequence = 0;
         let expiry_key = (row.entry.expires_at, row.entry.transfer.id);
         match row.entry.stage() {
@@ -312,6 +349,7 @@ impl CrossShardTable {
                 row.sequence = self.last_sequence;
                 self.due.push_back((self.last_sequence, slot));
                 self.due_len += 1;
+                self.due_by_target[target] += 1;
                 if expiry_key.0 != 0 {
                     self.expiries.remove(&expiry_key);
                 }
@@ -375,7 +413,8 @@ impl CrossShardTable {
         }
         for record in page[PAGE_HEADER_BYTES..].chunks_exact(size_of::<CrossShardTransfer>()).take(count) {
             let entry = CrossShardTransfer::read_from_bytes(record).map_err(|_| corrupt())?;
-            if !(1..=4).contains(&entry.stage) || self.find(entry.transfer.id).is_some() {
+            let is_valid = (1..=4).contains(&entry.stage) && entry.target <= SHARD_NUMBER_MAX;
+            if !is_valid || self.find(entry.transfer.id).is_some() {
                 return Err(corrupt());
             }
             self.insert(entry);

@@ -23,6 +23,7 @@ use std::path::Path;
 use std::sync::Arc;
 use zerocopy::IntoBytes;
 
+mod limits;
 mod payments;
 
 const CNY: LedgerCode = LedgerCode::new(156);

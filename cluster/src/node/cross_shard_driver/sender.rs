@@ -1,0 +1,266 @@
+//! Submits the steps of cross-shard transfers to the target shard, and their responses to the source shard.
+//!
+//! **A payment that fails an assertion.** The payee's shard skips the step (`shard/skipped.rs`). Each payment
+//! is then sent individually, and the shard permanently rejects the one that fails: the payer's funds are
+//! returned, and the payer receives a status saying that the id is used up. A payment that has been credited
+//! but cannot be recorded on the payer's shard stays open, without blocking other payments.
+
+use super::streams::StreamKey;
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::node::router::Router;
+use crate::peer_request::PeerRequest;
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, STEP_MAX, kind};
+use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::proposer::Proposer;
+use bytes::{Bytes, BytesMut};
+use fen_api::records;
+use fen_book::{CreateTransferStatus as Status, Transfer, TransferId};
+use fen_raft::GroupId;
+use futures_util::future::{join, join_all};
+use std::time::Duration;
+use tokio::time::Instant;
+use zerocopy::{Immutable, IntoBytes};
+
+/// Timeout for one attempt on the other shard.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Delay between attempts.
+const RETRY_DELAY: Duration = Duration::from_millis(10);
+
+/// The responses of target shards, which the source shard records in its log.
+#[derive(Default)]
+pub(super) struct Acknowledgements {
+    decisions: Vec<LegDecision>,
+    /// The reservations whose legs were posted or voided.
+    ended: Vec<TransferId>,
+}
+
+impl Acknowledgements {
+    pub(super) fn is_empty(&self) -> bool {
+        self.decisions.is_empty() && self.ended.is_empty()
+    }
+
+    pub(super) fn append(&mut self, other: Self) {
+        self.decisions.extend(other.decisions);
+        self.ended.extend(other.ended);
+    }
+}
+
+/// The shard that a command is for.
+#[derive(Clone, Copy)]
+enum Destination<'a> {
+    Source,
+    /// The shard of these transfers' payees.
+    Target(StreamKey, &'a [CrossShardTransfer]),
+}
+
+/// Submits the steps of one source shard. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct StepSender {
+    router: Router,
+    proposer: Proposer,
+    source: u32,
+}
+
+impl StepSender {
+    pub(super) fn new(router: Router, proposer: Proposer) -> Self {
+        let source = proposer.group().id().0;
+        Self { router, proposer, source }
+    }
+
+    /// Runs the next step of these transfers on their target shard. Returns `Busy` if a payee has moved.
+    pub(super) async fn send(
+        &self,
+        key: StreamKey,
+        transfers: &[CrossShardTransfer],
+    ) -> Result<Acknowledgements, ServeError> {
+        let target = Destination::Target(key, transfers);
+        Ok(if key.awaits_decision {
+            Acknowledgements { decisions: self.deliver(target, transfers).await?, ended: Vec::new() }
+        } else {
+            Acknowledgements { decisions: Vec::new(), ended: self.resolve_legs(target, transfers).await? }
+        })
+    }
+
+    /// Records responses in the source shard's log. The commands are submitted together, so that they share a
+    /// log entry.
+    pub(super) async fn record(&self, responses: &Acknowledgements) -> Result<(), ServeError> {
+        let decided = responses.decisions.chunks(STEP_MAX).map(|chunk| self.record_decisions(chunk));
+        let ended = responses.ended.chunks(STEP_MAX).map(|chunk| self.record_ends(chunk));
+        let (decided, ended) = join(join_all(decided), join_all(ended)).await;
+        decided.into_iter().chain(ended).collect()
+    }
+
+    async fn record_decisions(&self, decisions: &[LegDecision]) -> Result<(), ServeError> {
+        let (_, failing) = self.run_step(Destination::Source, kind::DECIDE, decisions).await?;
+        for decision in failing.into_iter().filter_map(|index| decisions.get(index)) {
+            tracing::error!(
+                transfer = decision.id.get(),
+                "cannot record the decision of the payee's shard; the payment stays open"
+            );
+        }
+        Ok(())
+    }
+
+    async fn record_ends(&self, ids: &[TransferId]) -> Result<(), ServeError> {
+        self.submit_with_retry(Destination::Source, &command(Destination::Source, kind::ENDED, ids))
+            .await
+            .map(drop)
+    }
+
+    fn group(&self, destination: Destination<'_>) -> GroupId {
+        match destination {
+            Destination::Source => GroupId(self.source),
+            Destination::Target(key, _) => key.to,
+        }
+    }
+
+    /// Returns whether a transfer now belongs to another stream.
+    fn has_moved(&self, destination: Destination<'_>) -> bool {
+        let Destination::Target(key, transfers) = destination else { return false };
+        let directory = self.router.directory();
+        transfers.iter().any(|transfer| StreamKey::of(transfer, self.source, &directory) != key)
+    }
+
+    /// Retries a command on a shard until it responds, as long as this node is leader and the payees have not
+    /// moved. Returns `None` if the command fails deterministically on the shard's replicas.
+    async fn submit_with_retry(
+        &self,
+        destination: Destination<'_>,
+        command: &PackedCommand,
+    ) -> Result<Option<Bytes>, ServeError> {
+        let (group, request) = (self.group(destination), PeerRequest::Submit(command.clone()));
+        loop {
+            if self.router.directory().fails_at(group, command) {
+                return Ok(None);
+            }
+            let result = self.router.request(group, &request, Instant::now() + ATTEMPT_TIMEOUT).await;
+            let error = match result {
+                Ok(response) if response.bytes.is_empty() && command.kind != kind::ENDED => {
+                    ServeError::Unavailable("the command was skipped".to_owned())
+                }
+                Ok(response) => return Ok(Some(response.bytes)),
+                Err(error) => error,
+            };
+            if matches!(error, ServeError::Rejected(_)) {
+                tracing::error!(source = self.source, target = group.0, fault = %error, "cross-shard step rejected");
+            }
+            if self.has_moved(destination) {
+                return Err(ServeError::Busy);
+            }
+            if !self.proposer.group().status().is_leader {
+                return Err(error);
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Runs one step for a batch of payments. If the shard fails deterministically on one of them, sends each
+    /// individually so that it blocks no others. Returns the concatenated responses and the indexes of the
+    /// failing payments.
+    async fn run_step<T: IntoBytes + Immutable>(
+        &self,
+        destination: Destination<'_>,
+        command_kind: u16,
+        steps: &[T],
+    ) -> Result<(Bytes, Vec<usize>), ServeError> {
+        let single = |step: &T| command(destination, command_kind, std::slice::from_ref(step));
+        let (group, directory) = (self.group(destination), self.router.directory());
+        let is_known_to_fail = directory.has_skipped_commands(group)
+            && steps.iter().any(|step| directory.fails_at(group, &single(step)));
+        if !is_known_to_fail {
+            let batch = command(destination, command_kind, steps);
+            if let Some(response) = self.submit_with_retry(destination, &batch).await? {
+                return Ok((response, Vec::new()));
+            }
+        }
+        let (mut responses, mut failing) = (BytesMut::new(), Vec::new());
+        for (index, step) in steps.iter().enumerate() {
+            match self.submit_with_retry(destination, &single(step)).await? {
+                Some(response) => responses.extend_from_slice(&response),
+                None => failing.push(index),
+            }
+        }
+        Ok((responses.freeze(), failing))
+    }
+
+    /// Sends the incoming legs to the target shard and returns its decisions.
+    async fn deliver(
+        &self,
+        target: Destination<'_>,
+        transfers: &[CrossShardTransfer],
+    ) -> Result<Vec<LegDecision>, ServeError> {
+        let mut requested: Vec<Transfer> = transfers.iter().map(|transfer| transfer.transfer).collect();
+        let (mut decisions, failing) = self.run_step(target, kind::IN, &requested).await?;
+        if !failing.is_empty() {
+            decisions = self.abort_failing(target, &mut requested, (decisions, failing)).await?;
+        }
+        let decisions = steps::copy::<LegDecision>(&decisions).unwrap_or_default();
+        if !decisions.iter().map(|decision| decision.id).eq(requested.iter().map(|transfer| transfer.id)) {
+            return Err(ServeError::Unavailable("cannot decode the target shard's decisions".to_owned()));
+        }
+        Ok(decisions)
+    }
+
+    /// Has the target permanently reject the payments on which it fails deterministically, which returns the
+    /// payers' funds. These payments are moved to the end of both the result and `requested`.
+    async fn abort_failing(
+        &self,
+        target: Destination<'_>,
+        requested: &mut Vec<Transfer>,
+        (decisions, failing): (Bytes, Vec<usize>),
+    ) -> Result<Bytes, ServeError> {
+        let aborted: Vec<Transfer> =
+            failing.iter().filter_map(|index| requested.get(*index)).copied().collect();
+        let mut decisions = BytesMut::from(&decisions[..]);
+        for transfer in &aborted {
+            tracing::error!(transfer = transfer.id.get(), "payment fails on the payee's shard; aborting it");
+            let abandon = command(target, kind::ABANDON, std::slice::from_ref(transfer));
+            let response = self.submit_with_retry(target, &abandon).await?;
+            let fails = || ServeError::Unavailable("aborting the payment also failed".to_owned());
+            decisions.extend_from_slice(&response.ok_or_else(fails)?);
+        }
+        requested.retain(|transfer| aborted.iter().all(|other| other.id != transfer.id));
+        requested.extend(aborted);
+        Ok(decisions.freeze())
+    }
+
+    /// Posts or voids pending legs, and returns the ids of the transfers whose legs have ended.
+    async fn resolve_legs(
+        &self,
+        target: Destination<'_>,
+        transfers: &[CrossShardTransfer],
+    ) -> Result<Vec<TransferId>, ServeError> {
+        let leg_end = |transfer: &CrossShardTransfer| match transfer.stage() {
+            Stage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
+            Stage::Out | Stage::Reserved | Stage::Voiding => LegEnd::void(transfer.transfer.id),
+        };
+        let ends: Vec<LegEnd> = transfers.iter().map(leg_end).collect();
+        let (response, failing) = self.run_step(target, kind::END, &ends).await?;
+        let results = records::unpack_results(&response).unwrap_or_default();
+        let mut resolved = Vec::new();
+        let succeeded = ends.iter().enumerate().filter(|(index, _)| !failing.contains(index));
+        for ((_, leg_end), result) in succeeded.zip(results) {
+            match Status::from_number(result.status) {
+                Some(Status::Created | Status::Exists) => resolved.push(leg_end.id),
+                rejected => {
+                    tracing::error!(
+                        transfer = leg_end.id.get(),
+                        refused = ?rejected,
+                        "cannot post or void a cross-shard leg; its funds remain in the clearing account"
+                    );
+                }
+            }
+        }
+        Ok(resolved)
+    }
+}
+
+/// Encodes a step. One for the target shard names the pair of shards whose clearing account it uses.
+fn command<T: IntoBytes + Immutable>(destination: Destination<'_>, kind: u16, steps: &[T]) -> PackedCommand {
+    let body = match destination {
+        Destination::Source => Bytes::copy_from_slice(steps.as_bytes()),
+        Destination::Target(key, _) => steps::encode_step(key.pair, steps),
+    };
+    PackedCommand { kind, body }
+}

@@ -1,0 +1,170 @@
+//! The queues of transfers that wait for a step on another shard, and the pacing of their requests.
+//!
+//! A request and its log entry have a fixed cost, and a shard's transfers are spread over one stream for each
+//! other shard. Without pacing, more shards would mean more and smaller requests. A round that sends small
+//! requests on several streams is therefore followed by a pause in proportion to their number. The rate of
+//! small requests is then about the same for any number of shards, and so is their size at a given load.
+//!
+//! Pauses end on a multiple of their length by the wall clock. The requests of all source shards thus reach
+//! a target together and share its log entries. Clock skew only makes this less effective.
+//!
+//! A lone stream and large requests are never delayed by their own pacing.
+
+use crate::directory::Directory;
+use crate::shard::cross_shard_transfer::steps::STEP_MAX;
+use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use fen_book::home::{Home, home};
+use fen_raft::GroupId;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+/// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
+const SMALL_REQUEST_TRANSFERS: usize = 256;
+/// The pause for each small request of a round after the first, in milliseconds.
+const PAUSE_PER_REQUEST_MS: u64 = 2;
+/// The longest pause between two rounds, in milliseconds.
+const PAUSE_MS_MAX: u64 = 64;
+
+/// Identifies a stream. Its transfers can be sent in one command.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct StreamKey {
+    /// The payee's shard.
+    pub(super) to: GroupId,
+    /// Whether the payee is about to move to another shard. Such steps wait separately, so that they block no
+    /// others.
+    is_payee_moving: bool,
+    /// The source and target shards when the transfer started, which determine the clearing account.
+    pub(super) pair: (u32, u32),
+    /// Whether the step is `in` rather than `end`.
+    pub(super) awaits_decision: bool,
+}
+
+impl StreamKey {
+    pub(super) fn of(transfer: &CrossShardTransfer, local_shard: u32, directory: &Directory) -> Self {
+        let slot = match home(transfer.transfer.credit_account_id) {
+            Home::Slot(slot) => Some(slot),
+            Home::Everywhere | Home::Inherited => None,
+        };
+        Self {
+            to: slot.and_then(|slot| directory.shard_of(slot)).unwrap_or(GroupId(transfer.target)),
+            is_payee_moving: slot.is_some_and(|slot| directory.is_moving(slot)),
+            pair: (transfer.source(local_shard), transfer.target),
+            awaits_decision: transfer.stage() == Stage::Out,
+        }
+    }
+}
+
+/// The transfers of one request.
+pub(super) type StepRequest = (StreamKey, Vec<CrossShardTransfer>);
+
+/// The streams of one source shard.
+#[derive(Default)]
+pub(super) struct Streams {
+    waiting: BTreeMap<StreamKey, VecDeque<CrossShardTransfer>>,
+    /// The streams with a request in flight, and the round that sent it.
+    in_flight: BTreeMap<StreamKey, u64>,
+    /// The last round that sent a request.
+    round: u64,
+}
+
+impl Streams {
+    pub(super) fn push(&mut self, key: StreamKey, transfer: CrossShardTransfer) {
+        self.waiting.entry(key).or_default().push_back(transfer);
+    }
+
+    pub(super) fn clear_waiting(&mut self) {
+        self.waiting.clear();
+    }
+
+    /// Returns a request for each stream that has waiting transfers and no request in flight.
+    pub(super) fn start_round(&mut self) -> Vec<StepRequest> {
+        let idle = self.waiting.iter_mut().filter(|(key, _)| !self.in_flight.contains_key(*key));
+        let requests: Vec<StepRequest> =
+            idle.map(|(key, queue)| (*key, queue.drain(..queue.len().min(STEP_MAX)).collect())).collect();
+        self.waiting.retain(|_, queue| !queue.is_empty());
+        self.round += u64::from(!requests.is_empty());
+        self.in_flight.extend(requests.iter().map(|(key, _)| (*key, self.round)));
+        requests
+    }
+
+    /// Records that a stream's request has completed.
+    pub(super) fn finish(&mut self, key: StreamKey) {
+        self.in_flight.remove(&key);
+    }
+
+    /// Returns whether all requests of the last round have completed.
+    pub(super) fn is_round_complete(&self) -> bool {
+        self.in_flight.values().all(|round| *round != self.round)
+    }
+}
+
+/// Returns the pause after a round that starts at the wall-clock time `now_ns`, if one is needed.
+pub(super) fn pause_after(round: &[StepRequest], now_ns: u64) -> Option<Duration> {
+    let is_small = |(_, transfers): &&StepRequest| transfers.len() < SMALL_REQUEST_TRANSFERS;
+    let small_requests = round.iter().filter(is_small).count() as u64;
+    let interval_ms = (small_requests.saturating_sub(1) * PAUSE_PER_REQUEST_MS).min(PAUSE_MS_MAX);
+    // Intervals are powers of two, so that those of shards under different loads end together.
+    let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
+    Some(Duration::from_nanos(interval_ns - now_ns % interval_ns))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::Transfer;
+
+    fn key(target: u32) -> StreamKey {
+        StreamKey { to: GroupId(target), is_payee_moving: false, pair: (1, target), awaits_decision: true }
+    }
+
+    fn push(streams: &mut Streams, target: u32) {
+        streams.push(key(target), CrossShardTransfer::out(Transfer::default(), target));
+    }
+
+    /// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.
+    fn count_requests(shards: u32) -> usize {
+        let (mut streams, mut targets) = (Streams::default(), (2..=shards).cycle());
+        let (mut requests, mut paused_until) = (0, Duration::ZERO);
+        for now_ms in 0..1_000 {
+            targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
+            let now = Duration::from_millis(now_ms);
+            if now >= paused_until {
+                let round = streams.start_round();
+                paused_until = now + pause_after(&round, now_ms * 1_000_000).unwrap_or_default();
+                requests += round.len();
+                for (key, _) in round {
+                    streams.finish(key);
+                }
+            }
+        }
+        requests
+    }
+
+    #[test]
+    fn request_rate_does_not_grow_with_the_number_of_shards() {
+        let baseline = count_requests(3);
+        for shards in [4, 6, 8, 12, 24, 48] {
+            let requests = count_requests(shards);
+            assert!(requests * 4 <= baseline * 5, "{shards} shards: {requests} requests; 3: {baseline}");
+        }
+    }
+
+    #[test]
+    fn unresponsive_stream_delays_only_its_first_round() {
+        let mut streams = Streams::default();
+        push(&mut streams, 2);
+        push(&mut streams, 3);
+        assert_eq!(streams.start_round().len(), 2);
+        streams.finish(key(3));
+        assert!(!streams.is_round_complete());
+        push(&mut streams, 2);
+        push(&mut streams, 3);
+        let round = streams.start_round();
+        assert_eq!(round.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>(), [3]);
+        assert_eq!(pause_after(&round, 0), None);
+        streams.finish(key(3));
+        assert!(streams.is_round_complete());
+        streams.finish(key(2));
+        assert_eq!(streams.start_round().len(), 1, "the waiting transfer was kept");
+    }
+}

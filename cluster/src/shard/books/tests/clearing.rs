@@ -1,0 +1,43 @@
+//! Tests that a split keeps the guarantees of the cross-shard protocol.
+
+use super::*;
+use crate::shard::cross_shard_transfer::steps::LegDecision;
+
+fn newest_bank() -> Bank {
+    let mut bank = Bank::new();
+    bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
+    bank
+}
+
+/// Returns a customer who stays and one who moves.
+fn separated_customers() -> [AccountId; 2] {
+    [false, true].map(|moves| (0..CUSTOMERS).map(customer).find(|id| moving().holds(*id) == moves).unwrap())
+}
+
+#[test]
+fn rejection_for_a_held_id_stays_final_after_a_split() {
+    let ([stays, moves], remote) = (separated_customers(), customer(99));
+    for (holder, payee) in [(moves, stays), (stays, moves)] {
+        let mut bank = newest_bank();
+        bank.apply(0, kind::OUT, steps::mark_cross_shard(&pay(500, holder, remote, 1), 7).as_bytes());
+        let incoming = Transfer { flags: TransferFlags::TO_ELSEWHERE, ..pay(500, remote, payee, 40) };
+        let deliver = |bank: &mut Bank| {
+            let response = bank.apply(bank.home(payee), kind::IN, &steps::encode_step((7, 1), &[incoming]));
+            steps::copy::<LegDecision>(&response).unwrap()[0].status()
+        };
+        assert_eq!(deliver(&mut bank), Some(Status::IdAlreadyFailed));
+        bank.split_shard(|_| ());
+        assert_eq!(deliver(&mut bank), Some(Status::IdAlreadyFailed), "the payer already has the money back");
+        assert_eq!(bank.sum(payee), [0, 0, 0, 100_000]);
+    }
+}
+
+#[test]
+fn split_releases_a_reservation_that_could_fill_the_clearing_account() {
+    let (mut bank, [stays, moves]) = (newest_bank(), separated_customers());
+    assert_eq!(bank.pay(pay(500, BANK, stays, 1 << 127)), Status::Created);
+    assert_eq!(bank.pay(reserve(0, pay(501, stays, moves, 1 << 127))), Status::Created);
+    assert_eq!(bank.pay(reserve(0, pay(502, stays, moves, 40))), Status::Created);
+    bank.split_shard(|_| ());
+    assert_eq!((bank.sum(stays)[0], bank.sum(moves)[2]), (40, 40));
+}
