@@ -67,6 +67,7 @@ mod receivables;
 mod reports;
 mod rest;
 mod sites;
+mod snapshot_read;
 mod submit;
 mod verify;
 
@@ -101,6 +102,8 @@ pub(crate) struct Call {
     pub(crate) deadline: Instant,
     /// Whether any replica may serve reads from its local state.
     allows_replica_reads: bool,
+    /// Whether an account lookup must show one point in time across shards.
+    wants_snapshot: bool,
     /// The staleness of the oldest part of such a read.
     age_ms: AtomicU64,
     /// The leader of the shard that most recently received a write, or 0 if there was none.
@@ -111,7 +114,14 @@ impl Call {
     /// Creates a call with this timeout. Leaders serve its reads unless replica reads are allowed.
     pub(crate) fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
         let deadline = Instant::now() + requested_timeout.unwrap_or(DEFAULT_TIMEOUT).min(TIMEOUT_MAX);
-        Self { deadline, allows_replica_reads, age_ms: AtomicU64::new(0), leader: AtomicU64::new(0) }
+        let (age_ms, leader) = Default::default();
+        Self { deadline, allows_replica_reads, wants_snapshot: false, age_ms, leader }
+    }
+
+    /// Creates a call with this timeout and this value of [`READ_KEY`].
+    fn with_consistency(requested_timeout: Option<Duration>, read: Option<&str>) -> Self {
+        let call = Self::with_timeout(requested_timeout, read == Some("member"));
+        Self { wants_snapshot: read == Some("snapshot"), ..call }
     }
 
     /// Creates a call from gRPC metadata.
@@ -120,10 +130,7 @@ impl Call {
         let shortened =
             text(fen_api::TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
         let shortened = shortened.map(|timeout| timeout.min(DEFAULT_TIMEOUT));
-        Self::with_timeout(
-            text("grpc-timeout").and_then(parse_timeout).or(shortened),
-            text(READ_KEY) == Some("member"),
-        )
+        Self::with_consistency(text("grpc-timeout").and_then(parse_timeout).or(shortened), text(READ_KEY))
     }
 
     /// Returns a call with the same deadline that only leaders serve.
@@ -131,6 +138,7 @@ impl Call {
         Self {
             deadline: self.deadline,
             allows_replica_reads: false,
+            wants_snapshot: false,
             age_ms: AtomicU64::new(0),
             leader: AtomicU64::new(0),
         }

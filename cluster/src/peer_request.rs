@@ -3,6 +3,7 @@
 //! Read-only queries are defined in `ask/reads.rs`. The tags in this file belong to all other requests
 //! between nodes.
 
+pub mod cut;
 mod reads;
 
 pub use reads::ShardQuestion;

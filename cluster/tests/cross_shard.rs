@@ -5,7 +5,7 @@
 use crate::test_cluster;
 
 use fen_api::wire::FeedRequest;
-use fen_api::{Client, ClientError, Feed};
+use fen_api::{Client, ClientError, ClientOptions, Feed};
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::home::{Home, SLOTS, home};
 use fen_book::reversal::reversal_id;
@@ -153,6 +153,70 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     let found = client.verify(&|_loans| ()).await.unwrap();
     assert!(found.faults.is_empty(), "{:?}", found.faults);
     assert!(found.crossed > 50, "only {} of 200 transfers were cross-shard", found.crossed);
+}
+
+/// Reserves and partly posts amounts between customers until stopped. Returns the total posted.
+async fn reserve_and_post_until_stopped(client: Client, stop: tokio::sync::watch::Receiver<bool>) -> u128 {
+    let (mut posted, mut round) = (0, 0_u64);
+    while !*stop.borrow() {
+        round += 1;
+        let (id, payer) = (1_000 + 2 * u128::from(round), customer(round % CUSTOMERS + 1));
+        let hold = pay(id, payer, customer((round + 5) % CUSTOMERS + 1), 7);
+        if post(&client, Transfer { flags: TransferFlags::PENDING, ..hold }).await == Status::ExceedsCredits {
+            continue;
+        }
+        let flags = TransferFlags::POST_PENDING_TRANSFER;
+        let end = Transfer { flags, pending_id: hold.id, ..pay(id + 1, payer, hold.credit_account_id, 3) };
+        if matches!(post(&client, end).await, Status::Created | Status::Exists) {
+            posted += 3;
+        }
+    }
+    posted
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_reads_and_trial_balances_show_one_point_in_time() {
+    let test_cluster = funded_cluster().await;
+    let client = &test_cluster.client;
+    let (stop, stopped) = tokio::sync::watch::channel(false);
+    let payers = [1, 2]
+        .map(|number| tokio::spawn(pay_until_stopped(client.clone(), (number, CUSTOMERS), stopped.clone())));
+    let reserver = tokio::spawn(reserve_and_post_until_stopped(client.clone(), stopped));
+    let addresses = [test_cluster.configs[1].client_address.to_string()];
+    let reader = Client::new(&addresses, ClientOptions::default()).unwrap().with_snapshot_reads();
+    let ids: Vec<AccountId> = (1..=CUSTOMERS).map(customer).collect();
+    let funds = 1_000 * u128::from(CUSTOMERS);
+    let mut states = BTreeSet::new();
+    while states.len() < 24 {
+        let accounts = reader.lookup_accounts(&ids).await.unwrap();
+        let sum = |field: fn(&Account) -> Amount| -> u128 {
+            accounts.iter().map(|account| field(&account.unwrap()).get()).sum()
+        };
+        let debits = sum(|account| account.debits_posted);
+        assert_eq!(sum(|account| account.credits_posted), debits + funds, "the total is constant");
+        assert_eq!(sum(|account| account.credits_pending), sum(|account| account.debits_pending));
+        assert!(accounts.iter().flatten().all(|account| account.debits_posted <= account.credits_posted));
+        if states.insert(debits) && states.len().is_multiple_of(4) {
+            let totals = client.trial_balance().await.unwrap().ledgers.remove(0);
+            assert_eq!(totals.accounts, CUSTOMERS + 1, "clearing accounts are not counted");
+            assert_eq!(totals.debits_posted, totals.credits_posted);
+            assert_eq!(totals.debits_pending, totals.credits_pending);
+            let line = client.general_ledger(None).await.unwrap().remove(0);
+            assert_eq!(line.debits, line.credits);
+            assert_eq!((line.debit_balances.get(), line.credit_balances.get()), (Some(funds), Some(funds)));
+        }
+    }
+    stop.send(true).unwrap();
+    let mut moved = funds + reserver.await.unwrap();
+    for payer in payers {
+        let acknowledged = payer.await.unwrap().into_iter();
+        let posted = acknowledged.filter(|(_, status)| matches!(status, Status::Created | Status::Exists));
+        moved += posted.map(|(transfer, _)| transfer.amount.get()).sum::<u128>();
+    }
+    let lines = client.general_ledger(None).await.unwrap();
+    let [line] = &lines[..] else { panic!("expected one line: {lines:?}") };
+    assert_eq!((line.accounts, line.debits.get()), (CUSTOMERS + 1, Some(moved)), "each transfer counts once");
+    assert_eq!(client.trial_balance().await.unwrap().ledgers[0].debits_posted, moved.to_string());
 }
 
 /// Checks that turnover counts a cross-shard transfer once, that searches and exports return every record of

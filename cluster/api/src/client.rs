@@ -96,6 +96,7 @@ struct Shared {
     options: ClientOptions,
     token: Option<Token>,
     reason: Option<HeaderValue>,
+    reads_snapshots: bool,
     /// Whether the client follows a node's leader hint, or stays on the single connection that it was given.
     follows_leader: bool,
     nodes: Mutex<Nodes>,
@@ -136,6 +137,7 @@ impl Client {
             options,
             token,
             reason,
+            reads_snapshots: false,
             follows_leader,
             nodes,
             batcher,
@@ -157,6 +159,16 @@ impl Client {
             shared.reason = Some(reason);
         }
         Ok(self)
+    }
+
+    /// Makes each [`Client::lookup_accounts`] show its accounts at one point in time, even if they are on
+    /// several shards. Must be called before the client is cloned.
+    #[must_use]
+    pub fn with_snapshot_reads(mut self) -> Self {
+        if let Some(shared) = Arc::get_mut(&mut self.shared) {
+            shared.reads_snapshots = true;
+        }
+        self
     }
 
     /// Sets a shorter timeout for the case that no node is reachable at all. Once a node has responded, the
@@ -592,6 +604,7 @@ impl Client {
                 channel,
                 token: self.shared.token.clone(),
                 reason: self.shared.reason.clone(),
+                reads_snapshots: self.shared.reads_snapshots,
                 node_timeout: None,
             },
         )

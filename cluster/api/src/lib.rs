@@ -124,6 +124,7 @@ pub const RETRIED_KEY: &str = "fen-retried";
 /// The metadata key with which a caller selects read consistency. With `member`, any replica of the shard
 /// responds from its local state. Without it, the leader responds after a quorum has confirmed its
 /// leadership.
+/// With `snapshot`, an account lookup shows one point in time across shards.
 pub const READ_KEY: &str = "fen-read";
 
 /// The metadata key under which a replica returns the maximum age of its response, in milliseconds.

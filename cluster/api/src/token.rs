@@ -138,6 +138,8 @@ pub(crate) struct AuthChannel {
     pub(crate) token: Option<Token>,
     /// See [`REASON_KEY`].
     pub(crate) reason: Option<HeaderValue>,
+    /// See [`crate::READ_KEY`].
+    pub(crate) reads_snapshots: bool,
     /// See [`crate::TIMEOUT_KEY`].
     pub(crate) node_timeout: Option<std::time::Duration>,
 }
@@ -157,6 +159,9 @@ impl Service<Request<Body>> for AuthChannel {
         }
         if let Some(reason) = &self.reason {
             request.headers_mut().insert(REASON_KEY, reason.clone());
+        }
+        if self.reads_snapshots {
+            request.headers_mut().insert(crate::READ_KEY, HeaderValue::from_static("snapshot"));
         }
         if let Some(timeout_ms) =
             self.node_timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok())

@@ -115,9 +115,11 @@ impl Gateway {
     ) -> Result<wire::Accounts, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
-        for (indexes, part) in
-            self.query_home_shards::<wire::Accounts>(ids, ShardQuestion::Accounts, call).await?
-        {
+        let parts = match self.accounts_at_cut(ids, call).await? {
+            Some(parts) => parts,
+            None => self.query_home_shards::<wire::Accounts>(ids, ShardQuestion::Accounts, call).await?,
+        };
+        for (indexes, part) in parts {
             if part.found.len() != indexes.len() {
                 return Err(malformed_response());
             }
@@ -341,7 +343,7 @@ impl Gateway {
     /// Returns the totals of each ledger across all shards.
     pub(crate) async fn trial_balance(&self, call: &Call) -> Result<wire::TrialBalance, ServeError> {
         let mut ledgers: BTreeMap<u32, Vec<wire::LedgerTotals>> = BTreeMap::new();
-        for (_group, part) in self.query_all_as::<wire::TrialBalance>(&ShardQuestion::Totals, call).await? {
+        for (_group, part) in self.totals_parts(call).await? {
             for totals in part.ledgers {
                 ledgers.entry(totals.ledger).or_default().push(totals);
             }

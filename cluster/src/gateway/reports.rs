@@ -247,9 +247,7 @@ impl Gateway {
     ) -> Result<wire::GeneralLedger, ServeError> {
         let mut balance = TrialBalance::default();
         let mut bank_accounts: BTreeMap<u128, wire::Account> = BTreeMap::new();
-        for (_group, part) in
-            self.query_all_as::<wire::GeneralLedgerPart>(&ShardQuestion::GeneralLedger(request), call).await?
-        {
+        for (_group, part) in self.general_ledger_parts(request, call).await? {
             for line in &part.lines {
                 balance.include(&reports::line(line).ok_or_else(malformed_response)?);
             }

@@ -6,7 +6,8 @@
 //! result, as everywhere: 200 with a status for each event. A request that the caller's grants do not allow
 //! returns 403, and an unauthenticated one 401. `Busy` is 503 with `Retry-After`, and a full disk is 507.
 //! `Fen-Timeout-Ms` sets the timeout. `Fen-Read: member` lets any replica serve a read, and the response then
-//! carries `Fen-Age-Ms`. `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
+//! carries `Fen-Age-Ms`. `Fen-Read: snapshot` makes `lookup_accounts` show one point in time across shards.
+//! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
 mod body;
 mod history;
@@ -122,7 +123,7 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
 fn call_from_headers(headers: &HeaderMap) -> Call {
     let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
     let timeout = text(TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
-    Call::with_timeout(timeout, text(READ_KEY) == Some("member"))
+    Call::with_consistency(timeout, text(READ_KEY))
 }
 
 fn json(status: StatusCode, body: String) -> Response {

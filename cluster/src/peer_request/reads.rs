@@ -4,6 +4,7 @@
 //! message. Released nodes use an earlier protocol that identifies queries by number. Those numbers stay next
 //! to the names for as long as upgrades from such nodes are supported.
 
+use super::cut::{CutRequest, InFlightTransfers};
 use super::decode_message;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use fen_api::wire;
@@ -149,6 +150,14 @@ queries! {
     Quick Reservations(ids: wire::Ids);
     /// Returns [`wire::GeneralLedgerPart`].
     Whole GeneralLedger(asked: wire::GeneralLedgerRequest) = 79;
+    /// Accounts at a consistent cut. Returns a [`CutPart`](super::cut::CutPart).
+    Long AccountsAtCut(request: CutRequest);
+    /// The same for the sums by ledger and code.
+    Whole GeneralLedgerAtCut(request: CutRequest);
+    /// The same for the sums by ledger.
+    Whole TotalsAtCut(request: CutRequest);
+    /// The payees' side of transfers that were in flight at a cut. Returns [`InFlightTransfers`].
+    Long PayeeSides(request: InFlightTransfers);
     /// Returns [`wire::Portfolio`].
     Whole Portfolio = 80;
     /// Returns [`wire::DayEndStatus`].

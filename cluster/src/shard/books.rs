@@ -9,6 +9,7 @@
 
 mod admission;
 mod amount_limit;
+pub(crate) mod cut;
 pub(crate) mod grants;
 mod source;
 pub mod split_command;

@@ -94,6 +94,8 @@ pub struct ShardMachine {
     /// The last applied entry, and the reads scheduled to run after given entries.
     last_applied: u64,
     scheduled_reads: Vec<(u64, MachineRead)>,
+    /// The reads scheduled to run after the last entry up to a log time.
+    cut_reads: Vec<(u64, MachineRead)>,
     /// A scratch buffer. Log bytes are unaligned, but the book needs aligned records.
     aligned: Vec<u128>,
     /// The expiry time of the next pending transfer. The proposer reads it to advance time.
@@ -163,6 +165,7 @@ impl ShardMachine {
             current_checkpoint,
             last_applied: meta.position.map_or(0, |position| position.index),
             scheduled_reads: Vec::new(),
+            cut_reads: Vec::new(),
             meta,
             cuts: [cut.clone(), cut],
             clearing,
@@ -326,6 +329,25 @@ impl ShardMachine {
         is_upcoming
     }
 
+    /// Schedules a read of the ledger right before the first entry with a log time after `log_time`. The read
+    /// is dropped if that entry has been applied.
+    pub(crate) fn read_at_log_time(&mut self, log_time: u64, read: MachineRead) {
+        if self.latest_log_time <= log_time {
+            self.cut_reads.push((log_time, read));
+        }
+    }
+
+    /// Runs the reads whose cut excludes the next entry, which has this log time.
+    fn run_cut_reads(&mut self, next_log_time: u64) {
+        for (log_time, read) in
+            self.cut_reads.extract_if(.., |(time, _)| *time < next_log_time).collect::<Vec<_>>()
+        {
+            if self.latest_log_time <= log_time {
+                read(self);
+            }
+        }
+    }
+
     /// Returns the ledger's cross-shard balances.
     pub(crate) fn cut(&mut self) -> PictureCut {
         self.clearing.update(&self.books);
@@ -468,6 +490,7 @@ impl StateMachine for ShardMachine {
         {
             read(self);
         }
+        self.run_cut_reads(entry_batch::log_time(&entry_batch.body));
         self.last_applied = position.index;
         self.latest_log_time = self.latest_log_time.max(entry_batch::log_time(&entry_batch.body));
         self.log_time.observe(self.latest_log_time);

@@ -8,6 +8,7 @@ mod audit;
 mod chunks;
 mod clearing;
 mod cross_shard_turnover;
+mod cut;
 mod past;
 mod proofs;
 mod reports;
@@ -19,6 +20,7 @@ pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuestion};
 use crate::shard::books::ShardLedger;
+use crate::shard::books::cut::{CutContent, sum_by_ledger};
 use crate::shard::cross_shard_transfer::steps::LegDecision;
 use crate::shard::cross_shard_transfer::submit;
 use crate::shard::new_ids::{IdKind, IdState};
@@ -37,7 +39,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use prost::Message;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 
 /// Maximum number of ids per lookup.
@@ -146,6 +148,10 @@ impl ShardReader<'_> {
             ShardQuestion::Details(orders) => self.details(orders).boxed(),
             ShardQuestion::Reservations(ids) => self.reservations(ids).boxed(),
             ShardQuestion::GeneralLedger(request) => self.general_ledger(request).boxed(),
+            ShardQuestion::AccountsAtCut(request) => self.at_cut(request, CutContent::Accounts).boxed(),
+            ShardQuestion::GeneralLedgerAtCut(request) => self.at_cut(request, CutContent::Lines).boxed(),
+            ShardQuestion::TotalsAtCut(request) => self.at_cut(request, CutContent::Totals).boxed(),
+            ShardQuestion::PayeeSides(request) => self.payee_sides(request).boxed(),
             ShardQuestion::Portfolio => self.portfolio().boxed(),
             ShardQuestion::DayEndStatus => self.day_end_status().boxed(),
             ShardQuestion::Feed(request) => self.feed(request).boxed(),
@@ -319,7 +325,11 @@ impl ShardReader<'_> {
         let accounts: Vec<AccountId> = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         self.read_encoded(move |machine| {
             let mut reserved: BTreeMap<AccountId, Vec<wire::OpenPending>> = BTreeMap::new();
-            for open in machine.books().cross_shard_transfers().iter().filter(|open| open.is_reservation()) {
+            let payees: BTreeSet<&AccountId> = accounts.iter().collect();
+            let table = machine.books().cross_shard_transfers();
+            for open in table
+                .filtered(|open| open.is_reservation() && payees.contains(&open.transfer.credit_account_id))
+            {
                 reserved.entry(open.transfer.credit_account_id).or_default().push(wire::OpenPending {
                     id: records::halves(open.transfer.id.get()),
                     amount: records::halves(open.transfer.amount.get()),
@@ -499,21 +509,7 @@ fn transfer_list(transfers: &[Transfer]) -> wire::Transfers {
 
 /// Sums all accounts of the shard, per ledger.
 fn totals(books: &ShardLedger) -> wire::TrialBalance {
-    let mut ledgers: BTreeMap<u32, (LedgerTotals, u64)> = BTreeMap::new();
-    for account in books.accounts() {
-        let (totals, internal_accounts) = ledgers.entry(account.ledger.get()).or_default();
-        totals.accounts += 1;
-        *internal_accounts += u64::from(home(account.id) == Home::Everywhere);
-        let add = |total: &mut fen_ledger::Total, amount: Amount| total.add(amount);
-        add(&mut totals.debits_posted, account.debits_posted);
-        add(&mut totals.credits_posted, account.credits_posted);
-        add(&mut totals.debits_pending, account.debits_pending);
-        add(&mut totals.credits_pending, account.credits_pending);
-    }
-    let message = |(ledger, (totals, internal_accounts)): (u32, (LedgerTotals, u64))| {
-        totals_message(ledger, &totals, internal_accounts)
-    };
-    wire::TrialBalance { ledgers: ledgers.into_iter().map(message).collect() }
+    wire::TrialBalance { ledgers: sum_by_ledger(books.accounts()) }
 }
 
 fn totals_message(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire::LedgerTotals {

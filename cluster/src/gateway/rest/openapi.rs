@@ -90,10 +90,11 @@ fn description() -> Value {
             "parameters": {
                 "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": u64::schema(),
                     "description": "The request timeout; defaults to 10 s, at most one minute"},
-                "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member"]},
+                "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member", "snapshot"]},
                     "description": "`member`: any replica of the shard may serve the read from its own, possibly \
                          stale, state; the response carries Fen-Age-Ms. By default the leader serves the \
-                         read, which reflects every earlier acknowledged write"},
+                         read, which reflects every earlier acknowledged write. `snapshot`: `lookup_accounts` \
+                         shows all accounts at one point in time, across shards"},
             },
             "responses": error_responses.collect::<Map<String, Value>>(),
             "schemas": components,

@@ -23,6 +23,7 @@ use std::path::Path;
 use std::sync::Arc;
 use zerocopy::IntoBytes;
 
+mod cuts;
 mod limits;
 mod payments;
 

@@ -1,0 +1,330 @@
+//! Reads accounts of several shards at one point in time, without pausing any payment.
+//!
+//! **The cut.** Every log entry has a log time, and an entry that another one caused has a later time, in
+//! whichever log it is (`log_time.rs`). The entries up to one log time therefore never contain a step of a
+//! cross-shard transfer without the steps before it. A replica has only its current state, so the gateway
+//! chooses a log time slightly in the future:
+//! ```text
+//! gateway   chooses T = now + lead, and sends the read to one replica of each shard
+//! replica   catches up, then runs the read just before it applies the first entry with a time after T
+//! gateway   after the lead, appends a pulse to each shard that has not responded, so that such an entry exists
+//! ```
+//! A replica that has already passed T reports a miss, and the gateway retries with a longer lead. Clocks affect
+//! only the number of attempts, never the result.
+//!
+//! **Transfers in flight.** In the cut, the payee's shard may have credited a transfer that the payer's shard
+//! still holds reserved, or not yet have posted a reservation that the payer's shard has. Each shard lists its
+//! transfers in flight, the gateway looks up their payees' side as of the cut, and the payer's account is
+//! shown as the payee's shard has it. Each transfer thus appears on both sides or on neither, and clearing
+//! accounts are not needed to balance the result. A client's transfer is acknowledged only when both sides
+//! agree, so no acknowledged transfer is hidden.
+//!
+//! **Limits.** A cut needs behaviour version 6 and shards that accept writes. Tested in `tests/cross_shard.rs`.
+
+use super::{Call, Gateway, malformed_response};
+use crate::clock::ProposalClock as _;
+use crate::directory::Directory;
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfer, InFlightTransfers};
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::shard::books::cut::sum_by_ledger;
+use crate::shard::kind;
+use bytes::Bytes;
+use fen_api::records::{self, halves, wide};
+use fen_api::wire;
+use fen_book::clearing::is_clearing;
+use fen_book::home::{Home, home};
+use fen_book::{AccountId, Behaviour, EVENTS_MAX};
+use fen_raft::GroupId;
+use futures_util::future::{BoxFuture, try_join_all};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The first lead for reading accounts. It must cover one request to a shard's leader.
+const ACCOUNTS_LEAD: Duration = Duration::from_millis(10);
+/// The first lead for a trial balance, which a follower serves and which is costly to repeat.
+const TRIAL_BALANCE_LEAD: Duration = Duration::from_millis(40);
+/// The factor by which the lead grows after a miss, and its limit.
+const LEAD_GROWTH: u32 = 3;
+const LEAD_MAX: Duration = Duration::from_secs(2);
+
+/// The part of each shard in a cut.
+type Cut = BTreeMap<GroupId, CutPart>;
+
+/// The accounts that each shard returned, with their indexes in the request.
+type AccountParts = Vec<(Vec<usize>, wire::Accounts)>;
+
+/// A read from a cut.
+#[derive(Clone, Copy)]
+struct CutRead<'a> {
+    query: fn(CutRequest) -> ShardQuestion,
+    /// The accounts to read, or `None` for the sums of all shards.
+    accounts: Option<&'a wire::Ids>,
+}
+
+impl Gateway {
+    /// Reads accounts at one point in time if the caller requested that. Returns `None` if an ordinary read
+    /// is sufficient.
+    pub(super) async fn accounts_at_cut(
+        &self,
+        ids: &wire::Ids,
+        call: &Call,
+    ) -> Result<Option<AccountParts>, ServeError> {
+        if !call.wants_snapshot || accounts_by_shard(&self.context.router.directory(), ids).len() < 2 {
+            return Ok(None);
+        }
+        if ids.ids.len() > EVENTS_MAX {
+            return Err(ServeError::Rejected(format!("a snapshot read takes at most {EVENTS_MAX} accounts")));
+        }
+        if let Some(reason) = self.cut_obstacle(call).await? {
+            return Err(ServeError::Rejected(format!("a snapshot read is not available: {reason}")));
+        }
+        let read = CutRead { query: ShardQuestion::AccountsAtCut, accounts: Some(ids) };
+        let part = |part: CutPart| {
+            let accounts: BTreeMap<u128, wire::Account> =
+                part.accounts.into_iter().map(|account| (wide(account.id), account)).collect();
+            let found = ids.ids.iter().enumerate().filter_map(|(index, id)| {
+                Some((index, wire::FoundAccount { account: Some(*accounts.get(&wide(Some(*id)))?) }))
+            });
+            let (indexes, found): (Vec<usize>, Vec<wire::FoundAccount>) = found.unzip();
+            (indexes, wire::Accounts { found })
+        };
+        Ok(Some(self.read_cut(read, call).await?.into_values().map(part).collect()))
+    }
+
+    /// Returns each shard's part of the trial balance by ledger and code.
+    pub(super) async fn general_ledger_parts(
+        &self,
+        request: wire::GeneralLedgerRequest,
+        call: &Call,
+    ) -> Result<Vec<(GroupId, wire::GeneralLedgerPart)>, ServeError> {
+        let query = ShardQuestion::GeneralLedger(request);
+        // A past day includes the clearing entries, so that it agrees with that day's journal and export.
+        if request.as_of.is_some() {
+            return self.query_all_as(&query, call).await;
+        }
+        let Some(cut) = self.sums_at_cut(ShardQuestion::GeneralLedgerAtCut, call).await? else {
+            let mut parts = self.query_all_as(&query, call).await?;
+            net_clearing_accounts(&mut parts);
+            return Ok(parts);
+        };
+        let part = |part: CutPart| wire::GeneralLedgerPart { lines: part.lines, own: part.accounts };
+        Ok(cut.into_iter().map(|(group, cut_part)| (group, part(cut_part))).collect())
+    }
+
+    /// Returns each shard's part of the totals by ledger.
+    pub(super) async fn totals_parts(
+        &self,
+        call: &Call,
+    ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
+        let Some(cut) = self.sums_at_cut(ShardQuestion::TotalsAtCut, call).await? else {
+            return self.query_all_as(&ShardQuestion::Totals, call).await;
+        };
+        let part = |(group, part): (GroupId, CutPart)| {
+            let accounts: Result<Vec<_>, _> = part.accounts.iter().map(records::account).collect();
+            let mut ledgers = part.totals;
+            ledgers.extend(sum_by_ledger(accounts.map_err(|_| malformed_response())?.into_iter()));
+            Ok((group, wire::TrialBalance { ledgers }))
+        };
+        cut.into_iter().map(part).collect()
+    }
+
+    /// Sums all shards at one point in time. Returns `None` if each shard is to be read separately instead.
+    async fn sums_at_cut(
+        &self,
+        query: fn(CutRequest) -> ShardQuestion,
+        call: &Call,
+    ) -> Result<Option<Cut>, ServeError> {
+        if call.allows_replica_reads
+            || self.context.router.directory().shards.len() < 2
+            || self.cut_obstacle(call).await?.is_some()
+        {
+            return Ok(None);
+        }
+        match self.read_cut(CutRead { query, accounts: None }, call).await {
+            // A full disk accepts no pulse, but the ledger must stay readable.
+            Err(ServeError::DiskFull(_)) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
+    /// Returns why the cluster cannot provide a cut, if it cannot.
+    async fn cut_obstacle(&self, call: &Call) -> Result<Option<String>, ServeError> {
+        if let Some(reason) = self.context.router.read_only_reason() {
+            return Ok(Some(reason));
+        }
+        let behaviour = Behaviour::since(Behaviour::numbers_cross_shard_streams);
+        let is_active = self.is_behaviour_active(behaviour, call).await?;
+        Ok((!is_active).then(|| "run `fen cluster upgrade` first".to_owned()))
+    }
+
+    /// Reads a cut, with the payers of transfers in flight adjusted to the payees' side.
+    fn read_cut<'a>(&'a self, read: CutRead<'a>, call: &'a Call) -> BoxFuture<'a, Result<Cut, ServeError>> {
+        Box::pin(async move {
+            let mut lead = if read.accounts.is_some() { ACCOUNTS_LEAD } else { TRIAL_BALANCE_LEAD };
+            loop {
+                let (directory, started) = (self.context.router.directory(), Instant::now());
+                match self.attempt_cut(read, &directory, lead, call).await {
+                    Ok(mut cut) => {
+                        self.adjust_payers(&mut cut, &directory, call).await?;
+                        return Ok(cut);
+                    }
+                    Err(ServeError::Busy) if Instant::now() + lead * LEAD_GROWTH < call.deadline => {
+                        tokio::time::sleep_until(started + ACCOUNTS_LEAD).await;
+                        lead = (lead * LEAD_GROWTH).min(LEAD_MAX);
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        })
+    }
+
+    /// Reads the cut that is `lead` ahead. Returns `Busy` if a shard missed it.
+    async fn attempt_cut(
+        &self,
+        read: CutRead<'_>,
+        directory: &Directory,
+        lead: Duration,
+        call: &Call,
+    ) -> Result<Cut, ServeError> {
+        let lead_ns = u64::try_from(lead.as_nanos()).unwrap_or(u64::MAX);
+        let log_time = self.context.router.clocks().next_log_time().saturating_add(lead_ns);
+        let due = Instant::now() + lead;
+        let shards: BTreeMap<GroupId, Vec<wire::Uint128>> = match read.accounts {
+            Some(ids) => accounts_by_shard(directory, ids),
+            None => directory.shards.iter().map(|shard| (GroupId(shard.group), Vec::new())).collect(),
+        };
+        let reads = shards.into_iter().map(|(group, accounts)| async move {
+            let query =
+                (read.query)(CutRequest { log_time, slot_count: directory.slot_count(group), accounts });
+            let response = tokio::select! {
+                biased;
+                response = self.read_shard(group, &query, call) => response?,
+                Err(error) = self.close_cut(group, (log_time, due), call) => return Err(error),
+            };
+            let part: CutPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            if part.is_missed { Err(ServeError::Busy) } else { Ok((group, part)) }
+        });
+        Ok(try_join_all(reads).await?.into_iter().collect())
+    }
+
+    /// Once a cut is due, appends an entry with a later log time to a shard's log.
+    async fn close_cut(
+        &self,
+        group: GroupId,
+        (log_time, due): (u64, Instant),
+        call: &Call,
+    ) -> Result<(), ServeError> {
+        tokio::time::sleep_until(due).await;
+        // The request carries this node's log time to the shard's leader.
+        self.context.router.clocks().log_time().observe(log_time);
+        let pulse = PeerRequest::Submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
+        self.context.router.request(group, &pulse, call.deadline).await.map(drop)
+    }
+
+    /// Replaces the payer's side of each transfer in flight with the payee's side. A transfer to a shard
+    /// outside the cut is left as it is.
+    async fn adjust_payers(
+        &self,
+        cut: &mut Cut,
+        directory: &Directory,
+        call: &Call,
+    ) -> Result<(), ServeError> {
+        let mut by_target: BTreeMap<GroupId, Vec<InFlightTransfer>> = BTreeMap::new();
+        for transfer in cut.values().flat_map(|part| &part.in_flight) {
+            if let Home::Slot(slot) = home(AccountId::new(wide(transfer.payee)))
+                && let Some(target) = directory.shard_of(slot)
+            {
+                by_target.entry(target).or_default().push(*transfer);
+            }
+        }
+        let mut lookups = Vec::new();
+        for (target, transfers) in by_target {
+            if let Some(part) = cut.get(&target) {
+                lookups.push(self.both_sides(target, part.clock, transfers, call));
+            }
+        }
+        let sides = try_join_all(lookups).await?;
+        let accounts = cut.values_mut().flat_map(|part| &mut part.accounts);
+        let mut accounts: BTreeMap<u128, &mut wire::Account> =
+            accounts.map(|account| (wide(account.id), account)).collect();
+        for (at_payer, at_payee) in sides.into_iter().flatten() {
+            let payer = accounts.get_mut(&wide(at_payer.payer)).ok_or_else(malformed_response)?;
+            payer.debits_pending = replace_part(payer.debits_pending, at_payer.pending, at_payee.pending)?;
+            payer.debits_posted = replace_part(payer.debits_posted, at_payer.posted, at_payee.posted)?;
+        }
+        Ok(())
+    }
+
+    /// Pairs the payer's side of each transfer with its side on the target shard as of `clock`.
+    async fn both_sides(
+        &self,
+        target: GroupId,
+        clock: u64,
+        transfers: Vec<InFlightTransfer>,
+        call: &Call,
+    ) -> Result<Vec<(InFlightTransfer, InFlightTransfer)>, ServeError> {
+        let mut sides = Vec::with_capacity(transfers.len());
+        for chunk in transfers.chunks(EVENTS_MAX) {
+            let query = ShardQuestion::PayeeSides(InFlightTransfers { clock, transfers: chunk.to_vec() });
+            let response = self.read_shard(target, &query, call).await?;
+            let found: InFlightTransfers =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            if found.transfers.len() != chunk.len() {
+                return Err(malformed_response());
+            }
+            sides.extend(chunk.iter().copied().zip(found.transfers));
+        }
+        Ok(sides)
+    }
+}
+
+/// Groups account ids by the shards that hold them or a part of them.
+fn accounts_by_shard(directory: &Directory, ids: &wire::Ids) -> BTreeMap<GroupId, Vec<wire::Uint128>> {
+    let mut accounts: BTreeMap<GroupId, Vec<wire::Uint128>> = BTreeMap::new();
+    for id in &ids.ids {
+        let shards: Vec<GroupId> = match home(AccountId::new(wide(Some(*id)))) {
+            Home::Slot(slot) => directory.shard_of(slot).into_iter().collect(),
+            Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
+            Home::Inherited => Vec::new(),
+        };
+        for shard in shards {
+            accounts.entry(shard).or_default().push(*id);
+        }
+    }
+    accounts
+}
+
+/// Replaces one part of a balance with another amount.
+fn replace_part(
+    balance: Option<wire::Uint128>,
+    old: Option<wire::Uint128>,
+    new: Option<wire::Uint128>,
+) -> Result<Option<wire::Uint128>, ServeError> {
+    let replaced = wide(balance).checked_sub(wide(old)).and_then(|rest| rest.checked_add(wide(new)));
+    replaced.map(halves).ok_or_else(malformed_response)
+}
+
+/// Replaces the parts of each clearing account with their difference, which is zero unless the shards were
+/// read while a transfer was in flight.
+fn net_clearing_accounts(parts: &mut [(GroupId, wire::GeneralLedgerPart)]) {
+    let mut clearing: BTreeMap<u128, (wire::Account, u128, u128)> = BTreeMap::new();
+    for (_, part) in parts.iter_mut() {
+        for account in part.own.extract_if(.., |account| is_clearing(AccountId::new(wide(account.id)))) {
+            let (_, debits, credits) = clearing.entry(wide(account.id)).or_insert((account, 0, 0));
+            *debits = debits.saturating_add(wide(account.debits_posted));
+            *credits = credits.saturating_add(wide(account.credits_posted));
+        }
+    }
+    let unsettled = clearing.into_values().filter(|(_, debits, credits)| debits != credits);
+    let net = unsettled.map(|(account, debits, credits)| wire::Account {
+        debits_posted: halves(debits.saturating_sub(credits)),
+        credits_posted: halves(credits.saturating_sub(debits)),
+        ..account
+    });
+    if let Some((_, first)) = parts.first_mut() {
+        first.own.extend(net);
+    }
+}

@@ -1,0 +1,152 @@
+//! A shard's part of a read from a consistent cut: its accounts, its transfers in flight, and the payee's side
+//! of other shards' transfers. See `gateway/snapshot_read.rs`.
+
+use super::ShardLedger;
+use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfer};
+use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use fen_api::records::{self, halves, wide};
+use fen_api::{reports, wire};
+use fen_book::clearing::{Step, as_submitted, is_clearing, step_id};
+use fen_book::home::{Home, home};
+use fen_book::{Account, AccountId, Amount, Transfer, TransferFlags, TransferId};
+use fen_ledger::LedgerTotals;
+use fen_ledger::reports::TrialBalance;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use zerocopy::IntoBytes;
+
+/// The data that a read from a cut returns.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum CutContent {
+    /// The requested accounts.
+    Accounts,
+    /// The sums by ledger and code.
+    Lines,
+    /// The sums by ledger.
+    Totals,
+}
+
+impl ShardLedger {
+    /// Returns the current state as a part of a cut, or `None` if the shard does not serve the expected slots.
+    pub(crate) fn cut_part(&self, request: &CutRequest, content: CutContent) -> Option<CutPart> {
+        if let Some(ownership) = &self.slot_ownership {
+            let slot_count: u32 = ownership.served.as_bytes().iter().map(|byte| byte.count_ones()).sum();
+            if ownership.shard != self.number || slot_count != request.slot_count {
+                return None;
+            }
+        }
+        let requested: BTreeSet<AccountId> =
+            request.accounts.iter().map(|id| AccountId::new(wide(Some(*id)))).collect();
+        let is_read = |open: &&CrossShardTransfer| {
+            content != CutContent::Accounts || requested.contains(&open.transfer.debit_account_id)
+        };
+        let in_flight = self.cross_shard_transfers.due_after(0).map(|(_, open)| open).filter(is_read);
+        let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.payer_side(open)).collect();
+        let payers: BTreeSet<u128> = in_flight.iter().map(|transfer| wide(transfer.payer)).collect();
+        let mut listed = Vec::new();
+        let summed = self.accounts().filter(|account| {
+            let is_listed = home(account.id) == Home::Everywhere || payers.contains(&account.id.get());
+            if is_listed && !is_clearing(account.id) {
+                listed.push(*account);
+            }
+            !is_listed
+        });
+        let mut part = CutPart { clock: self.shard.book().clock().get(), in_flight, ..CutPart::default() };
+        match content {
+            CutContent::Lines => {
+                part.lines =
+                    summed.collect::<TrialBalance>().into_lines().iter().map(reports::line_message).collect();
+            }
+            CutContent::Totals => part.totals = sum_by_ledger(summed),
+            CutContent::Accounts => {
+                drop(summed);
+                let found = requested.iter().filter_map(|id| self.shard.book().account(*id));
+                listed.extend(found.map(|account| self.account_view(account)));
+            }
+        }
+        part.accounts = listed.iter().map(records::account_message).collect();
+        Some(part)
+    }
+
+    /// Returns a transfer with the amounts that it currently adds to the payer's debits.
+    fn payer_side(&self, open: &CrossShardTransfer) -> InFlightTransfer {
+        let transfer = &open.transfer;
+        let hold = self.shard.book().pendings().get(transfer.id);
+        InFlightTransfer {
+            id: halves(transfer.id.get()),
+            payer: halves(transfer.debit_account_id.get()),
+            payee: halves(transfer.credit_account_id.get()),
+            has_one_record: open.has_one_record(),
+            pending: hold.and_then(|hold| halves(hold.transfer.amount.get())),
+            posted: halves(open.posted.get()).filter(|_| open.stage() == Stage::Posting),
+        }
+    }
+
+    /// Returns another shard's transfer with the amounts that it had added to the payee's credits when this
+    /// ledger's clock was `clock`.
+    ///
+    /// # Errors
+    /// Returns an error if the history cannot be read.
+    pub(crate) fn payee_side(&self, transfer: &InFlightTransfer, clock: u64) -> io::Result<InFlightTransfer> {
+        let with = |pending: Amount, posted: Amount| InFlightTransfer {
+            pending: halves(pending.get()),
+            posted: halves(posted.get()),
+            ..*transfer
+        };
+        let id = TransferId::new(wide(transfer.id));
+        // The id may belong to an unrelated transfer, in which case this one was rejected.
+        let is_leg = |record: &Transfer| {
+            record.is_transfer()
+                && record.timestamp.get() <= clock
+                && is_clearing(record.debit_account_id)
+                && record.credit_account_id.get() == wide(transfer.payee)
+                && (!transfer.has_one_record
+                    || as_submitted(record).debit_account_id.get() == wide(transfer.payer))
+        };
+        let leg_id = if transfer.has_one_record { id } else { step_id(id, Step::Leg) };
+        let Some(leg) = self.find(leg_id)?.filter(is_leg) else {
+            return Ok(with(Amount::ZERO, Amount::ZERO));
+        };
+        if !leg.flags.contains(TransferFlags::PENDING) {
+            return Ok(with(Amount::ZERO, leg.amount));
+        }
+        Ok(match self.leg_end(id, leg_id)?.filter(|end| end.timestamp.get() <= clock) {
+            None => with(leg.amount, Amount::ZERO),
+            Some(end) if end.flags.contains(TransferFlags::POST_PENDING_TRANSFER) => {
+                with(Amount::ZERO, end.amount)
+            }
+            Some(_void) => with(Amount::ZERO, Amount::ZERO),
+        })
+    }
+
+    /// Returns the post or void of a pending leg. It has the first derived id that was free.
+    fn leg_end(&self, transfer: TransferId, leg: TransferId) -> io::Result<Option<Transfer>> {
+        let mut id = transfer;
+        loop {
+            id = step_id(id, Step::LegEnd);
+            let record = self.find(id)?;
+            if record.is_none_or(|record| record.is_transfer() && record.pending_id == leg) {
+                return Ok(record);
+            }
+        }
+    }
+}
+
+/// Sums accounts by ledger.
+pub(crate) fn sum_by_ledger(accounts: impl Iterator<Item = Account>) -> Vec<wire::LedgerTotals> {
+    let mut ledgers: BTreeMap<u32, (LedgerTotals, u64)> = BTreeMap::new();
+    for account in accounts {
+        let (totals, internal_accounts) = ledgers.entry(account.ledger.get()).or_default();
+        totals.accounts += 1;
+        *internal_accounts += u64::from(home(account.id) == Home::Everywhere);
+        totals.debits_posted.add(account.debits_posted);
+        totals.credits_posted.add(account.credits_posted);
+        totals.debits_pending.add(account.debits_pending);
+        totals.credits_pending.add(account.credits_pending);
+    }
+    let message = |(ledger, (totals, own_accounts)): (u32, (LedgerTotals, u64))| wire::LedgerTotals {
+        own_accounts,
+        ..fen_api::proofs::totals_message(ledger, &totals)
+    };
+    ledgers.into_iter().map(message).collect()
+}

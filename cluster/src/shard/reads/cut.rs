@@ -1,0 +1,43 @@
+//! Serves reads from a consistent cut; see `gateway/snapshot_read.rs`.
+
+use super::{ShardReader, encoded};
+use crate::error::ServeError;
+use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfers};
+use crate::shard::ShardMachine;
+use crate::shard::books::cut::CutContent;
+use bytes::Bytes;
+use std::io;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// How long a read waits for the first log entry after its cut.
+const CUT_TIMEOUT: Duration = Duration::from_mins(1);
+
+impl ShardReader<'_> {
+    /// Waits until the replica has applied exactly the entries of a cut, and reads its state then.
+    pub(super) async fn at_cut(&self, request: CutRequest, content: CutContent) -> Result<Bytes, ServeError> {
+        // The cut must include every write that was acknowledged before the request.
+        self.read_state(|_machine| ()).await?;
+        let (log_time, (sender, receiver)) = (request.log_time, oneshot::channel());
+        let read = Box::new(move |machine: &ShardMachine| {
+            // Skip the scan if the caller has gone.
+            if !sender.is_closed() {
+                drop(sender.send(machine.books().cut_part(&request, content)));
+            }
+        });
+        self.proposer.group().read_local(move |machine| machine.read_at_log_time(log_time, read)).await?;
+        let part = tokio::time::timeout(CUT_TIMEOUT, receiver).await.ok().and_then(Result::ok).flatten();
+        Ok(encoded(&part.unwrap_or_else(|| CutPart { is_missed: true, ..CutPart::default() })))
+    }
+
+    /// Returns the payees' side of other shards' transfers as of a cut.
+    pub(super) async fn payee_sides(&self, request: InFlightTransfers) -> Result<Bytes, ServeError> {
+        let InFlightTransfers { clock, transfers } = request;
+        let sides = self.read_state(move |machine| {
+            let sides = transfers.iter().map(|transfer| machine.books().payee_side(transfer, clock));
+            sides.collect::<io::Result<Vec<_>>>()
+        });
+        let transfers = sides.await?.map_err(|error| ServeError::Rejected(error.to_string()))?;
+        Ok(encoded(&InFlightTransfers { clock, transfers }))
+    }
+}
