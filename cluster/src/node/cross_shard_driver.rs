@@ -89,7 +89,7 @@ impl Driver {
             if !is_active {
                 continue;
             }
-            self.work.paused_until.take_if(|until| *until <= Instant::now());
+            let has_paused = self.work.paused_until.take_if(|until| *until <= Instant::now()).is_some();
             // Hold responses back until the round is complete, but no longer than until the next one is due.
             if self.work.paused_until.is_none() || self.work.streams.is_round_complete() {
                 self.record();
@@ -98,7 +98,12 @@ impl Driver {
                 if self.scan().await.is_err() {
                     return;
                 }
-                self.start_round();
+                let pause = self.work.streams.pause(self.proposer.now());
+                self.work.paused_until = pause.map(|pause| Instant::now() + pause);
+                // A paced round starts only at the end of a pause, together with those of other shards.
+                if has_paused || pause.is_none() {
+                    self.start_round();
+                }
             }
         }
     }
@@ -156,10 +161,7 @@ impl Driver {
 
     /// Sends one request on each stream that has waiting transfers and no request in flight.
     fn start_round(&mut self) {
-        let round = self.work.streams.start_round();
-        self.work.paused_until =
-            streams::pause_after(&round, self.proposer.now()).map(|pause| Instant::now() + pause);
-        for (key, transfers) in round {
+        for (key, transfers) in self.work.streams.start_round() {
             let sender = self.sender.clone();
             self.work.tasks.spawn(async move {
                 Completion::Step(key, delay_failure(sender.send(key, &transfers).await).await)

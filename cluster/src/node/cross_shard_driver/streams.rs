@@ -1,14 +1,14 @@
 //! The queues of transfers that wait for a step on another shard, and the pacing of their requests.
 //!
 //! A request and its log entry have a fixed cost, and a shard's transfers are spread over one stream for each
-//! other shard. Without pacing, more shards would mean more and smaller requests. A round that sends small
-//! requests on several streams is therefore followed by a pause in proportion to their number. The rate of
-//! small requests is then about the same for any number of shards, and so is their size at a given load.
+//! other shard. Without pacing, more shards would mean more and smaller requests. Rounds with small requests on
+//! several streams are therefore sent at an interval in proportion to their number. The rate of small requests
+//! then has the same bound for any number of shards.
 //!
-//! Pauses end on a multiple of their length by the wall clock. The requests of all source shards thus reach
-//! a target together and share its log entries. Clock skew only makes this less effective.
+//! Such rounds start on a multiple of their interval by the wall clock. The requests of all source shards thus
+//! reach a target together and share its log entries. Clock skew only makes this less effective.
 //!
-//! A lone stream and large requests are never delayed by their own pacing.
+//! A lone stream and large requests cause no pause.
 
 use crate::directory::Directory;
 use crate::shard::cross_shard_transfer::steps::STEP_MAX;
@@ -96,16 +96,17 @@ impl Streams {
     pub(super) fn is_round_complete(&self) -> bool {
         self.in_flight.values().all(|round| *round != self.round)
     }
-}
 
-/// Returns the pause after a round that starts at the wall-clock time `now_ns`, if one is needed.
-pub(super) fn pause_after(round: &[StepRequest], now_ns: u64) -> Option<Duration> {
-    let is_small = |(_, transfers): &&StepRequest| transfers.len() < SMALL_REQUEST_TRANSFERS;
-    let small_requests = round.iter().filter(is_small).count() as u64;
-    let interval_ms = (small_requests.saturating_sub(1) * PAUSE_PER_REQUEST_MS).min(PAUSE_MS_MAX);
-    // Intervals are powers of two, so that those of shards under different loads end together.
-    let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
-    Some(Duration::from_nanos(interval_ns - now_ns % interval_ns))
+    /// Returns the time from `now_ns` on the wall clock to the end of the interval that the waiting transfers
+    /// call for, or `None` if they need no pacing.
+    pub(super) fn pause(&self, now_ns: u64) -> Option<Duration> {
+        let idle = self.waiting.iter().filter(|(key, _)| !self.in_flight.contains_key(*key));
+        let small_requests = idle.filter(|(_, queue)| queue.len() < SMALL_REQUEST_TRANSFERS).count() as u64;
+        let interval_ms = (small_requests.saturating_sub(1) * PAUSE_PER_REQUEST_MS).min(PAUSE_MS_MAX);
+        // Intervals are powers of two, so that those of shards under different loads end together.
+        let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
+        Some(Duration::from_nanos(interval_ns - now_ns % interval_ns))
+    }
 }
 
 #[cfg(test)]
@@ -129,8 +130,8 @@ mod tests {
             targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
             let now = Duration::from_millis(now_ms);
             if now >= paused_until {
+                paused_until = now + streams.pause(now_ms * 1_000_000).unwrap_or_default();
                 let round = streams.start_round();
-                paused_until = now + pause_after(&round, now_ms * 1_000_000).unwrap_or_default();
                 requests += round.len();
                 for (key, _) in round {
                     streams.finish(key);
@@ -159,9 +160,9 @@ mod tests {
         assert!(!streams.is_round_complete());
         push(&mut streams, 2);
         push(&mut streams, 3);
+        assert_eq!(streams.pause(0), None);
         let round = streams.start_round();
         assert_eq!(round.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>(), [3]);
-        assert_eq!(pause_after(&round, 0), None);
         streams.finish(key(3));
         assert!(streams.is_round_complete());
         streams.finish(key(2));
