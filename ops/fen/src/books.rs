@@ -38,6 +38,17 @@ pub(crate) fn cluster_with_timeout(reach: &ClusterArgs, timeout: Duration) -> Re
     network(reach, &reach.options_with_timeout(timeout)?)
 }
 
+/// Like [`cluster_with_timeout`], but account lookups show one point in time across shards.
+pub(crate) fn cluster_with_snapshot_reads(
+    reach: &ClusterArgs,
+    timeout: Duration,
+) -> Result<Network, Failure> {
+    let options = reach.options_with_timeout(timeout)?;
+    let connect =
+        || reach.connect(options.clone()).map(|client| client.telling_age(warn_stale).with_snapshot_reads());
+    Network::reach(1, connect).map_err(crate::connect::failure)
+}
+
 fn network(reach: &ClusterArgs, options: &ClientOptions) -> Result<Network, Failure> {
     let connect = || reach.connect(options.clone()).map(|client| client.telling_age(warn_stale));
     Network::reach(1, connect).map_err(crate::connect::failure)

@@ -10,7 +10,7 @@
 
 mod help;
 
-use crate::books::{cluster_with_timeout, reach};
+use crate::books::{cluster_with_snapshot_reads, cluster_with_timeout, reach};
 use crate::connect::DEFAULT_TIMEOUT;
 use crate::decide::line::{self, PolicyCache};
 use crate::errors::{ledger_stopped, open};
@@ -43,6 +43,9 @@ pub(crate) struct Arguments {
     /// Print whole numbers that can pass 2^53 as strings, for JavaScript and other languages whose numbers are doubles
     #[arg(long, value_name = "FORM")]
     numbers: Option<NumberForm>,
+    /// Make each account lookup show all its accounts at one point in time, across shards
+    #[arg(long)]
+    snapshot: bool,
 }
 
 /// How whole numbers that can pass 2^53 are printed.
@@ -87,9 +90,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         if is_regular_file(std::io::stdin().as_fd()) { InputMode::File } else { InputMode::Interactive };
     if is_utf16(&mut input)? {
         let mut input = BufReader::new(TextReader::interactive(input, None));
-        return execute_lines(&arguments.place, input_mode, &mut input, &mut output);
+        return execute_lines(arguments, input_mode, &mut input, &mut output);
     }
-    execute_lines(&arguments.place, input_mode, &mut input, &mut output)
+    execute_lines(arguments, input_mode, &mut input, &mut output)
 }
 
 /// The source of the input lines.
@@ -125,12 +128,18 @@ fn stdin_failure(error: std::io::Error) -> Failure {
 
 /// Executes each line and writes its reply.
 fn execute_lines(
-    location: &ExecLedger,
+    arguments: &Arguments,
     input_mode: InputMode,
     input: &mut impl BufRead,
     output: &mut impl Write,
 ) -> Result<Exit, Failure> {
-    let books = location.open()?;
+    let location = &arguments.place;
+    // Every read of an embedded ledger is a snapshot.
+    let books: Arc<dyn Connection> = if arguments.snapshot && !location.books.endpoint.is_empty() {
+        Arc::new(cluster_with_snapshot_reads(&reach(&location.books), DEFAULT_TIMEOUT)?)
+    } else {
+        location.open()?
+    };
     let clock = if location.is_memory() { Clock::Simulated } else { Clock::Wall };
     let mut decision_services = PolicyCache::default();
     let mut handle = |line: &str, request: LineRequest<'_>| match request {
