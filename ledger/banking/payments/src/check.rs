@@ -8,6 +8,7 @@ use crate::duplicates::DuplicateDetector;
 use crate::item::{Block, DUE, FileElement, FileHeader, Format, Item, ItemSource, Operation, Sum};
 use crate::item_hash::{full_hash, hash};
 use crate::reason::{FileError, ItemError, Reason};
+use crate::values::{currency_code, money};
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashSet};
@@ -36,6 +37,8 @@ pub struct CheckedFile {
     pub sum: Sum,
     /// The sum in minor units if there is one currency, otherwise zero.
     pub minor: u128,
+    /// The sum in minor units for each currency, by numeric code.
+    pub currency_sums: BTreeMap<u32, u128>,
     /// The numeric code of that currency, or zero.
     pub ledger: u32,
     /// The earliest execution date, if every item specifies one.
@@ -56,6 +59,13 @@ pub struct CheckedFile {
     pub duplicates: HashSet<u64>,
     /// Hashes of the ids that several items share.
     pub shared_ids: HashSet<u64>,
+}
+
+impl CheckedFile {
+    /// Returns the total of each currency in major units, with the currency's code.
+    pub fn totals(&self) -> impl Iterator<Item = (String, &'static str)> {
+        self.currency_sums.iter().map(|(ledger, minor)| (money(*minor, *ledger), currency_code(*ledger)))
+    }
 }
 
 /// Reads and validates an entire file. Calls `on_progress` after every item.
@@ -93,6 +103,7 @@ struct FileValidator {
     items: u64,
     sum: Sum,
     minor: u128,
+    currency_sums: BTreeMap<u32, u128>,
     ledger: Option<u32>,
     first_on: Option<Day>,
     has_immediate_items: bool,
@@ -134,6 +145,10 @@ impl FileValidator {
         self.sum = self.sum.checked_add(sum).ok_or_else(overflow)?;
         self.block_sum = self.block_sum.checked_add(sum).ok_or_else(overflow)?;
         self.minor = self.minor.checked_add(item.specified_amount()).ok_or_else(overflow)?;
+        if item.amount != 0 {
+            // This cannot overflow, because the sum over all currencies did not.
+            *self.currency_sums.entry(item.ledger).or_default() += item.specified_amount();
+        }
         if item.amount != 0 && *self.ledger.get_or_insert(item.ledger) != item.ledger {
             self.ledger = Some(0);
         }
@@ -204,6 +219,7 @@ impl FileValidator {
             items: self.items,
             sum: self.sum,
             minor: if ledger == 0 { 0 } else { self.minor },
+            currency_sums: self.currency_sums,
             ledger,
             first_on: self.first_on.filter(|_| !self.has_immediate_items),
             is_one_day: self.first_on == self.last_on

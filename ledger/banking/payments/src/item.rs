@@ -93,6 +93,21 @@ pub struct Texts {
     pub remittance: Vec<String>,
     /// The creditor's reference.
     pub reference: String,
+    /// The mandate and the ultimate parties.
+    pub details: PaymentDetails,
+}
+
+/// The details of an ISO 20022 payment that statements must pass on. A field is empty if the file omits it.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct PaymentDetails {
+    /// The mandate reference of a direct debit.
+    pub mandate_id: String,
+    /// The creditor identifier of a direct debit.
+    pub creditor_id: String,
+    /// The name of the party on whose behalf the debtor pays.
+    pub ultimate_debtor: String,
+    /// The name of the party on whose behalf the creditor is paid.
+    pub ultimate_creditor: String,
 }
 
 /// The operation that an item requests.

@@ -105,7 +105,7 @@ pub(crate) fn item(
         debtor: party(debtor_name, debit),
         creditor: party(creditor_name, credit),
         remittance: lines(remittance),
-        reference: String::new(),
+        ..Texts::default()
     };
     item.texts = Some(Box::new(texts)).filter(|texts| **texts != Texts::default());
     item

@@ -33,7 +33,7 @@ use crate::encrypted::{self, PaymentFilePart};
 use crate::format;
 use crate::frame::{FrameReader, FrameWriter};
 use crate::ids::FileIds;
-use crate::item::{FileElement, Format, Item, Operation, Party, Texts};
+use crate::item::{FileElement, Format, Item, Operation, Party, PaymentDetails, Texts};
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
@@ -48,6 +48,10 @@ const RECORD_BYTES_MAX: usize = 1 << 20;
 
 const BLOCK: u8 = 1;
 const ITEM: u8 = 2;
+
+/// Takes the place of an absent qualifier when payment details follow. It is not valid UTF-8, so every release
+/// decodes it as no qualifier and derives the same payment id. Releases up to 0.3.0 ignore the details.
+const NO_QUALIFIER: [u8; 1] = [0xff];
 
 /// The names of the store's two files in a payment file's directory.
 pub(crate) const FILE_NAMES: [&str; 2] = ["texts", "texts.index"];
@@ -111,7 +115,7 @@ impl<W: Write> RecordWriter<W> {
                 frame.text(&item.instruction_id);
                 let empty = Texts::default();
                 let texts = item.texts.as_deref().unwrap_or(&empty);
-                let Texts { debtor, creditor, remittance, reference } = texts;
+                let Texts { debtor, creditor, remittance, reference, details } = texts;
                 for text in [&debtor.name, &debtor.account, &creditor.name, &creditor.account, reference] {
                     frame.text(text);
                 }
@@ -120,8 +124,19 @@ impl<W: Write> RecordWriter<W> {
                     frame.text(line);
                 }
                 frame.number(if item.operation == Operation::Repay { item.loan_id } else { 0 });
+                let has_details = *details != PaymentDetails::default();
                 if let Some(qualifier) = &item.disambiguator {
                     frame.text(qualifier);
+                } else if has_details {
+                    frame.size(NO_QUALIFIER.len());
+                    frame.0.extend_from_slice(&NO_QUALIFIER);
+                }
+                if has_details {
+                    let PaymentDetails { mandate_id, creditor_id, ultimate_debtor, ultimate_creditor } =
+                        details;
+                    for text in [mandate_id, creditor_id, ultimate_debtor, ultimate_creditor] {
+                        frame.text(text);
+                    }
                 }
                 self.position += 1;
             }
@@ -181,15 +196,13 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
             let creditor = Party { name: rest.text()?, account: rest.text()? };
             let reference = rest.text()?;
             let remittance = (0..rest.size()?).map(|_| rest.text()).collect::<Option<_>>()?;
-            let texts = Texts { debtor, creditor, remittance, reference };
+            let (loan, qualifier) = (rest.number().unwrap_or_default(), rest.text());
+            let [mandate_id, creditor_id, ultimate_debtor, ultimate_creditor] =
+                std::array::from_fn(|_| rest.text().unwrap_or_default());
+            let details = PaymentDetails { mandate_id, creditor_id, ultimate_debtor, ultimate_creditor };
+            let texts = Texts { debtor, creditor, remittance, reference, details };
             let info = RemittanceInfo { end_to_end_id, instruction_id, texts, ..RemittanceInfo::default() };
-            Some(TextRecord::Item(ItemRecord {
-                position,
-                block_offset,
-                loan: rest.number().unwrap_or_default(),
-                qualifier: rest.text(),
-                info,
-            }))
+            Some(TextRecord::Item(ItemRecord { position, block_offset, loan, qualifier, info }))
         }
         _ => None,
     }
@@ -370,5 +383,21 @@ mod tests {
         );
         let bytes = std::fs::read(directory.path().join(FILE_NAMES[0])).unwrap();
         assert!(!bytes.windows(8).any(|window| window == b"rent 70."), "no trace of the text remains");
+    }
+
+    #[test]
+    fn payment_details_are_stored_without_changing_the_id() {
+        let file_ids = FileIds::new("party", "M");
+        let details = PaymentDetails { mandate_id: "M-17".to_owned(), ..PaymentDetails::default() };
+        for disambiguator in [None, Some(Box::from("second"))] {
+            let texts = Texts { details: details.clone(), ..Texts::default() };
+            let end_to_end_id = "E".to_owned();
+            let item = Item { end_to_end_id, disambiguator, texts: Some(Box::new(texts)), ..Item::default() };
+            let mut writer = RecordWriter::new(io::sink());
+            writer.append(&FileElement::Item(item.clone()), Format::DirectDebit(8)).unwrap();
+            let Some(TextRecord::Item(record)) = decode_record(&writer.bytes) else { panic!("not an item") };
+            assert_eq!(record.id(file_ids), file_ids.item(&item, 0));
+            assert_eq!(record.info.texts.details, details);
+        }
     }
 }

@@ -201,7 +201,8 @@ impl Check {
     pub fn needs_review(&self) -> bool {
         let checked = &self.inspection.checked;
         let has_own_errors = checked.errors > 0 || !checked.duplicates.is_empty();
-        has_own_errors || self.repeats.count > 0 || self.rejections.count > 0
+        let has_rejected_dates = self.rescheduled.iter().any(|moved| moved.booked_on.is_none());
+        has_own_errors || has_rejected_dates || self.repeats.count > 0 || self.rejections.count > 0
     }
 }
 

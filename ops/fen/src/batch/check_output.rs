@@ -76,6 +76,8 @@ pub(super) fn moved_json(moved: &[MovedItems]) -> Value {
 pub(super) fn check_text(path: &Path, check: &Check) -> String {
     let (checked, file, today) = (&check.inspection.checked, &check.inspection.file, check.today);
     let [transfers, disbursements, repayments] = checked.action_counts;
+    let sums: Vec<String> =
+        checked.totals().map(|(sum, currency)| format!("{} {currency}", decimal(&sum))).collect();
     let mut out = translate_line!(
         "cli-batch-message-id-transfers-disbursements-repayments",
         path = path.display(),
@@ -85,8 +87,7 @@ pub(super) fn check_text(path: &Path, check: &Check) -> String {
         transfers = count(transfers),
         disbursements = count(disbursements),
         repayments = count(repayments),
-        sum = decimal(&format_sum(file, file.sum)),
-        currency = currency_code(file.ledger.get())
+        sums = if sums.is_empty() { translate!("cli-batch-no-total") } else { sums.join(", ") }
     );
     let mut push_line = |text: &str| {
         out.push_str("  ");

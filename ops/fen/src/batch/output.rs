@@ -68,8 +68,11 @@ fn sum(file: &BatchFile) -> String {
     }
 }
 
-/// Formats the amount paid so far, with its currency.
+/// Formats the amount paid so far, with its currency. Amounts in different currencies have no total.
 pub(super) fn moved(file: &BatchFile, progress: &BatchProgress) -> String {
+    if file.ledger.is_zero() {
+        return translate!("cli-batch-no-total");
+    }
     format!("{} {}", format_sum(file, progress.taken_sum), currency_code(file.ledger.get()))
 }
 

@@ -257,3 +257,23 @@ fn formula_in_an_id_is_escaped() {
     let result = bank.result("IDS", "csv");
     assert!(result.contains("\n1,,'=1+1,transfer") && result.contains("\n2,,-12,transfer"), "{result}");
 }
+
+#[test]
+fn check_sums_each_currency_and_fails_on_rejected_dates() {
+    let bank = Bank::open();
+    let file = bank.file(
+        "mixed.csv",
+        "id,act,debit_account,credit_account,amount,currency,on\n\
+         A,transfer,1,2,100.00,CNY,1999-01-01\nB,transfer,3,4,50.00,EUR,1999-01-01\n",
+    );
+    let output = run(&["batch", "check", text(&file)], b"");
+    assert_eq!(
+        (code(&output), out(&output).contains("100.00 CNY, 50.00 EUR")),
+        (0, true),
+        "{}",
+        out(&output)
+    );
+    let rules = bank.file("rules.toml", "[dates]\npast = \"refuse\"\n");
+    let output = run(&["batch", "check", text(&file), "--rules", text(&rules)], b"");
+    assert_eq!((code(&output), out(&output).contains("will be rejected")), (1, true), "{}", out(&output));
+}

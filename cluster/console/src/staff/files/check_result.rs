@@ -3,7 +3,6 @@
 use crate::i18n::{Staff, Template, fill};
 use crate::layout::{self, Severity, TableColumn, items, table};
 use crate::session::Session;
-use fen_payments::file_store::format_sum;
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{Duplicate, NewPayment};
 use fen_payments::values::{currency_code, money};
@@ -23,11 +22,16 @@ pub(super) fn page(session: &Session, check: &Check, parameters: &SubmitParamete
     let strings = &session.messages().staff;
     let (checked, file) = (&check.inspection.checked, &check.inspection.file);
     let [transfers, disbursements, repayments] = checked.action_counts;
-    let sum = decimal(&format_sum(file, file.sum));
     let metrics = [
         (strings.message_id, html! { (file.message_id) }),
         (strings.items, html! { (count(checked.items)) }),
-        (strings.sum, html! { (sum) " " small { (currency_code(file.ledger.get())) } }),
+        (
+            strings.sum,
+            html! { @for (index, (sum, currency)) in checked.totals().enumerate() {
+                @if index > 0 { br; }
+                (decimal(&sum)) " " small { (currency) }
+            } },
+        ),
     ];
     let kinds = [
         (strings.payments, transfers),
@@ -37,14 +41,10 @@ pub(super) fn page(session: &Session, check: &Check, parameters: &SubmitParamete
     let kinds = kinds.into_iter().filter(|(_, items)| *items > 0);
     let metrics: Vec<(&str, Markup)> =
         metrics.into_iter().chain(kinds.map(|(name, items)| (name, html! { (count(items)) }))).collect();
-    let has_problems = checked.errors > 0
-        || !checked.duplicates.is_empty()
-        || check.rejections.count > 0
-        || check.repeats.count > 0;
     html! {
         p.quiet { (file.format) }
         (items(&metrics))
-        @if !has_problems { (layout::message(Severity::Success, &html! { p { (strings.no_errors) } })) }
+        @if !check.needs_review() { (layout::message(Severity::Success, &html! { p { (strings.no_errors) } })) }
         (notes(strings, check))
         (errors(strings, checked.errors, strings.rejected_as_invalid, &checked.listed_errors))
         (errors(strings, check.rejections.count, strings.rejected_by_ledger, &check.rejections.examples))

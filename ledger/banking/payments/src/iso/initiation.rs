@@ -12,7 +12,9 @@
 
 use super::schema::{CREDIT_TRANSFER, ContentModel, DIRECT_DEBIT, ElementLevel, SchemaVersion, Tag};
 use super::xml::{Fragment, Token, Xml};
-use crate::item::{Block, FileElement, FileHeader, Format, Item, ItemSource, Operation, Sum, Texts};
+use crate::item::{
+    Block, FileElement, FileHeader, Format, Item, ItemSource, Operation, PaymentDetails, Sum, Texts,
+};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::Rules;
 use crate::values::{self, excerpt};
@@ -43,6 +45,7 @@ struct BlockDefaults {
     purpose: String,
     product: Option<Result<u128, ItemError>>,
     error: Option<ItemError>,
+    details: PaymentDetails,
 }
 
 /// The item's own values, collected while it is parsed.
@@ -194,10 +197,10 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             level.open(name, schema_version)
         };
         let mut part = part.map_err(|message| self.format_error(message))?;
-        if matches!(self.levels.last(), Some(ElementLevel { tag: Tag::Debtor | Tag::Creditor, .. }))
-            && self.xml.name().strip_prefix(self.prefix.as_str()) == Some("Nm")
+        if let Some(ElementLevel { content: ContentModel::Any, tag, .. }) = self.levels.last()
+            && let Some(name) = self.xml.name().strip_prefix(self.prefix.as_str())
         {
-            part.tag = Tag::OwnName;
+            part.tag = tag.of_child(name);
         }
         if has_text {
             return Err(self.format_error("unexpected text between elements"));
@@ -216,6 +219,9 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             }
             Tag::Item => {
                 (self.draft, self.owner) = (Some(ItemDraft::default()), Tag::None);
+                if let Some(draft) = &mut self.draft {
+                    draft.texts.details.clone_from(&self.block_defaults.details);
+                }
                 if std::mem::take(&mut self.is_block_pending) {
                     return Ok(Some(FileElement::Block(Box::new(self.block.clone()))));
                 }
@@ -238,7 +244,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         level.close(self.schema_version()).map_err(|message| self.format_error(message))?;
         match level.content {
             ContentModel::Any if level.tag == Tag::OwnName => self.name(),
-            ContentModel::Any => {}
+            ContentModel::Any => self.detail(level.tag),
             ContentModel::Text(max_chars) => {
                 let text = self.text_buffer();
                 let count = text.chars().count();
@@ -269,6 +275,25 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Some(draft) => draft.texts.creditor.name = name,
             None => self.block.party.name = name,
         }
+    }
+
+    /// Records a payment detail of the current item, or of all items of the block.
+    #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
+    fn detail(&mut self, tag: Tag) {
+        /// The maximum length of an identifier, in characters.
+        const ID_MAX: usize = 35;
+        let details = match &mut self.draft {
+            Some(draft) => &mut draft.texts.details,
+            None => &mut self.block_defaults.details,
+        };
+        let (field, chars_max) = match tag {
+            Tag::MandateId => (&mut details.mandate_id, ID_MAX),
+            Tag::CreditorId => (&mut details.creditor_id, ID_MAX),
+            Tag::UltimateDebtorName => (&mut details.ultimate_debtor, TEXT_MAX),
+            Tag::UltimateCreditorName => (&mut details.ultimate_creditor, TEXT_MAX),
+            _ => return,
+        };
+        *field = self.xml.text().trim().chars().take(chars_max).collect();
     }
 
     /// Returns the text of the closing element, trimmed as the schemas trim dates and numbers.
@@ -620,5 +645,44 @@ impl<R: Read> ItemSource for InitiationFile<'_, R> {
 
     fn format(&self) -> Format {
         self.format
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mandate_and_parties_come_from_the_item_or_its_block() {
+        let scheme = |id: &str| {
+            format!("<CdtrSchmeId><Id><PrvtId><Othr><Id>{id}</Id></Othr></PrvtId></Id></CdtrSchmeId>")
+        };
+        let account = "<Id><Othr><Id>2</Id></Othr></Id>";
+        let item = |mandate: &str, scheme: &str| {
+            format!(
+                "<DrctDbtTxInf><PmtId><EndToEndId>E</EndToEndId></PmtId><InstdAmt Ccy='EUR'>1.00</InstdAmt>\
+                 <DrctDbtTx><MndtRltdInf><MndtId>{mandate}</MndtId></MndtRltdInf>{scheme}</DrctDbtTx><DbtrAgt/>\
+                 <Dbtr/><DbtrAcct>{account}</DbtrAcct><UltmtDbtr><Nm>Lena</Nm></UltmtDbtr></DrctDbtTxInf>"
+            )
+        };
+        let file = format!(
+            "<Document xmlns='{NAMESPACE}pain.008.001.08'><CstmrDrctDbtInitn><GrpHdr><MsgId>M</MsgId>\
+             <CreDtTm>2026-12-18T09:00:00</CreDtTm><NbOfTxs>2</NbOfTxs><InitgPty/></GrpHdr><PmtInf>\
+             <PmtInfId>B</PmtInfId><PmtMtd>DD</PmtMtd><ReqdColltnDt>2026-12-18</ReqdColltnDt><Cdtr/>\
+             <CdtrAcct>{account}</CdtrAcct><CdtrAgt/>{}{}{}</PmtInf></CstmrDrctDbtInitn></Document>",
+            scheme("BLOCK"),
+            item("M-1", &scheme("OWN")),
+            item("M-2", "")
+        );
+        let rules = Rules::default();
+        let mut source = InitiationFile::open(file.as_bytes(), &rules).unwrap();
+        let mut found = Vec::new();
+        while let Some(element) = source.next_element().unwrap() {
+            if let FileElement::Item(item) = element {
+                let details = item.texts.unwrap().details;
+                found.push([details.mandate_id, details.creditor_id, details.ultimate_debtor]);
+            }
+        }
+        assert_eq!(found, [["M-1", "OWN", "Lena"], ["M-2", "BLOCK", "Lena"]]);
     }
 }

@@ -29,6 +29,16 @@ pub(super) enum Tag {
     Debtor,
     Creditor,
     OwnName,
+    UltimateDebtor,
+    UltimateDebtorName,
+    UltimateCreditor,
+    UltimateCreditorName,
+    DirectDebit,
+    Mandate,
+    MandateId,
+    CreditorScheme,
+    CreditorSchemeOther,
+    CreditorId,
     Unstructured,
     Iban,
     AccountOther,
@@ -44,6 +54,25 @@ pub(super) enum Tag {
     Proprietary,
     Reference,
     Remittance,
+}
+
+impl Tag {
+    /// Returns the tag of a child of this element, for the parts that Fen reads from unvalidated content.
+    pub(super) fn of_child(self, name: &str) -> Self {
+        match (self, name) {
+            (Self::Debtor | Self::Creditor, "Nm") => Self::OwnName,
+            (Self::UltimateDebtor, "Nm") => Self::UltimateDebtorName,
+            (Self::UltimateCreditor, "Nm") => Self::UltimateCreditorName,
+            (Self::DirectDebit, "MndtRltdInf") => Self::Mandate,
+            (Self::Mandate, "MndtId") => Self::MandateId,
+            (Self::DirectDebit, "CdtrSchmeId") | (Self::CreditorScheme, "Id" | "PrvtId" | "OrgId") => {
+                Self::CreditorScheme
+            }
+            (Self::CreditorScheme, "Othr") => Self::CreditorSchemeOther,
+            (Self::CreditorSchemeOther, "Id") => Self::CreditorId,
+            _ => Self::None,
+        }
+    }
 }
 
 /// The content model of an element.
@@ -209,7 +238,7 @@ const TRANSFER_BLOCK: &[ElementDecl] = &[
     required("DbtrAgt", Any, Tag::None),
     optional("DbtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
     since_second(optional("InstrForDbtrAgt", Text(140), Tag::None)),
-    skip("UltmtDbtr"),
+    optional("UltmtDbtr", Any, Tag::UltimateDebtor),
     optional("ChrgBr", Text(4), Tag::None),
     optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
     skip("ChrgsAcctAgt"),
@@ -229,11 +258,11 @@ const DEBIT_BLOCK: &[ElementDecl] = &[
     required("CdtrAcct", Sequence(ACCOUNT), Tag::CreditorAccount),
     required("CdtrAgt", Any, Tag::None),
     optional("CdtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
-    skip("UltmtCdtr"),
+    optional("UltmtCdtr", Any, Tag::UltimateCreditor),
     optional("ChrgBr", Text(4), Tag::None),
     optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
     skip("ChrgsAcctAgt"),
-    skip("CdtrSchmeId"),
+    optional("CdtrSchmeId", Any, Tag::CreditorScheme),
     repeated("DrctDbtTxInf", Sequence(DEBIT), (1, UNBOUNDED), Tag::Item),
 ];
 
@@ -291,7 +320,7 @@ const TRANSFER: &[ElementDecl] = &[
     optional("ChrgBr", Text(4), Tag::None),
     latest_only("MndtRltdInf", Any),
     skip("ChqInstr"),
-    skip("UltmtDbtr"),
+    optional("UltmtDbtr", Any, Tag::UltimateDebtor),
     skip("IntrmyAgt1"),
     optional("IntrmyAgt1Acct", Sequence(ACCOUNT), Tag::OtherAccount),
     skip("IntrmyAgt2"),
@@ -302,7 +331,7 @@ const TRANSFER: &[ElementDecl] = &[
     optional("CdtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
     optional("Cdtr", Any, Tag::Creditor),
     optional("CdtrAcct", Sequence(ACCOUNT), Tag::CreditorAccount),
-    skip("UltmtCdtr"),
+    optional("UltmtCdtr", Any, Tag::UltimateCreditor),
     skip_many("InstrForCdtrAgt", UNBOUNDED),
     skip("InstrForDbtrAgt"),
     optional("Purp", Choice(SHORT_CODE), Tag::Purpose),
@@ -326,13 +355,13 @@ const DEBIT: &[ElementDecl] = &[
     optional("PmtTpInf", Sequence(DEBIT_TYPE), Tag::None),
     required("InstdAmt", Text(20), Tag::Amount),
     optional("ChrgBr", Text(4), Tag::None),
-    skip("DrctDbtTx"),
-    skip("UltmtCdtr"),
+    optional("DrctDbtTx", Any, Tag::DirectDebit),
+    optional("UltmtCdtr", Any, Tag::UltimateCreditor),
     required("DbtrAgt", Any, Tag::None),
     optional("DbtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
     required("Dbtr", Any, Tag::Debtor),
     required("DbtrAcct", Sequence(ACCOUNT), Tag::DebtorAccount),
-    skip("UltmtDbtr"),
+    optional("UltmtDbtr", Any, Tag::UltimateDebtor),
     optional("InstrForCdtrAgt", Text(140), Tag::None),
     optional("Purp", Choice(SHORT_CODE), Tag::Purpose),
     skip_many("RgltryRptg", 10),

@@ -62,6 +62,7 @@ fn references<W: Write>(
         writer.optional_text("EndToEndId", &details.end_to_end_id)?;
     }
     writer.text("TxId", id)?;
+    writer.optional_text("MndtId", details.map_or("", |details| &details.texts.details.mandate_id))?;
     writer.close()
 }
 
@@ -79,12 +80,40 @@ fn parties<W: Write>(
         (["Cdtr", "CdtrAcct"], line.transfer.credit_account_id, texts.map(|texts| &texts.creditor))
     };
     let [party_element, account_element] = names;
+    let name = party.map_or("", |party| &party.name);
+    let payment = texts.map(|texts| &texts.details);
+    let ultimate_debtor = payment.map_or("", |payment| &payment.ultimate_debtor);
+    let creditor_id = payment.filter(|_| !is_credit).map_or("", |payment| &payment.creditor_id);
     writer.open("RltdPties")?;
-    if let Some(party) = party.filter(|party| !party.name.is_empty()) {
-        writer.nested(&[party_element, "Pty", "Nm"], &party.name)?;
+    // The schema lists the debtor's elements before the creditor's.
+    if !is_credit {
+        related_party(writer, "UltmtDbtr", ultimate_debtor, "")?;
     }
+    related_party(writer, party_element, name, creditor_id)?;
     writer.open(account_element)?;
     account_id(writer, account, party.map_or("", |party| &party.account))?;
+    writer.close()?;
+    if is_credit {
+        related_party(writer, "UltmtDbtr", ultimate_debtor, "")?;
+    }
+    related_party(writer, "UltmtCdtr", payment.map_or("", |payment| &payment.ultimate_creditor), "")?;
+    writer.close()
+}
+
+/// Writes a party, unless it has neither a name nor an identifier.
+fn related_party<W: Write>(
+    writer: &mut XmlWriter<W>,
+    element: &'static str,
+    name: &str,
+    id: &str,
+) -> io::Result<()> {
+    if id.is_empty() {
+        return if name.is_empty() { Ok(()) } else { writer.nested(&[element, "Pty", "Nm"], name) };
+    }
+    writer.open(element)?;
+    writer.open("Pty")?;
+    writer.optional_text("Nm", name)?;
+    writer.nested(&["Id", "PrvtId", "Othr", "Id"], id)?;
     writer.close()?;
     writer.close()
 }

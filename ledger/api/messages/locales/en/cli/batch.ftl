@@ -59,7 +59,7 @@ cli-batch-message-id-transfers-disbursements-repayments =
     {"  "}{ $items } { COUNT($items) ->
         [one] item
        *[other] items
-    } ({ $transfers } transfers, { $disbursements } disbursements, { $repayments } repayments), { $sum } { $currency }
+    } ({ $transfers } transfers, { $disbursements } disbursements, { $repayments } repayments), { $sums }
 cli-batch-to-correct-amount = to correct an amount, pay the difference in an item with a new id, or reverse the first payment and confirm this one
 cli-batch-to-be-paid-by = to be paid by
 cli-batch-paid-by = paid by
@@ -105,6 +105,7 @@ cli-batch-of-items-done = {"  "}{ $taken } of { $items } items done, { $amount }
 cli-batch-cancelled-at-position = cancelled at { $position }
 cli-batch-done = done
 cli-batch-scheduled-for-day = scheduled for { $day }
+cli-batch-no-total = no total in a single currency
 cli-batch-waits = waits
 cli-batch-voided-up-to = voided up to { $position }
 cli-batch-reserved-posted-up-to = reserved, posted up to { $position }

@@ -50,7 +50,7 @@ cli-batch-its-first-items-are-due-on = 其中最早一笔的日期是 { $day }{ 
 cli-batch-it-was-already-submitted = 此文件先前已提交，状态为{ $state }：再次提交会从中断处继续
 cli-batch-message-id-transfers-disbursements-repayments =
     { $path }：{ $format }，报文编号“{ $message_id }”
-    {"  "}{ $items } 笔明细（转账 { $transfers }、放款 { $disbursements }、还款 { $repayments }），{ $sum } { $currency }
+    {"  "}{ $items } 笔明细（转账 { $transfers }、放款 { $disbursements }、还款 { $repayments }），{ $sums }
 cli-batch-to-correct-amount = 如需更正金额，请用新的编号另付差额；或先冲回第一笔付款，再确认本笔
 cli-batch-to-be-paid-by = 待付：
 cli-batch-paid-by = 已付：
@@ -90,6 +90,7 @@ cli-batch-of-items-done = {"  "}已执行 { $taken } 笔，共 { $items } 笔，
 cli-batch-cancelled-at-position = 取消于第 { $position } 笔
 cli-batch-done = 已执行
 cli-batch-scheduled-for-day = 等待 { $day }
+cli-batch-no-total = 无单一币种合计
 cli-batch-waits = 等待
 cli-batch-voided-up-to = 已释放至第 { $position } 笔
 cli-batch-reserved-posted-up-to = 已预留，已付至第 { $position } 笔
