@@ -59,6 +59,8 @@ pub struct BankStatement {
     pub closing: Option<(Day, i128)>,
     /// Whether another page follows, in which case the closing balance is intermediate.
     pub has_next_page: bool,
+    /// The page number, if the file gives one.
+    pub page: Option<u32>,
     /// Whether the statement ends before its closing balance, for example after an interrupted download.
     pub is_truncated: bool,
     /// Booked entries, in file order.
@@ -81,6 +83,23 @@ impl BankStatement {
         let (normalized, requested) = (normalize_account(&self.account), normalize_account(name));
         let without_bank = self.account.rsplit('/').next().map(normalize_account);
         !requested.is_empty() && (normalized == requested || without_bank.as_ref() == Some(&requested))
+    }
+
+    /// Returns whether this can be the page after `previous`, by page numbers, balances and dates.
+    fn continues(&self, previous: &Self) -> bool {
+        let by_number =
+            previous.page.zip(self.page).map(|(previous, page)| page.checked_sub(1) == Some(previous));
+        let by_balance = previous.closing.zip(self.opening).map(|(closing, opening)| closing.1 == opening.1);
+        let is_earlier =
+            previous.closing.zip(self.closing).is_some_and(|(previous, closing)| closing.0 < previous.0);
+        let is_linked = by_number.or(by_balance).unwrap_or(self.opening.is_none());
+        is_linked && by_balance != Some(false) && !is_earlier
+    }
+
+    /// Returns the last date that the statement mentions.
+    fn last_day(&self) -> Option<Day> {
+        let balances = [self.opening, self.closing].into_iter().flatten().map(|(day, _)| day);
+        balances.chain(self.entries.iter().map(|entry| entry.booked_on)).max()
     }
 
     /// Returns whether this is only an interim report, with no booked entries.
@@ -133,6 +152,18 @@ pub enum MissingPart {
     End((Day, i128)),
     /// Entries are missing between one statement's closing balance and another's opening balance.
     Between((Day, i128), (Day, i128)),
+    /// The page that ends on this day announces another page, which is missing.
+    NextPage(Option<Day>),
+}
+
+/// Returns the pages that announce a next page that is not among the statements.
+fn unfinished_pages(statements: &[BankStatement]) -> impl Iterator<Item = &BankStatement> {
+    let has_final_page = statements.iter().any(|statement| !statement.has_next_page);
+    statements.iter().filter(move |page| {
+        let is_continued =
+            || statements.iter().any(|other| !std::ptr::eq(other, *page) && other.continues(page));
+        page.has_next_page && !page.is_interim() && !(has_final_page && is_continued())
+    })
 }
 
 /// Finds the gaps in statements of one account, given in any order. Each statement should open with the
@@ -141,6 +172,8 @@ pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
     let truncated = statements.iter().filter(|statement| statement.is_truncated);
     let mut missing: Vec<MissingPart> =
         truncated.filter_map(|statement| statement.opening).map(MissingPart::End).collect();
+    missing.extend(unfinished_pages(statements).map(|page| MissingPart::NextPage(page.last_day())));
+    missing.dedup();
     let Some(first) = statements.iter().filter_map(|statement| statement.opening).min_by_key(|(day, _)| *day)
     else {
         return missing;

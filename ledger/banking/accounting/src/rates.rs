@@ -91,6 +91,7 @@ impl Rates {
         let single_error = |message: String| vec![message];
         let columns = ["currency", "rate", "per", "date"];
         let form = TableConfig {
+            encoding: fen_tabular::TextEncoding::of_legacy_file(bytes),
             columns: columns.map(str::to_owned).to_vec(),
             allow_short_rows: true,
             ..TableConfig::default()

@@ -189,3 +189,31 @@ fn gaps_and_truncation_are_detected() {
     assert_eq!(missing(truncated), [MissingPart::End((day("2026-12-01"), 100_000))]);
     assert_eq!(missing(&camt()), []);
 }
+
+#[test]
+fn announced_page_must_be_present() {
+    let missing = |text: &str| missing_parts(&read(text.as_bytes()).unwrap());
+    let next_page = [MissingPart::NextPage(Some(day("2026-12-01")))];
+    let first = statement_for_day(1, "1000,00", "1005,00").replace(":62F:", ":62M:");
+    let second = statement_for_day(1, "1005,00", "1010,00").replace(":60F:", ":60M:");
+    assert_eq!(missing(&first), next_page);
+    assert_eq!(missing(&format!("{second}{first}")), []);
+    assert_eq!(missing(&format!("{first}{}", second.replace(":62F:", ":62M:"))), next_page);
+    for (header, statement) in [("MsgPgntn", "Other"), ("Other", "StmtPgntn")] {
+        let page = |number: u8, is_last: bool| {
+            let pagination = format!("<PgNb>{number}</PgNb><LastPgInd>{is_last}</LastPgInd>");
+            let element = |name: &str| {
+                if name == "Other" { String::new() } else { format!("<{name}>{pagination}</{name}>") }
+            };
+            format!(
+                "<Document><BkToCstmrStmt><GrpHdr>{}</GrpHdr><Stmt>{}<Ntry><Amt Ccy=\"CNY\">5.00</Amt>\
+                 <BookgDt><Dt>2026-12-01</Dt></BookgDt></Ntry></Stmt></BkToCstmrStmt></Document>",
+                element(header),
+                element(statement)
+            )
+        };
+        assert_eq!(missing(&page(1, false)), next_page);
+        assert_eq!(missing(&(page(1, false) + &page(3, true))), next_page);
+        assert_eq!(missing(&(page(2, true) + &page(1, false))), []);
+    }
+}

@@ -50,6 +50,17 @@ impl TextEncoding {
         self.0.name()
     }
 
+    /// Guesses the legacy encoding in which a spreadsheet saved a complete file. Returns `None` for UTF-8, even
+    /// if a few bytes are corrupt. Use it only where a wrong guess can garble labels but not ids or amounts.
+    pub fn of_legacy_file(bytes: &[u8]) -> Option<Self> {
+        let (mut valid, mut invalid) = (0_usize, 0_usize);
+        for chunk in bytes.utf8_chunks() {
+            valid += chunk.valid().chars().filter(|character| !character.is_ascii()).count();
+            invalid += chunk.invalid().len();
+        }
+        (invalid * 4 > valid).then(|| Self::likely(bytes))
+    }
+
     /// Guesses the most likely encoding of text that is not UTF-8. The guess is meant for a user to review.
     pub fn likely(bytes: &[u8]) -> Self {
         if let Some(utf_16_encoding) = detect_utf_16(bytes) {
@@ -499,5 +510,17 @@ mod tests {
             let (bytes, ..) = encoding_rs::GB18030.encode(&text);
             assert_eq!(read(&bytes, Some("gb18030")).as_deref(), Ok(&*text));
         }
+    }
+
+    #[test]
+    fn legacy_files_are_told_from_utf_8() {
+        for (label, text) in
+            [("windows-1252", TEXT), ("gb18030", "1001,库存现金,asset\n1002,银行存款,asset\n")]
+        {
+            let (bytes, ..) = TextEncoding::from_label(label).unwrap().0.encode(text);
+            assert_eq!(TextEncoding::of_legacy_file(&bytes).map(TextEncoding::name), Some(label));
+            assert_eq!(TextEncoding::of_legacy_file(text.as_bytes()), None);
+        }
+        assert_eq!(TextEncoding::of_legacy_file(&["äöüäöü".as_bytes(), &[0xff]].concat()), None);
     }
 }

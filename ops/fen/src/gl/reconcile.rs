@@ -95,6 +95,10 @@ fn describe_missing(ledger: u32, part: MissingPart) -> String {
              download it again",
             print::money(ledger, balance)
         ),
+        MissingPart::NextPage(day) => format!(
+            "a page is missing: the statement{} says that another page follows; supply all its pages",
+            day.map_or_else(String::new, |day| format!(" up to {day}"))
+        ),
         MissingPart::Between((closed_on, closing), (opened_on, opening)) => format!(
             "a statement is missing: the one up to {closed_on} closes with {}, and the next, from {opened_on}, opens with {}",
             print::money(ledger, closing),

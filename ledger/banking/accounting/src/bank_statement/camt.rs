@@ -193,9 +193,19 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
     let mut statement: Option<CamtStatement> = None;
     let (mut item, mut part) = (PartialItem::default(), PartialItem::default());
     let mut created_at = None;
+    // The pagination of the entire message, from its group header.
+    let (first, mut page, mut has_next_page) = (statements.len(), None, false);
     loop {
         match xml.next().map_err(|error| error.to_string())? {
-            Token::End => return Ok(()),
+            Token::End => {
+                if let Some(last) = statements[first..].last_mut() {
+                    last.has_next_page |= has_next_page;
+                }
+                for statement in &mut statements[first..] {
+                    statement.page = statement.page.or(page);
+                }
+                return Ok(());
+            }
             Token::Open => {
                 let name = xml.name();
                 let name = name.rsplit_once(':').map_or(name, |(_, name)| name).to_owned();
@@ -229,8 +239,13 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                         _ => handle_element(current, &mut item, &subpath, value),
                     };
                     result.map_err(|message| error_at_position(&message))?;
-                } else if path.last().is_some_and(|name| name == "CreDtTm") {
-                    created_at = CamtDateTime::parse(text);
+                } else {
+                    match path.last().map(String::as_str) {
+                        Some("CreDtTm") => created_at = CamtDateTime::parse(text),
+                        Some("PgNb") => page = text.parse().ok(),
+                        Some("LastPgInd") => has_next_page = matches!(text, "false" | "0"),
+                        _ => {}
+                    }
                 }
                 if subpath.is_empty() && at.is_some() {
                     let read = statement.take().map(CamtStatement::finish).transpose();
@@ -293,6 +308,7 @@ fn handle_element(
         ["CreDtTm"] => current.created_at = CamtDateTime::parse(text).or(current.created_at),
         ["FrToDt", "ToDtTm" | "ToDt"] => current.period_end = CamtDateTime::parse(text),
         ["StmtPgntn" | "RptPgntn", "LastPgInd"] => statement.has_next_page = matches!(text, "false" | "0"),
+        ["StmtPgntn" | "RptPgntn", "PgNb"] => statement.page = text.parse().ok(),
         ["Acct", "Id", "IBAN"] | ["Acct", "Id", "Othr", "Id"] => text.clone_into(&mut statement.account),
         ["Acct", "Ccy"] => statement.currency = Currency::from_code(text),
         ["Bal" | "Ntry", "Amt"] => {

@@ -3,7 +3,7 @@
 use super::{AccountKind, Chart, ChartAccount};
 use fen_book::loan::control::Role;
 use fen_payments::values;
-use fen_tabular::{Table, TableConfig, folded, from_toml, plain_number, same_name};
+use fen_tabular::{Table, TableConfig, TextEncoding, folded, from_toml, plain_number, same_name};
 use fen_terms::Currency;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -121,7 +121,8 @@ impl Chart {
     pub fn parse_csv(name: &str, bytes: &[u8]) -> Result<Self, Vec<String>> {
         let single_error = |message: String| vec![message];
         let columns = COLUMNS.map(str::to_owned).to_vec();
-        let form = TableConfig { columns, allow_short_rows: true, ..TableConfig::default() };
+        let encoding = TextEncoding::of_legacy_file(bytes);
+        let form = TableConfig { encoding, columns, allow_short_rows: true, ..TableConfig::default() };
         let mut table = Table::open(bytes, &form).map_err(|error| single_error(error.to_string()))?;
         let mut positions = [None; COLUMNS.len()];
         for (position, column) in positions.iter_mut().zip(COLUMNS) {
