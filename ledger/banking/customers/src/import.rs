@@ -2,15 +2,16 @@
 //! names in English, Chinese and German.
 //!
 //! Several columns of one field are joined: street and city into an address, first and last name into a name.
-//! A row is rejected if an earlier row has the same number with a different name, or if a spreadsheet has
-//! rounded its identity number.
+//! Every cell is stored unless its column is reported as unknown: further names, such as a company's contact
+//! person, become other names. A row is rejected if an earlier row has the same number with a different
+//! name, or if a spreadsheet has rounded its identity number.
 
 use crate::details::{CustomerDetails, DetailField};
 use fen_tabular::{
     IntegerFormat, Table, TableConfig, TableError, TextEncoding, folded, is_scientific_notation,
     plain_number, strip_leading_zeros,
 };
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::Read;
 
@@ -18,13 +19,14 @@ use std::io::Read;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum CustomerColumn {
     Number,
+    Company,
     FirstName,
     LastName,
     Field(DetailField),
 }
 
-/// The recognised column names, case-folded. If several columns could be the customer number, the first name
-/// in this list wins.
+/// The recognised column names, compared by [`column_key`]. If several columns could be the customer number,
+/// the first name in this list wins.
 const COLUMNS: &[(CustomerColumn, &[&str])] = &[
     (
         CustomerColumn::Number,
@@ -62,21 +64,26 @@ const COLUMNS: &[(CustomerColumn, &[&str])] = &[
             "client name",
             "account holder",
             "holder",
-            "company",
             "姓名",
             "名称",
             "客户姓名",
             "客户名称",
             "户名",
             "kundenname",
-            "firma",
         ],
     ),
     (
-        CustomerColumn::FirstName,
-        &["first name", "firstname", "given name", "given names", "forename", "名", "vorname"],
+        CustomerColumn::Company,
+        &["company", "company name", "organisation", "organization", "公司名称", "firma"],
     ),
-    (CustomerColumn::LastName, &["last name", "lastname", "surname", "family name", "姓", "nachname"]),
+    (
+        CustomerColumn::FirstName,
+        &["first name", "firstname", "given name", "given names", "forename", "middle name", "名", "vorname"],
+    ),
+    (
+        CustomerColumn::LastName,
+        &["last name", "lastname", "surname", "family name", "姓", "nachname", "familienname"],
+    ),
     (
         CustomerColumn::Field(DetailField::OtherName),
         &[
@@ -207,6 +214,8 @@ pub struct CustomerImport<R> {
     columns: Vec<(usize, CustomerColumn)>,
     /// Unrecognised columns, which are ignored.
     unknown: Vec<String>,
+    /// Columns without a header in which no value has been seen yet.
+    unnamed: Vec<usize>,
     /// The name hash and line of each customer number in the previous rows.
     names: HashMap<u64, (u64, u64)>,
 }
@@ -217,7 +226,8 @@ impl<R: Read> CustomerImport<R> {
     /// # Errors
     /// Returns an error message if a required column is missing or the file cannot be read.
     pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, String> {
-        let names = COLUMNS.iter().flat_map(|(_, names)| names.iter().map(|name| (*name).to_owned()));
+        let names = COLUMNS.iter().flat_map(|(_, names)| names.iter());
+        let names = names.flat_map(|name| [(*name).to_owned(), column_key(name)]);
         let form = TableConfig {
             encoding,
             columns: names.collect(),
@@ -226,11 +236,16 @@ impl<R: Read> CustomerImport<R> {
         };
         let table = Table::open(reader, &form)
             .map_err(|error| format!("line {}: {}", error.line(), error_message(&error)))?;
-        let header: Vec<String> = table.header().iter().map(|name| folded(name).into_owned()).collect();
-        let column_index = |name: &&str| header.iter().position(|known| known == name);
+        let header: Vec<String> = table.header().iter().map(|name| column_key(name)).collect();
+        let column_indices = |name: &&str| {
+            let key = column_key(name);
+            (0..header.len()).filter(|index| header[*index] == key).collect::<Vec<usize>>()
+        };
         let (mut number, mut columns) = (None, Vec::new());
         for (column, names) in COLUMNS {
-            let mut indices: Vec<usize> = names.iter().filter_map(column_index).collect();
+            let mut indices: Vec<usize> = names.iter().flat_map(column_indices).collect();
+            let mut seen = HashSet::new();
+            indices.retain(|index| seen.insert(*index));
             if *column == CustomerColumn::Number {
                 number = indices.first().copied();
                 continue;
@@ -249,24 +264,29 @@ impl<R: Read> CustomerImport<R> {
             return missing("the customer's number", "'customer number' or '客户号'");
         };
         let is_name = |column: &CustomerColumn| {
-            matches!(column, CustomerColumn::Field(DetailField::Name) | CustomerColumn::LastName)
+            matches!(
+                column,
+                CustomerColumn::Field(DetailField::Name) | CustomerColumn::Company | CustomerColumn::LastName
+            )
         };
         if !columns.iter().any(|(_, column)| is_name(column)) {
             return missing("names", "'name' or '姓名'");
         }
         let is_unknown = |column_index: &usize| {
             *column_index != number
-                && !header[*column_index].is_empty()
+                && !table.header()[*column_index].is_empty()
                 && columns.iter().all(|(known, _)| known != column_index)
         };
         let unknown = (0..header.len())
             .filter(is_unknown)
             .map(|column_index| table.header()[column_index].clone())
             .collect();
-        Ok(Self { table, number, columns, unknown, names: HashMap::new() })
+        let unnamed = (0..header.len()).filter(|index| table.header()[*index].is_empty()).collect();
+        Ok(Self { table, number, columns, unknown, unnamed, names: HashMap::new() })
     }
 
-    /// Returns the columns that match no customer field. Their values are not stored.
+    /// Returns the columns that match no customer field. Their values are not stored. A column without a
+    /// header is listed by its position, such as `#3`, once a row has a value in it.
     pub fn unknown_columns(&self) -> &[String] {
         &self.unknown
     }
@@ -277,15 +297,20 @@ impl<R: Read> CustomerImport<R> {
     /// Returns the line number and a message if the row is invalid. The next call continues with the
     /// following row, if it can be read.
     pub fn next_row(&mut self) -> Result<Option<ImportedRow>, (u64, String)> {
-        let row = self.table.next_row().map_err(|error| (error.line(), error_message(&error)))?;
+        let row = self.table.next_row().map_err(|error| (error.line(), row_error_message(&error)))?;
         let Some(row) = row else { return Ok(None) };
+        let filled = self.unnamed.extract_if(.., |index| !row.cell(*index).is_empty());
+        self.unknown.extend(filled.map(|index| format!("#{}", index + 1)));
         let row_error = |message: String| (row.line(), message);
         let customer = number(row.cell(self.number)).map_err(row_error)?;
         let mut details = CustomerDetails::default();
+        let mut further_names: Vec<String> = Vec::new();
         for field in DetailField::ALL {
             let belongs_to_field = |column: CustomerColumn| match column {
                 CustomerColumn::Field(column_field) => column_field == field,
-                CustomerColumn::FirstName | CustomerColumn::LastName => field == DetailField::Name,
+                CustomerColumn::Company | CustomerColumn::FirstName | CustomerColumn::LastName => {
+                    field == DetailField::Name
+                }
                 CustomerColumn::Number => false,
             };
             let cells = self.columns.iter().filter(|(_, column)| belongs_to_field(*column));
@@ -300,11 +325,16 @@ impl<R: Read> CustomerImport<R> {
                 )));
             }
             let text = if field == DetailField::Name {
-                name_of(&cells)
+                let mut names = names_of(&cells, &self.columns).into_iter();
+                let name = names.next().unwrap_or_default();
+                further_names.extend(names);
+                name
             } else if field == DetailField::Identity {
                 identity_of(&cells).map_err(row_error)?
             } else {
-                cells.iter().map(|(_, cell)| *cell).collect::<Vec<_>>().join(", ")
+                let further = further_names.iter().filter(|_| field == DetailField::OtherName);
+                let values = cells.iter().map(|(_, cell)| *cell).chain(further.map(String::as_str));
+                values.collect::<Vec<_>>().join(", ")
             };
             if !text.is_empty() {
                 details = details.with(field, &text);
@@ -327,6 +357,23 @@ impl<R: Read> CustomerImport<R> {
     }
 }
 
+/// Reduces a column name to its letters and digits, so that `CustomerID` equals `customer id` and `E Mail` equals
+/// `e-mail`.
+fn column_key(name: &str) -> String {
+    folded(name).chars().filter(|character| character.is_alphanumeric()).collect()
+}
+
+/// Describes an error in a row, and says if it also ends the import.
+fn row_error_message(error: &TableError) -> String {
+    let message = error_message(error);
+    match error {
+        TableError::Columns { .. } | TableError::Truncated { .. } => message,
+        TableError::Encoding(_) | TableError::TooLong { .. } | TableError::Unreadable { .. } => {
+            format!("{message} (the rest of the file was not read)")
+        }
+    }
+}
+
 fn error_message(error: &TableError) -> String {
     match error {
         TableError::Encoding(error) => {
@@ -343,20 +390,58 @@ fn error_message(error: &TableError) -> String {
     }
 }
 
-/// Returns the name from a single cell or from its parts. Chinese names start with the family name and have
-/// no space.
-fn name_of(cells: &[(CustomerColumn, &str)]) -> String {
-    let cell_of = |target: CustomerColumn| {
-        cells.iter().find(|(column, _)| *column == target).map_or("", |(_, cell)| *cell)
-    };
-    let full_name = cell_of(CustomerColumn::Field(DetailField::Name));
-    if !full_name.is_empty() {
-        return full_name.to_owned();
+/// Returns the distinct names in a row, the main one first.
+///
+/// Beside a column of first names, `Name` holds the family name, and beside a column of family names it holds
+/// the first name, unless it already contains the other part.
+fn names_of(cells: &[(CustomerColumn, &str)], columns: &[(usize, CustomerColumn)]) -> Vec<String> {
+    const NAME: CustomerColumn = CustomerColumn::Field(DetailField::Name);
+    let values = |target| cells.iter().filter(move |(column, _)| *column == target).map(|(_, cell)| *cell);
+    let has_column = |target| columns.iter().any(|(_, column)| *column == target);
+    let [first, last] = [CustomerColumn::FirstName, CustomerColumn::LastName]
+        .map(|part| values(part).collect::<Vec<_>>().join(" "));
+    let mut names: Vec<String> = values(NAME).map(str::to_owned).collect();
+    if let Some(name) = names.first_mut() {
+        let lacks = |part: &str| !part.is_empty() && (folded(name) == folded(part) || !includes(name, part));
+        if !has_column(CustomerColumn::LastName) && lacks(&first) {
+            *name = join_name(&first, name);
+        } else if !has_column(CustomerColumn::FirstName) && lacks(&last) {
+            *name = join_name(name, &last);
+        }
     }
-    let (first, last) = (cell_of(CustomerColumn::FirstName), cell_of(CustomerColumn::LastName));
-    let is_chinese =
-        last.chars().next().is_some_and(|character| ('\u{4e00}'..='\u{9fff}').contains(&character));
-    if is_chinese { format!("{last}{first}") } else { format!("{first} {last}").trim().to_owned() }
+    // Of a name column and a company column, the one further left gives the main name.
+    let position = |target| columns.iter().find(|(_, column)| *column == target).map(|(index, _)| *index);
+    let is_company_first = position(CustomerColumn::Company) < position(NAME);
+    let at = if is_company_first { 0 } else { names.len() };
+    names.splice(at..at, values(CustomerColumn::Company).map(str::to_owned));
+    names.push(join_name(&first, &last));
+    let mut distinct: Vec<String> = Vec::new();
+    for name in names {
+        if !name.is_empty() && !distinct.iter().any(|earlier| includes(earlier, &name)) {
+            distinct.push(name);
+        }
+    }
+    distinct
+}
+
+fn is_chinese(name: &str) -> bool {
+    name.starts_with(|character| ('\u{4e00}'..='\u{9fff}').contains(&character))
+}
+
+/// Returns whether every word of `part` occurs in `name`.
+fn includes(name: &str, part: &str) -> bool {
+    let (name, part) = (folded(name), folded(part));
+    let occurs = |word: &str| {
+        word.is_empty()
+            || name.split([' ', ',']).any(|own| own == word)
+            || is_chinese(word) && name.contains(word)
+    };
+    part.split([' ', ',']).all(occurs)
+}
+
+/// Joins the parts of a name. Chinese names start with the family name and have no space.
+fn join_name(first: &str, last: &str) -> String {
+    if is_chinese(last) { format!("{last}{first}") } else { format!("{first} {last}").trim().to_owned() }
 }
 
 /// Number of significant digits that a spreadsheet preserves. It replaces the rest with zeros.
@@ -484,5 +569,43 @@ mod tests {
         let (line, message) = other.next_row().unwrap_err();
         assert!(line == 2 && message.contains("--encoding windows-1252"), "{message}");
         assert_eq!(other.next_row(), Ok(None), "no rows follow an encoding error");
+    }
+
+    #[test]
+    fn no_part_of_a_name_is_dropped() {
+        for (header, row, names) in [
+            ("Vorname;Name", "Anna;Sommer", ["Anna Sommer", ""]),
+            ("Vorname;Name", "Anna;Sommer, Anna", ["Sommer, Anna", ""]),
+            ("Vorname;Name", "Ann;Hanna", ["Ann Hanna", ""]),
+            ("Name;Surname", "Thabo;Dlamini", ["Thabo Dlamini", ""]),
+            ("姓名;姓;名", "王伟;王;伟", ["王伟", ""]),
+            ("FirstName;Middle Name;LAST_NAME", "Lena;Marie;Hart", ["Lena Marie Hart", ""]),
+            ("First name;Last name;Company;Alias", "Lena;Hart;Harbour;HM", ["Harbour", "HM, Lena Hart"]),
+            ("Vorname;Name;Firma", "Lena;Hart;Harbour", ["Lena Hart", "Harbour"]),
+            ("Name;Name", "Anna;Bernd", ["Anna", "Bernd"]),
+        ] {
+            let text = format!("CustomerID;{header}\n1;{row}\n");
+            let details =
+                CustomerImport::open(text.as_bytes(), None).unwrap().next_row().unwrap().unwrap().details;
+            assert_eq!([DetailField::Name, DetailField::OtherName].map(|field| details.get(field)), names);
+        }
+    }
+
+    #[test]
+    fn repeated_and_unnamed_columns_are_not_dropped_silently() {
+        let text = "id,name,,E Mail,e_mail\n1,A,x,a@b.example,c@d.example\n";
+        let mut import = CustomerImport::open(text.as_bytes(), None).unwrap();
+        let details = import.next_row().unwrap().unwrap().details;
+        assert_eq!(details.get(DetailField::Email), "a@b.example, c@d.example");
+        assert_eq!(import.unknown_columns(), ["#3"]);
+    }
+
+    #[test]
+    fn error_that_ends_the_import_says_so() {
+        let results = rows(&format!("id,name\n1,{}\n2,B\n", "x".repeat(2 << 20)));
+        assert!(
+            results.len() == 1 && results[0].ends_with("the rest of the file was not read)"),
+            "{results:?}"
+        );
     }
 }

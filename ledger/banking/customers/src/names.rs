@@ -35,10 +35,75 @@ fn normalize(text: &str) -> String {
     let mut characters = if text.chars().all(is_plain) {
         text.to_ascii_lowercase()
     } else {
-        folded(text).nfd().filter(|character| !is_combining_mark(*character)).nfc().collect()
+        let unaccented =
+            folded(text).nfd().filter(|character| !is_combining_mark(*character)).nfc().collect::<String>();
+        respell(&unaccented, plain_spelling)
     };
     characters.retain(char::is_alphanumeric);
     characters
+}
+
+/// Returns how a letter that Unicode does not decompose is typed on a keyboard that lacks it.
+fn plain_spelling(letter: char) -> Option<&'static str> {
+    Some(match letter {
+        'ł' => "l",
+        'ø' => "o",
+        'đ' | 'ð' | 'ɗ' => "d",
+        'ħ' => "h",
+        'ŧ' => "t",
+        'ŋ' => "n",
+        'ə' | 'ɛ' => "e",
+        'æ' => "ae",
+        'œ' => "oe",
+        'þ' => "th",
+        'ß' => "ss",
+        // Apostrophes that Unicode classifies as letters.
+        '\u{2b9}'..='\u{2bf}' => "",
+        _ => return None,
+    })
+}
+
+/// Returns the two-letter spelling that passports use for a letter.
+fn passport_spelling(letter: char) -> Option<&'static str> {
+    Some(match letter {
+        'ä' => "ae",
+        'ö' | 'ø' => "oe",
+        'ü' => "ue",
+        'å' => "aa",
+        'đ' => "dj",
+        _ => return None,
+    })
+}
+
+fn respell(text: &str, spelling: fn(char) -> Option<&'static str>) -> String {
+    let mut out = String::with_capacity(text.len());
+    for letter in text.chars() {
+        match spelling(letter) {
+            Some(letters) => out.push_str(letters),
+            None => out.push(letter),
+        }
+    }
+    out
+}
+
+/// Returns the normalised spellings of a customer's names: Müller is both `muller` and `mueller`.
+fn spellings(details: &CustomerDetails) -> impl Iterator<Item = String> {
+    [DetailField::Name, DetailField::OtherName].into_iter().flat_map(move |field| {
+        let name = details.get(field);
+        let has_other =
+            name.chars().flat_map(char::to_lowercase).any(|letter| passport_spelling(letter).is_some());
+        let other = has_other.then(|| normalize(&respell(&name.to_lowercase(), passport_spelling)));
+        std::iter::once(normalize(name)).chain(other)
+    })
+}
+
+/// Returns the individual identity and telephone numbers of the fields that list several.
+fn listed_numbers(details: &CustomerDetails) -> impl Iterator<Item = &str> {
+    const SEPARATORS: [char; 6] = [',', ';', '/', '\n', '，', '、'];
+    let fields = [DetailField::Identity, DetailField::Phone].map(|field| details.get(field));
+    // A slash may also be part of a number, as in 030/123456.
+    let lists = fields.into_iter().filter(|text| text.contains(SEPARATORS));
+    lists.flat_map(|text| text.split([',', ';', '\n']).chain(text.split(SEPARATORS)))
 }
 
 /// Returns the hash used to match a number in full, or 0 if the text is not such a number.
@@ -76,12 +141,12 @@ impl NameQuery {
 
     /// Returns whether a customer matches the query.
     pub(crate) fn matches(&self, details: &CustomerDetails) -> bool {
-        let names =
-            [DetailField::Name, DetailField::OtherName].map(|field| normalize(details.get(field))).join("\n");
-        let is_number = |field| self.number_hash != 0 && normalize(details.get(field)) == self.full_text;
+        let names = spellings(details).collect::<Vec<_>>().join("\n");
+        let is_number = |text: &str| self.number_hash != 0 && normalize(text) == self.full_text;
         self.words.iter().all(|word| names.contains(word))
-            || is_number(DetailField::Identity)
-            || is_number(DetailField::Phone)
+            || is_number(details.get(DetailField::Identity))
+            || is_number(details.get(DetailField::Phone))
+            || listed_numbers(details).any(is_number)
     }
 }
 
@@ -95,6 +160,8 @@ struct NameChunk {
     bounds: (u32, u32),
     /// Hashes of the identity number and the telephone number.
     number_hashes: Vec<[u32; 2]>,
+    /// The row and hash of each number in a field that lists several.
+    listed_hashes: Vec<(u32, u32)>,
     bigrams: BigramFilter,
 }
 
@@ -106,6 +173,7 @@ impl NameChunk {
             rows: Vec::new(),
             bounds: (u32::MAX, 0),
             number_hashes: Vec::new(),
+            listed_hashes: Vec::new(),
             bigrams: BigramFilter::default(),
         }
     }
@@ -163,8 +231,8 @@ impl NameIndex {
         chunk.rows.push(row);
         chunk.bounds = (chunk.bounds.0.min(row), chunk.bounds.1.max(row));
         let from = chunk.text.len() - 1;
-        for field in [DetailField::Name, DetailField::OtherName] {
-            let name = normalize(details.get(field));
+        chunk.listed_hashes.extend(listed_numbers(details).map(|number| (row, hash_number(number))));
+        for name in spellings(details) {
             if !name.is_empty() {
                 chunk.text.extend_from_slice(name.as_bytes());
                 chunk.text.push(SEPARATOR);
@@ -190,6 +258,7 @@ impl NameIndex {
             let from = removed.partition_point(|row| *row < first);
             let removed = &removed[from..from.max(removed.partition_point(|row| *row <= last))];
             let (Some(first), Some(last)) = (removed.first(), removed.last()) else { continue };
+            chunk.listed_hashes.retain(|(row, _)| removed.binary_search(row).is_err());
             for position in 0..chunk.rows.len() {
                 let row = chunk.rows[position];
                 if (*first..=*last).contains(&row) && removed.binary_search(&row).is_ok() {
@@ -231,7 +300,9 @@ impl NameIndex {
                 .iter()
                 .enumerate()
                 .filter(|(_, number_hashes)| number_hashes.contains(&hash));
-            matches.map(|(position, _)| chunk.rows[position]).collect()
+            let listed =
+                chunk.listed_hashes.iter().filter(|(_, listed)| *listed == hash).map(|(row, _)| *row);
+            matches.map(|(position, _)| chunk.rows[position]).chain(listed).collect()
         });
         found.truncate(limit);
         found
@@ -332,5 +403,26 @@ mod tests {
         assert_eq!(found(&index, "li")[..2], [150_001, 150_002]);
         assert_eq!(found(&index, "li").len(), 100);
         assert_eq!(found(&index, "ali 199999"), [199_999]);
+    }
+
+    #[test]
+    fn names_and_numbers_are_found_however_they_are_typed() {
+        for (name, identity, queries) in [
+            ("Łukasz Wałęga", "", ["lukasz", "WALEGA", "Wałęga"]),
+            ("Mette Jørgensen", "", ["jorgensen", "joergensen", "Jörgensen"]),
+            ("Đặng Đức", "", ["dang duc", "Đuc", "djang"]),
+            ("Müller Kjær", "", ["mueller", "Mu\u{308}ller", "kjaer"]),
+            ("Yıldız Oʼbrien", "", ["YILDIZ", "obrien", "o'brien"]),
+            ("A", "X12345, 030/654321; Y98765", ["x12345", "030 654321", "Y98765"]),
+        ] {
+            let (mut index, details) = (NameIndex::default(), customer(name, "", identity));
+            index.add(0, &details);
+            for query in queries {
+                assert_eq!(found(&index, query), [0], "{query}");
+                assert!(NameQuery::parse(query).is_some_and(|query| query.matches(&details)), "{query}");
+            }
+            index.remove(&[0]);
+            assert!(queries.iter().all(|query| found(&index, query).is_empty()), "{name}");
+        }
     }
 }

@@ -26,6 +26,9 @@ const IMPORT_BATCH_SIZE: usize = 500;
 /// Maximum number of rejected rows that are reported individually.
 const REPORTED_ROWS_MAX: usize = 20;
 
+/// Maximum number of rejected rows that are listed in JSON output. Further rows are only counted.
+const LISTED_ROWS_MAX: usize = 10_000;
+
 /// Opens the customer file of a ledger. The ledger must be open, which guarantees exclusive access.
 pub(super) fn open_customer_file(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
     Ok(match books.location() {
@@ -144,18 +147,21 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
         )
     };
     let mut rows = CustomerImport::open(reader, options.encoding).map_err(|reason| invalid_input(&reason))?;
-    let unknown = rows.unknown_columns().join(", ");
-    if !unknown.is_empty() {
-        eprintln!("fen: {}", translate!("cli-customer-ignoring-unknown-columns", unknown));
-    }
     let (mut imported, mut rejected, mut batch, mut lagging_nodes) =
         (0_u64, Vec::new(), Vec::new(), Vec::new());
-    let mut is_finished = false;
+    let (mut is_finished, mut rejected_count, mut last_rejected) = (false, 0_usize, None);
     while !is_finished {
         match rows.next_row() {
             Ok(Some(row)) => batch.push((row.customer, row.details)),
             Ok(None) => is_finished = true,
-            Err((line, reason)) => rejected.push((line, reason)),
+            Err(row) => {
+                rejected_count += 1;
+                if rejected.len() < if json { LISTED_ROWS_MAX } else { REPORTED_ROWS_MAX } {
+                    rejected.push(row);
+                } else {
+                    last_rejected = Some(row);
+                }
+            }
         }
         if batch.len() >= IMPORT_BATCH_SIZE || (is_finished && !batch.is_empty()) {
             let count = batch.len() as u64;
@@ -171,28 +177,35 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
             }
         }
     }
+    // The last error is always reported, because it may be the one that ended the import early.
+    rejected.extend(last_rejected);
+    let unknown = rows.unknown_columns().join(", ");
+    if !unknown.is_empty() {
+        eprintln!("fen: {}", translate!("cli-customer-ignoring-unknown-columns", unknown));
+    }
     report_lagging_nodes(&lagging_nodes);
     if json {
         let rejected: Vec<String> =
             rejected.iter().map(|(line, reason)| format!("line {line}: {reason}")).collect();
-        print_stdout(&(json!({ "entered": imported, "refused": rejected }).to_string() + "\n"))?;
+        print_stdout(
+            &(json!({ "entered": imported, "refused": rejected, "refused_count": rejected_count })
+                .to_string()
+                + "\n"),
+        )?;
     } else {
-        for (line, reason) in rejected.iter().take(REPORTED_ROWS_MAX) {
+        for (line, reason) in &rejected {
             eprintln!("fen: {}", translate!("cli-customer-line-line-reason", line, reason));
         }
-        if rejected.len() > REPORTED_ROWS_MAX {
+        if rejected_count > rejected.len() {
             eprintln!(
                 "fen: {}",
-                translate!(
-                    "cli-customer-and-more-rows",
-                    reported_rows_max = rejected.len() - REPORTED_ROWS_MAX
-                )
+                translate!("cli-customer-and-more-rows", reported_rows_max = rejected_count - rejected.len())
             );
         }
         print_stdout(&translate_line!(
             "cli-customer-imported-rejected-rows",
             imported = customers(imported),
-            rejected = rejected.len()
+            rejected = rejected_count
         ))?;
     }
     Ok(if rejected.is_empty() { Exit::Done } else { Exit::Rejected })
