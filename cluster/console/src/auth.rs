@@ -223,7 +223,6 @@ fn error_page(session: &Session, error: &Error) -> Markup {
     if let Some(id) = error.proposal() {
         let body = html! {
             p { (words.errors.awaiting_approval) " " a href=(format!("/console/proposals#{id}")) { (words.errors.proposal) " " (id) } }
-            p.quiet { (error.message()) }
             (reason_form(session, id))
         };
         return layout::page(session, words.errors.awaiting_approval_title, &body);

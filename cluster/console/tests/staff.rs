@@ -482,3 +482,17 @@ async fn customer_names_are_displayed_until_erased() {
     assert_shows(&teller.open("/console/search?q=WEI").await, &["No results."]);
     assert!(!teller.open("/console/accounts/1002").await.visible_text().contains("王伟"));
 }
+
+#[tokio::test]
+async fn known_identity_number_needs_confirmation() {
+    let directory = tempfile::tempdir().unwrap();
+    let customers = Arc::new(CustomerStore::new(directory.path().join("customers"), 0));
+    let host = Embedded::open_to_all(bank()).with_customers(customers);
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let fields = [("name", "Wang Wei"), ("identity", "X 1234567"), ("currency", "CNY")];
+    let page = teller.open("/console/customers").await;
+    submit_and_follow(&mut teller, &page, "/console/accounts", &fields).await;
+    let page = teller.open("/console/customers").await;
+    let again = teller.submit(&page, "/console/accounts", &fields).await;
+    assert_shows(&again, &["This identity number already belongs to a customer", "Wang Wei"]);
+}

@@ -17,7 +17,7 @@ use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::DetailField;
+use fen_customers::{CustomerDetails, DetailField};
 use fen_terms::Currency;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
@@ -111,8 +111,8 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
             money(loan.drawn.0),
             money(loan.balances.principal.0),
             money(loan.overdue.total().0),
-            html! { @if let Some(row) = super::loan::next_due(loan) {
-                (money(row.outstanding.total().0)) br; small.quiet { (fill!(strings.on_day, due_on = row.due_on)) }
+            html! { @if let Some((due_on, amount)) = super::loan::next_due(loan) {
+                (money(amount)) br; small.quiet { (fill!(strings.on_day, due_on)) }
             } },
         ]
     };
@@ -178,6 +178,31 @@ impl AccountOpeningForm {
     }
 }
 
+/// Returns a warning for each customer who has the same identity number. `own_number` is the customer that this
+/// form opens, who exists already if the form is submitted twice.
+async fn identity_warnings(session: &Session, details: &CustomerDetails, own_number: u64) -> Vec<Markup> {
+    const MATCHES_MAX: usize = 10;
+    let plain = |text: &str| {
+        text.chars().filter(|character| character.is_alphanumeric()).collect::<String>().to_lowercase()
+    };
+    let identity = plain(details.get(DetailField::Identity));
+    if identity.is_empty() {
+        return Vec::new();
+    }
+    let query = identity.clone();
+    let found = session.query_customers(move |file| file.find(&query, MATCHES_MAX)).await.ok().flatten();
+    let duplicates = found.into_iter().flatten().filter(|found| {
+        let mut numbers = found.details.get(DetailField::Identity).split([',', ';']);
+        found.customer != own_number && numbers.any(|number| plain(number) == identity)
+    });
+    let warnings = duplicates.map(|found| {
+        let label = format!("{} · {}", found.details.get(DetailField::Name), found.customer);
+        let link = show::link(&format!("/console/customers/{}", found.customer), &label);
+        html! { (session.messages().people.identity_exists) " " (link) }
+    });
+    warnings.collect()
+}
+
 pub(super) async fn open(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
     let customer = posted.text("customer").parse().ok();
@@ -194,6 +219,15 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     let may_open = session.may(Permission::OpenAccounts);
     let needs_details = customer.is_none() && session.customers.is_some() && may_open;
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
+    if let Ok(Some(details)) = &customer_details {
+        let warnings = identity_warnings(session, details, customer::of(short_number(opening.form))).await;
+        let summary =
+            html! { p { (details.get(DetailField::Name)) ", " (details.get(DetailField::Identity)) } };
+        let pages = ("/console/accounts", "/console/customers");
+        if let Some(confirmation) = forms::confirm_first(&posted, pages, (&summary, &warnings)) {
+            return Ok(confirmation);
+        }
+    }
     let (customer_details, opened) = match customer_details {
         Ok(customer_details) => {
             (customer_details, run_action(session, move |connection| opening.open(connection)).await?)

@@ -17,6 +17,7 @@ use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::{AccountId, Transfer, TransferId};
 use fen_connection::LoanEventAmounts;
 use fen_ledger::Direction;
+use fen_terms::Day;
 use fen_terms::shown::{currency, money};
 use fen_workflows::formatting::{has_user_id, id, parse_id};
 use fen_workflows::loan::{InstalmentView, LoanResponse, Minor};
@@ -29,11 +30,14 @@ use std::time::Instant;
 const POSTINGS_MAX: u32 = 2_000;
 
 /// The maximum number of days in the chart.
-const CHART_DAYS_MAX: usize = 60;
+const CHART_DAYS_MAX: u32 = 60;
 
-/// Returns the first instalment due today or later that has an outstanding amount.
-pub(super) fn next_due(loan: &LoanResponse) -> Option<&InstalmentView> {
-    loan.instalments.iter().find(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0)
+/// Returns the next due date from today on, and everything that falls due on it.
+pub(super) fn next_due(loan: &LoanResponse) -> Option<(&str, i128)> {
+    let open =
+        || loan.instalments.iter().filter(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0);
+    let due_on = open().map(|row| row.due_on.as_str()).min()?;
+    Some((due_on, open().filter(|row| row.due_on == due_on).map(|row| row.outstanding.total().0).sum()))
 }
 
 /// An event with its postings. The first posting has the event's id.
@@ -113,9 +117,10 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
 /// Returns the links to a loan's printable documents.
 fn files(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec<(String, &'static str)> {
     let (strings, is_late) = (&session.messages().people, view.loan.overdue.total().0 > 0);
+    let has_schedule = view.loan.given_up_on.is_none();
     let all = [
-        ("schedule.pdf", strings.schedule_pdf, true),
-        ("schedule.csv", strings.schedule_csv, true),
+        ("schedule.pdf", strings.schedule_pdf, has_schedule),
+        ("schedule.csv", strings.schedule_csv, has_schedule),
         ("reminder.pdf", strings.reminder_pdf, is_late),
     ];
     let offered = all.into_iter().filter(|(_, _, is_offered)| *is_offered);
@@ -146,8 +151,8 @@ fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     sums.extend(optional.into_iter().filter(|(_, sum)| sum.0 != 0));
     let mut metrics: Vec<(&str, Markup)> =
         sums.into_iter().map(|(name, sum)| (name, html! { (money(*ledger, sum.0)) })).collect();
-    if let Some(row) = next_due(loan) {
-        let next = html! { (money(*ledger, row.outstanding.total().0)) " " small.day { (fill!(strings.on_day, due_on = row.due_on)) } };
+    if let Some((due_on, amount)) = next_due(loan) {
+        let next = html! { (money(*ledger, amount)) " " small.day { (fill!(strings.on_day, due_on)) } };
         metrics.insert(1, (strings.next_due, next));
     }
     html! {
@@ -174,11 +179,7 @@ fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageE
     if points.len() < 2 {
         return html! {};
     }
-    // If there are too many points, sample them evenly and always include the last.
-    let step = points.len().div_ceil(CHART_DAYS_MAX);
-    let last = points.len() - 1;
-    let sampled = points.into_iter().enumerate().filter(|(index, _)| index % step == 0 || *index == last);
-    let (labels, values): (Vec<String>, Vec<i128>) = sampled.map(|(_, point)| point).unzip();
+    let (labels, values): (Vec<String>, Vec<i128>) = at_equal_intervals(&points).into_iter().unzip();
     let series = [Series { name: strings.principal_owed.to_owned(), values }];
     charts::line(&Chart {
         title: &fill!(strings.owed_over_time, as_of = view.loan.as_of),
@@ -187,6 +188,22 @@ fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageE
         format_value: &|value| money(ledger, value),
         has_table: false,
     })
+}
+
+/// Samples a balance at equal intervals, because the chart gives each point the same width. `changes` has the
+/// balance from each day on, in date order.
+fn at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)> {
+    let changes: Vec<(Day, i128)> =
+        changes.iter().filter_map(|(day, value)| Some((Day::parse(day)?, *value))).collect();
+    let (Some((first, _)), Some((last, _))) = (changes.first(), changes.last()) else { return Vec::new() };
+    let days = first.days_until(*last).unsigned_abs();
+    let step = days.div_ceil(CHART_DAYS_MAX - 1).max(1);
+    let sample = |index: u32| {
+        let day = first.plus_days(i64::from(index * step))?;
+        let (_, value) = changes.iter().rfind(|(from, _)| *from <= day)?;
+        Some((day.to_string(), *value))
+    };
+    (0..=days.div_ceil(step)).filter_map(sample).collect()
 }
 
 /// Returns the outstanding principal at the end of each day. Co-lenders' shares are not in the loan's own
@@ -207,7 +224,14 @@ fn owed(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
     });
     let mut points: Vec<(String, i128)> = past.collect();
     let today = loan.balances.principal.0;
-    if points.last().is_none_or(|(_, last)| *last != today) {
+    let is_co_funded =
+        events.iter().filter(|event| event.name == "disbursed").flat_map(|event| &event.postings).any(
+            |posting| {
+                fen_ledger::control_role(posting.credit_account_id).is_none()
+                    && fen_ledger::control_role(posting.debit_account_id) != Some("principal")
+            },
+        );
+    if is_co_funded || points.last().is_none_or(|(_, last)| *last != today) {
         points.clear();
     }
     if points.last().is_none_or(|(day, _)| *day < loan.as_of) {
@@ -338,5 +362,20 @@ fn postings(ledger: u32, postings: &[Transfer]) -> Markup {
                 " " (sum)
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn chart_gives_equal_times_equal_widths() {
+        let changes = [("2026-01-01", 9), ("2026-01-02", 8), ("2026-12-31", 0)];
+        let points = at_equal_intervals(&changes.map(|(day, value)| (day.to_owned(), value)));
+        let days: Vec<Day> = points.iter().filter_map(|(day, _)| Day::parse(day)).collect();
+        assert!(days.windows(2).all(|pair| pair[0].days_until(pair[1]) == 7), "{points:?}");
+        let values: Vec<i128> = points.iter().map(|(_, value)| *value).collect();
+        assert_eq!(values, [vec![9], vec![8; 51], vec![0]].concat());
     }
 }

@@ -97,8 +97,20 @@ pub fn recent_disbursements(
         direction: Direction::NewestFirst,
         ..TransferSearch::default()
     };
-    let mut found = connection.find_transfers(search, Period::All, None)?.0.transfers;
-    found.retain(|transfer| fen_ledger::control_role(transfer.credit_account_id).is_none());
+    let mut postings = connection.find_transfers(search, Period::All, None)?.0.transfers;
+    postings.retain(|transfer| fen_ledger::control_role(transfer.credit_account_id).is_none());
+    // A co-funded disbursement has one posting for each funder. Only its first has the event's id.
+    let mut found: Vec<Transfer> = Vec::new();
+    for posting in postings.into_iter().rev() {
+        let first = found.iter_mut().rfind(|first| first.user_data_128 == posting.user_data_128);
+        match first.filter(|_| !crate::formatting::has_user_id(posting.id)) {
+            Some(first) => {
+                first.amount = fen_book::Amount::new(first.amount.get().saturating_add(posting.amount.get()))
+            }
+            None => found.push(posting),
+        }
+    }
+    found.reverse();
     found.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
     Ok(found)
 }

@@ -66,6 +66,7 @@ console-people-cash-out = Withdraw cash
 console-people-cash-account = The bank's account
 console-people-the-bank = the bank
 console-people-local-user = local user
+console-people-identity-exists = This identity number already belongs to a customer. Open a second customer only if this is another person:
 console-people-confirm-title = Please confirm
 console-people-confirm-yes = Yes, continue
 console-people-confirm-no = No, go back

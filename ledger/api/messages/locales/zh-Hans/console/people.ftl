@@ -66,6 +66,7 @@ console-people-cash-out = 现金支取
 console-people-cash-account = 本行账户
 console-people-the-bank = 本行
 console-people-local-user = 本机操作员
+console-people-identity-exists = 该证件号码已属于一位客户。仅当确为另一人时才新建客户：
 console-people-confirm-title = 请核对
 console-people-confirm-yes = 确认执行
 console-people-confirm-no = 不，返回
