@@ -219,20 +219,18 @@ impl DocumentContext {
         }
     }
 
-    /// Writes a document and returns its bytes.
-    fn write(
-        &self,
-        document: &CustomerDocument,
-        format: DocumentFormat,
-        out: Option<&Path>,
-    ) -> Result<Vec<u8>, Failure> {
-        let bytes = document.render(format, &self.settings, &self.fonts).map_err(failure)?;
+    fn render(&self, document: &CustomerDocument, format: DocumentFormat) -> Result<Vec<u8>, DocumentError> {
+        document.render(format, &self.settings, &self.fonts)
+    }
+
+    /// Writes a rendered document to a file, or to standard output.
+    fn write(bytes: &[u8], out: Option<&Path>) -> Result<(), Failure> {
         write_atomically(out, |out| {
-            out.write_all(&bytes).and_then(|()| out.flush()).map_err(|error| {
+            out.write_all(bytes).and_then(|()| out.flush()).map_err(|error| {
                 Failure::unreachable(translate!("cli-paper-document-cannot-be-written", error))
             })
         })?;
-        Ok(bytes)
+        Ok(())
     }
 
     /// Emails a document to its customer and moves the file to the sent directory. Returns whether the
@@ -244,11 +242,12 @@ impl DocumentContext {
         (path, sent): (&Path, &Path),
     ) -> Result<bool, Failure> {
         let details = self.customers.details(fen_workflows::customer::of(account.get()))?;
-        let address = details.map(|details| details.get(DetailField::Email).to_owned()).unwrap_or_default();
-        if !is_address(&address) {
+        let addresses = details.as_ref().map_or("", |details| details.get(DetailField::Email));
+        let Some(address) = addresses.split([',', ';', '\n']).map(str::trim).find(|text| is_address(text))
+        else {
             return Ok(false);
-        }
-        document.send(&address, (format, bytes), &self.settings).map_err(failure)?;
+        };
+        document.send(address, (format, bytes), &self.settings).map_err(failure)?;
         std::fs::rename(path, sent)
             .map_err(|error| Failure::unreachable(format!("{}: {error}", sent.display())))?;
         Ok(true)
@@ -270,13 +269,14 @@ fn write_document(
     };
     let context = DocumentContext::open(&to.look)?;
     let document = build(&context.source()).map_err(failure)?;
+    let bytes = context.render(&document, format).map_err(failure)?;
     if is_stdout {
-        let _bytes = context.write(&document, format, None)?;
+        DocumentContext::write(&bytes, None)?;
         return Ok(Exit::Done);
     }
     let default_path = || PathBuf::from(format!("{}.{}", document.file_name, format.extension()));
     let path = to.out.clone().unwrap_or_else(default_path);
-    let _written = context.write(&document, format, Some(&path))?;
+    DocumentContext::write(&bytes, Some(&path))?;
     print_stdout(&if json {
         format!("{}\n", json!({"file": path}))
     } else {
@@ -316,17 +316,41 @@ fn write_statements(
         ..AccountSearch::default()
     };
     let (mut written, mut mailed, mut after) = (0_u64, 0_u64, None);
+    let mut failed = Vec::new();
+    // An error that concerns one account must not stop the statements of the others.
+    let mut skip = |account: AccountId, error: DocumentError| {
+        if matches!(error, DocumentError::Ledger(_) | DocumentError::Settings(_)) {
+            return Err(failure(error));
+        }
+        let (account, reason) = (print::id(account.get()), i18n::render(&error.message()));
+        eprintln!("fen: {}", translate!("cli-paper-no-statement-for-account", account, reason));
+        failed.push(account);
+        Ok(())
+    };
     loop {
         let (accounts, next) = context.books.find_accounts(search.clone(), Period::All, after)?;
         for Account { id, .. } in accounts {
-            let document = context.source().statement(id, days).map_err(failure)?;
+            let document = match context.source().statement(id, days) {
+                Ok(document) => document,
+                Err(error) => {
+                    skip(id, error)?;
+                    continue;
+                }
+            };
             // For a customer without entries, the previous statement is still current.
             let name = format!("{}.{}", document.file_name, format.extension());
             let (path, sent) = (folder.join(&name), sent_directory.join(&name));
             if document.table.is_none() || is_mailed && sent.exists() {
                 continue;
             }
-            let bytes = context.write(&document, format, Some(&path))?;
+            let bytes = match context.render(&document, format) {
+                Ok(bytes) => bytes,
+                Err(error) => {
+                    skip(id, error)?;
+                    continue;
+                }
+            };
+            DocumentContext::write(&bytes, Some(&path))?;
             written += 1;
             if is_mailed && context.mail((&document, id), (format, &bytes), (&path, &sent))? {
                 mailed += 1;
@@ -352,8 +376,11 @@ fn write_statements(
     if is_mailed {
         report["sent"] = json!(mailed);
     }
+    if !failed.is_empty() {
+        report["failed"] = json!(failed);
+    }
     print_stdout(&if json { format!("{report}\n") } else { format!("{summary}\n") })?;
-    Ok(Exit::Done)
+    Ok(if failed.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
 /// Runs the command.

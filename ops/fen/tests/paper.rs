@@ -143,3 +143,99 @@ fn chinese_pdf_reports_a_missing_font() {
     let has_font = Path::new("/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc").exists();
     assert!(exit == 0 && is_pdf(&std::fs::read(&path).unwrap()) || !has_font && exit == 1, "{message}");
 }
+
+impl Bank {
+    fn csv(&self, document: &str) -> String {
+        String::from_utf8(self.write_document(document, "document.csv")).unwrap()
+    }
+
+    fn assert_rejected(&self, document: &str, reason: &str) {
+        let (exit, message) = self.tries(&format!("paper {document} --out {}", text(&self.path("no.csv"))));
+        assert_eq!((exit, message.contains(reason)), (1, true), "{document}: {message}");
+    }
+}
+
+#[test]
+fn receipt_shows_what_was_paid_and_when() {
+    let bank = Bank::new();
+    for command in [
+        "pay 1001 1002 100.00 --id 71",
+        "reserve 1001 1002 200.00 --id 72",
+        "reserve 1001 1002 300.00 --id 73",
+        "void 73",
+        "reserve 1001 1002 400.00 --id 74",
+        "day-end run --through 2026-04-05",
+        "post 74 150.00",
+        "reverse 71",
+        "loan repay 5 2000.00 --id 75",
+    ] {
+        bank.does(command);
+    }
+    bank.assert_rejected("receipt 72", "no money was paid");
+    bank.assert_rejected("receipt 73", "no money was paid");
+    for (payment, lines) in [
+        (71, ["Date,2 March 2026", "reversed on 6 April 2026"]),
+        (74, ["Date,6 April 2026", "Amount,150.00 CNY"]),
+        (75, ["Payment receipt\r\n", "Amount,\"2,000.00 CNY"]),
+    ] {
+        let receipt = bank.csv(&format!("receipt {payment}"));
+        assert!(lines.iter().all(|line| receipt.contains(line)), "{receipt}");
+    }
+    bank.does("reverse 75");
+    let receipt = bank.csv("receipt 75");
+    assert!(receipt.contains("(reversed)") && receipt.contains("2,000.00 CNY"), "{receipt}");
+}
+
+#[test]
+fn loan_letters_follow_the_product_and_the_state() {
+    let bank = Bank::new();
+    for (loan, collects) in [(6, false), (7, true)] {
+        let product = format!(
+            "id = '{loan}'\nledger = 156\nrate_per = 'year'\nperiod = {{ unit = 'month', every = 1 }}\n\
+             amortisation = 'equal_instalment'\nauto_debit = {collects}\n"
+        );
+        std::fs::write(bank.path("product.toml"), product).unwrap();
+        bank.does(&format!("product {}", text(&bank.path("product.toml"))));
+        bank.does(&format!(
+            "loan disburse 1002 600.00 --loan {loan} --product {loan} --annual-rate 12 --periods 3"
+        ));
+    }
+    bank.does("pay 1002 1 1200.00");
+    bank.does("day-end run --through 2026-04-10");
+    assert!(bank.csv("reminder 6").contains("instruct us to repay"));
+    assert!(bank.csv("reminder 7").contains("from which we collect it"));
+    bank.does("loan write-off 6");
+    bank.assert_rejected("schedule 6", "the debt remains");
+}
+
+#[test]
+fn deposit_rate_notice_has_the_rates_of_its_date() {
+    let bank = Bank::new();
+    let product = "id = '210'\nledger = 156\nposting = { every = 'month' }\ntier_rule = 'by_parts'\n\
+        tiers = [{ annual_rate = '1' }, { above = '5000.00', annual_rate = '2' }]\n\
+        introductory = { months = 1, annual_rate = '4' }\n\
+        changes = [{ on = '2026-06-01', annual_rate = '2.5' }]\n";
+    std::fs::write(bank.path("deposit.toml"), product).unwrap();
+    bank.does(&format!("deposit product {}", text(&bank.path("deposit.toml"))));
+    bank.does("deposit open 1002 --product 210");
+    for (from, rate) in [
+        ("2026-04-01", "4 % a year\r\n"),
+        ("2026-04-02", "\"1 % a year; 2 % a year on the part of the balance above 5,000.00 CNY\""),
+        ("2026-06-01", "2.5 % a year\r\n"),
+    ] {
+        let notice = bank.csv(&format!("rate 1002 --from {from}"));
+        assert!(notice.contains(&format!("Interest rate,{rate}")), "{notice}");
+        assert!(notice.contains("From 1 June 2026 on, your account 1002 earns 2.5 %"), "{notice}");
+    }
+}
+
+#[test]
+fn unprintable_name_fails_only_its_own_statement() {
+    let bank = Bank::new();
+    bank.does("customer 1001 --name سارة");
+    bank.does("pay 1001 1002 5.00");
+    let outbox = bank.path("outbox");
+    let (exit, message) = bank.tries(&format!("paper statements --month 2026-03 --folder {}", text(&outbox)));
+    assert_eq!((exit, message.contains("no statement for account 1001")), (1, true), "{message}");
+    assert!(is_pdf(&std::fs::read(outbox.join("statement-1002-2026-03.pdf")).unwrap()));
+}

@@ -54,11 +54,9 @@ fn write_line(out: &mut String, cells: &[&str]) {
             out.push(',');
         }
         // Escape text that starts like a formula, since it may come from an untrusted source.
-        let is_numeric =
-            cell.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-        let is_formula = cell.starts_with(['=', '+', '-', '@', '\t', '\r']) && !is_numeric;
-        let cell = if is_formula { format!("'{cell}") } else { (*cell).to_owned() };
-        if cell.contains([',', '"', '\n', '\r']) {
+        let cell = fen_tabular::as_text_cell(cell);
+        // Spreadsheets in many locales split cells at semicolons or tabs.
+        if cell.contains([',', ';', '\t', '"', '\n', '\r']) {
             out.push('"');
             out.push_str(&cell.replace('"', "\"\""));
             out.push('"');
@@ -86,5 +84,12 @@ mod tests {
         let written = String::from_utf8(write(&document, &DocumentSettings::default())).expect("text");
         let expected = "\u{feff}Statement\r\nCustomer,王伟\r\n\r\nDetails,Paid in\r\n\"'=1+1, \"\"rent\"\"\",-1200.00\r\n";
         assert_eq!(written, expected);
+    }
+
+    #[test]
+    fn formulas_after_a_semicolon_or_in_full_width_are_inert() {
+        let mut out = String::new();
+        write_line(&mut out, &["a;=1+1", "＝1+1"]);
+        assert_eq!(out, "\"a;=1+1\",'＝1+1\r\n");
     }
 }

@@ -1,5 +1,6 @@
 //! Errors from generating and sending documents.
 
+use crate::script::needs_shaping;
 use fen_connection::ConnectionError;
 use fen_messages::{LocalizableMessage, message};
 use std::fmt;
@@ -36,6 +37,9 @@ impl DocumentError {
             Self::Ledger(error) => error.to_string().into(),
             Self::NotFound(message) | Self::NothingToReport(message) => message.clone(),
             Self::Settings(message) => message.into(),
+            Self::NoFont(character) if needs_shaping(*character) => {
+                message!("error-script-is-not-supported", character)
+            }
             Self::NoFont(character) => message!("error-no-installed-font-has-character", character),
             Self::Render(reason) => message!("error-cannot-render-document", reason),
             Self::Send(reason) => message!("error-cannot-send-mail", reason),

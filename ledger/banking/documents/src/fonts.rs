@@ -1,12 +1,13 @@
-//! Fonts for PDFs. Two are bundled with the program. A font with Chinese characters is located on the system
-//! when a document first needs one.
+//! Fonts for PDFs. Two are bundled with the program. For a character that they lack, the bank's font and then
+//! the installed fonts are tried in order. Each is loaded when a document first needs it.
 
 use crate::error::DocumentError;
+use crate::script::needs_shaping;
 use crate::settings::DocumentSettings;
 use std::borrow::Cow;
-use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use ttf_parser::{Face, name_id};
 
@@ -22,8 +23,8 @@ const FONT_DIRECTORIES: [&str; 5] = [
     "/System/Library/Fonts",
 ];
 
-/// File name fragments of fonts with Chinese characters, in order of preference.
-const CHINESE_FONTS: [&str; 14] = [
+/// File name fragments of fallback fonts, in order of preference: Chinese, then other scripts.
+const FALLBACK_FONTS: &[&str] = &[
     "notosanssc",
     "notosanscjk",
     "sourcehansans",
@@ -38,10 +39,20 @@ const CHINESE_FONTS: [&str; 14] = [
     "songti",
     "simsun",
     "uming",
+    "notosanskr",
+    "nanumgothic",
+    "malgun",
+    "notosansjp",
+    "ipag",
+    "notosansthai-",
+    "notosanslao-",
+    "notosansgeorgian",
+    "notosansarmenian",
+    "notosansethiopic",
+    "dejavusans.",
+    "freesans.",
+    "arial unicode",
 ];
-
-/// A character used to test whether a font covers Chinese.
-const SAMPLE: char = '国';
 
 /// A font file and the index of a font within it.
 pub(crate) struct FontFile {
@@ -55,9 +66,8 @@ impl FontFile {
         Face::parse(&self.data, self.index).ok()
     }
 
-    /// Loads a font file if it covers Chinese. From a collection, selects the Simplified Chinese font, or
-    /// else the first.
-    fn with_chinese(path: &Path) -> Option<Self> {
+    /// Loads a font file. From a collection, selects the Simplified Chinese font, or else the first.
+    fn load(path: &Path) -> Option<Self> {
         let data = std::fs::read(path).ok()?;
         let count = ttf_parser::fonts_in_collection(&data).unwrap_or(1);
         let is_simplified = |index: &u32| {
@@ -65,7 +75,7 @@ impl FontFile {
             face.is_some_and(|face| names_of(&face, name_id::FAMILY).any(|name| name.ends_with(" SC")))
         };
         let index = (0..count).find(is_simplified).unwrap_or(0);
-        Face::parse(&data, index).ok()?.glyph_index(SAMPLE)?;
+        Face::parse(&data, index).ok()?;
         Some(Self { data: Cow::Owned(data), index })
     }
 }
@@ -75,18 +85,41 @@ pub(crate) fn names_of(face: &Face<'_>, id: u16) -> impl Iterator<Item = String>
     face.names().into_iter().filter_map(move |name| (name.name_id == id).then(|| name.to_string())?)
 }
 
+/// A font that is loaded on first use.
+struct FallbackFont {
+    path: PathBuf,
+    file: OnceLock<Option<FontFile>>,
+}
+
+impl FallbackFont {
+    fn new(path: PathBuf) -> Self {
+        Self { path, file: OnceLock::new() }
+    }
+
+    fn file(&self) -> Option<&FontFile> {
+        self.file.get_or_init(|| FontFile::load(&self.path)).as_ref()
+    }
+}
+
 /// The fonts available for PDFs. See the module documentation.
 pub struct Fonts {
     bundled: [FontFile; 2],
     configured_path: Option<PathBuf>,
-    chinese: OnceLock<Option<FontFile>>,
+    fallbacks: OnceLock<Vec<FallbackFont>>,
+    /// Whether a document was rejected because no font had one of its characters.
+    is_incomplete: AtomicBool,
 }
 
 impl Fonts {
     /// Creates the font set. The bank's settings may specify a custom font.
     pub fn new(settings: &DocumentSettings) -> Self {
         let bundled = [REGULAR, BOLD].map(|data| FontFile { data: Cow::Borrowed(data), index: 0 });
-        Self { bundled, configured_path: settings.font.clone(), chinese: OnceLock::new() }
+        Self {
+            bundled,
+            configured_path: settings.font.clone(),
+            fallbacks: OnceLock::new(),
+            is_incomplete: AtomicBool::new(false),
+        }
     }
 
     /// Returns a font set that is cached across documents. A missing font is searched for again, since it may
@@ -95,7 +128,7 @@ impl Fonts {
         static CACHE: Mutex<Option<Arc<Fonts>>> = Mutex::new(None);
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
         let is_reusable = |fonts: &&Arc<Self>| {
-            fonts.configured_path == settings.font && !matches!(fonts.chinese.get(), Some(None))
+            fonts.configured_path == settings.font && !fonts.is_incomplete.load(Ordering::Relaxed)
         };
         if let Some(fonts) = cache.as_ref().filter(is_reusable) {
             return fonts.clone();
@@ -105,26 +138,29 @@ impl Fonts {
         fonts
     }
 
-    fn chinese(&self) -> Option<&FontFile> {
-        let locate = || match &self.configured_path {
-            Some(path) => FontFile::with_chinese(path),
-            None => find_chinese_fonts().iter().find_map(|path| FontFile::with_chinese(path)),
-        };
-        self.chinese.get_or_init(locate).as_ref()
+    fn fallbacks(&self) -> &[FallbackFont] {
+        self.fallbacks.get_or_init(|| {
+            let configured = self.configured_path.clone().map(FallbackFont::new);
+            // Substituting for an unreadable font would hide the mistake in the settings.
+            if configured.as_ref().is_some_and(|font| font.file().is_none()) {
+                return Vec::new();
+            }
+            configured.into_iter().chain(find_fonts().into_iter().map(FallbackFont::new)).collect()
+        })
     }
 
-    /// Returns a font's file. The Chinese font may be unavailable.
+    /// Returns a font's file. A fallback font may be unreadable.
     pub(crate) fn file(&self, face: FaceKind) -> Option<&FontFile> {
         match face {
             FaceKind::Regular => Some(&self.bundled[0]),
             FaceKind::Bold => Some(&self.bundled[1]),
-            FaceKind::Chinese => self.chinese(),
+            FaceKind::Fallback(index) => self.fallbacks().get(index)?.file(),
         }
     }
 }
 
-/// Lists the installed fonts that are expected to cover Chinese, in order of preference.
-fn find_chinese_fonts() -> Vec<PathBuf> {
+/// Lists the installed fallback fonts in order of preference, one file for each family.
+fn find_fonts() -> Vec<PathBuf> {
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let user_directories =
         home.iter().flat_map(|home| [home.join(".fonts"), home.join(".local/share/fonts")]);
@@ -133,6 +169,7 @@ fn find_chinese_fonts() -> Vec<PathBuf> {
         scan_directory(&directory, 0, &mut files);
     }
     files.sort();
+    files.dedup_by_key(|((rank, _), _)| *rank);
     files.into_iter().map(|(_, path)| path).collect()
 }
 
@@ -147,7 +184,7 @@ fn scan_directory(directory: &Path, depth: u8, files: &mut Vec<((usize, bool), P
             continue;
         }
         let name = entry.file_name().to_string_lossy().to_lowercase();
-        let rank = CHINESE_FONTS.iter().position(|fragment| name.contains(fragment));
+        let rank = FALLBACK_FONTS.iter().position(|fragment| name.contains(fragment));
         let is_font = [".ttf", ".ttc", ".otf", ".otc"].iter().any(|extension| name.ends_with(extension));
         if let Some(rank) = rank.filter(|_| is_font) {
             let is_regular = name.contains("regular") || !name.contains('-');
@@ -170,17 +207,16 @@ pub(crate) struct Glyph {
 pub(crate) enum FaceKind {
     Regular,
     Bold,
-    /// The system font.
-    Chinese,
+    /// The configured or installed font at this position.
+    Fallback(usize),
 }
 
 /// A glyph lookup cache for one document.
 pub(crate) struct GlyphCache<'f> {
     fonts: &'f Fonts,
     bundled: [Option<Face<'f>>; 2],
-    chinese: OnceCell<Option<Face<'f>>>,
     cache: HashMap<(char, bool), Glyph>,
-    /// A required character that no font contains.
+    /// The first letter that no font contains.
     missing: Option<char>,
 }
 
@@ -193,7 +229,7 @@ fn glyph_of(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
 impl<'f> GlyphCache<'f> {
     pub(crate) fn new(fonts: &'f Fonts) -> Self {
         let bundled = fonts.bundled.each_ref().map(FontFile::face);
-        Self { fonts, bundled, chinese: OnceCell::new(), cache: HashMap::new(), missing: None }
+        Self { fonts, bundled, cache: HashMap::new(), missing: None }
     }
 
     pub(crate) fn find(&mut self, character: char, is_bold: bool) -> Glyph {
@@ -216,16 +252,24 @@ impl<'f> GlyphCache<'f> {
         let (index, kind) = if is_bold { (1, FaceKind::Bold) } else { (0, FaceKind::Regular) };
         let bundled = self.bundled[index].as_ref().and_then(|face| glyph_of(face, kind, character));
         bundled.or_else(|| {
-            let chinese = self.chinese.get_or_init(|| self.fonts.chinese().and_then(FontFile::face));
-            glyph_of(chinese.as_ref()?, FaceKind::Chinese, character)
+            if needs_shaping(character) {
+                return None;
+            }
+            self.fonts.fallbacks().iter().enumerate().find_map(|(index, font)| {
+                glyph_of(&font.file()?.face()?, FaceKind::Fallback(index), character)
+            })
         })
     }
 
-    /// Returns an error if a required character had no glyph.
+    /// Returns whether any letter so far had no glyph.
+    pub(crate) fn has_missing(&self) -> bool {
+        self.missing.is_some()
+    }
+
+    /// Returns an error if any letter so far had no glyph.
     pub(crate) fn check(&self) -> Result<(), DocumentError> {
-        match self.missing {
-            Some(character) => Err(DocumentError::NoFont(character)),
-            None => Ok(()),
-        }
+        let Some(character) = self.missing else { return Ok(()) };
+        self.fonts.is_incomplete.store(true, Ordering::Relaxed);
+        Err(DocumentError::NoFont(character))
     }
 }

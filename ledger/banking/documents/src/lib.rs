@@ -6,12 +6,12 @@
 //! | `model` | the format-independent document model: lines, facts and tables |
 //! | `source` | the data sources: the ledger, the customer file and remittance texts |
 //! | `statement`, `receipt`, `loan`, `rate` | the document types |
-//! | `format`, `pdf`, `pdf_writer`, `fonts`, `csv` | rendering |
+//! | `format`, `pdf`, `pdf_writer`, `fonts`, `script`, `csv` | rendering |
 //! | `mail` | delivery by e-mail |
 //!
 //! **Invariants.** The same ledger state produces a byte-identical document. Nothing is downloaded: Latin,
-//! Greek and Cyrillic glyphs are bundled, and Chinese glyphs come from an installed font. A document is
-//! rejected if its names cannot be rendered.
+//! Greek and Cyrillic glyphs are bundled, and other scripts come from installed fonts. A document is rejected
+//! if its recipient cannot be printed, but never because of another party's name.
 
 mod csv;
 mod error;
@@ -24,6 +24,7 @@ mod pdf;
 mod pdf_writer;
 mod rate;
 mod receipt;
+mod script;
 mod settings;
 mod source;
 mod statement;

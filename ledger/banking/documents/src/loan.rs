@@ -4,6 +4,7 @@ use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::source::{DocumentSource, account_name};
 use fen_book::AccountId;
+use fen_connection::ConnectionError;
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
 use fen_messages::message;
@@ -38,9 +39,25 @@ impl DocumentSource<'_> {
         let loan = self.connection.loan(number)?;
         let loan =
             loan.ok_or_else(|| DocumentError::NotFound(message!("error-loan-does-not-exist", loan = name)))?;
+        // A write-off zeroes the instalments but does not release the borrower.
+        if loan.given_up_on.is_some() || loan.state == "written_off" {
+            return Err(DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = name)));
+        }
         let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
         Ok(LoanWithAccount { loan, account, ledger, name })
+    }
+
+    /// Returns whether day-end is known to collect the loan's arrears. A loan keeps the terms of its own product
+    /// version, and only the current version can be looked up.
+    fn is_collected(&self, loan: &LoanResponse) -> Result<bool, DocumentError> {
+        let product = match self.connection.products(parse_id(&loan.product_id).into_iter().collect()) {
+            Err(ConnectionError::Rejected(_)) => None,
+            products => products?.pop().flatten(),
+        };
+        Ok(product.is_some_and(|product| {
+            product.fields["product_version"] == loan.product_version && product.fields["auto_debit"] == true
+        }))
     }
 
     /// Formats a loan's rate, such as `12 % a year`.
@@ -57,7 +74,7 @@ impl DocumentSource<'_> {
     /// Builds the schedule: all instalments of a loan, with the amount paid on each.
     ///
     /// # Errors
-    /// Returns an error if the loan does not exist or a ledger query fails.
+    /// Returns an error if the loan does not exist or is written off, or a ledger query fails.
     pub fn schedule(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
         let entry = self.loan(number)?;
@@ -113,7 +130,11 @@ impl DocumentSource<'_> {
             document.text.push(custom);
         } else {
             document.text.push(self.greeting(&name));
-            document.text.push(fill!(texts.reminder_text, amount, loan = entry.name, days, account));
+            document.text.push(if self.is_collected(loan)? {
+                fill!(texts.reminder_text, amount, loan = entry.name, days, account)
+            } else {
+                fill!(texts.reminder_text_manual, amount, loan = entry.name, days, account)
+            });
             document.closing.push(texts.reminder_end.to_owned());
         }
         let overdue =
@@ -128,22 +149,31 @@ impl DocumentSource<'_> {
     }
 }
 
-/// Builds the schedule table with totals. The column for amounts paid by third parties or waived appears only
-/// if there are any.
+/// Builds the schedule table with totals. The columns for penalties and for amounts paid by third parties or
+/// waived appear only if there are any.
 pub(crate) fn instalment_table<'a>(
     texts: &DocumentLabels,
     entry: &LoanWithAccount,
     rows: impl Iterator<Item = &'a InstalmentView>,
 ) -> DocumentTable {
-    let names =
-        [texts.principal, texts.interest, texts.fees, texts.total, texts.paid, texts.borne, texts.open];
+    let names = [
+        texts.principal,
+        texts.interest,
+        texts.fees,
+        texts.penalties,
+        texts.total,
+        texts.paid,
+        texts.borne,
+        texts.open,
+    ];
     let amounts = |row: &InstalmentView| {
         let (due, paid, open) = (row.due.total().0, row.paid.total().0, row.outstanding.total().0);
-        let fees = row.due.fees.0 + row.due.penalties.0;
-        [row.due.principal.0, row.due.interest.0, fees, due, paid, due - paid - open, open]
+        let (fees, penalties) = (row.due.fees.0, row.due.penalties.0);
+        [row.due.principal.0, row.due.interest.0, fees, penalties, due, paid, due - paid - open, open]
     };
-    let rows: Vec<(&InstalmentView, [i128; 7])> = rows.map(|row| (row, amounts(row))).collect();
-    let is_visible = |column: usize| column != 5 || rows.iter().any(|(_, amounts)| amounts[column] != 0);
+    let rows: Vec<(&InstalmentView, [i128; 8])> = rows.map(|row| (row, amounts(row))).collect();
+    let is_visible =
+        |column: usize| !matches!(column, 3 | 6) || rows.iter().any(|(_, amounts)| amounts[column] != 0);
     let visible_columns: Vec<usize> = (0..names.len()).filter(|column| is_visible(*column)).collect();
     let headers = [texts.row.to_owned(), texts.due_on.to_owned()];
     let headers =
@@ -151,11 +181,11 @@ pub(crate) fn instalment_table<'a>(
     let mut table = DocumentTable::with_headers(
         &headers.collect::<Vec<_>>().iter().map(String::as_str).collect::<Vec<_>>(),
     );
-    let cells = |leading: [String; 2], amounts: &[i128; 7]| {
+    let cells = |leading: [String; 2], amounts: &[i128; 8]| {
         let amounts = visible_columns.iter().map(|column| entry.money(Minor(amounts[*column])));
         leading.into_iter().chain(amounts).collect::<Vec<String>>()
     };
-    let mut sums = [0_i128; 7];
+    let mut sums = [0_i128; 8];
     for (row, amounts) in &rows {
         sums.iter_mut().zip(amounts).for_each(|(sum, amount)| *sum += amount);
         table.rows.push(cells([row.n.to_string(), row.due_on.clone()], amounts));

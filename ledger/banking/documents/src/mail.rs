@@ -7,7 +7,7 @@
 use crate::error::DocumentError;
 use crate::format::DocumentFormat;
 use crate::model::CustomerDocument;
-use crate::settings::DocumentSettings;
+use crate::settings::{DocumentSettings, MailSettings};
 use data_encoding::BASE64;
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
@@ -70,8 +70,12 @@ impl CustomerDocument {
         let (subject, body) = (encode_header(&self.title), base64(text.as_bytes()));
         let (file_name, media_type) =
             (format!("{}.{}", self.file_name, format.extension()), format.media_type());
+        let now = jiff::Timestamp::now();
+        let date = now.strftime("%a, %d %b %Y %H:%M:%S +0000");
+        let domain = settings.mail.from.rsplit('@').next().unwrap_or_default();
+        let message_id = format!("<{}.{}@{domain}>", now.as_nanosecond(), std::process::id());
         format!(
-            "From: {from}\r\nTo: {to}\r\nSubject: {subject}\r\nMIME-Version: 1.0\r\n\
+            "Date: {date}\r\nMessage-ID: {message_id}\r\nFrom: {from}\r\nTo: {to}\r\nSubject: {subject}\r\nMIME-Version: 1.0\r\n\
              Content-Type: multipart/mixed; boundary=\"{BOUNDARY}\"\r\n\r\n\
              --{BOUNDARY}\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: base64\r\n\r\n{body}\
              --{BOUNDARY}\r\nContent-Type: {media_type}\r\nContent-Transfer-Encoding: base64\r\n\
@@ -97,8 +101,12 @@ impl CustomerDocument {
             return Err(DocumentError::Settings(hint.to_owned()));
         };
         let send_error = |cause: &dyn std::fmt::Display| DocumentError::Send(format!("{program}: {cause}"));
+        // Without an envelope sender, bounces go to the system user. A custom command sets its own.
+        let is_default = mail.command == MailSettings::default().command;
+        let envelope_sender = is_default.then_some(["-f", mail.from.as_str()]);
         let mut child = Command::new(program)
             .args(arguments)
+            .args(envelope_sender.into_iter().flatten())
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .spawn()
@@ -144,6 +152,7 @@ mod tests {
         let message = document.message("a@b.c", (DocumentFormat::Csv, &[7; 500]), &settings);
         assert!(message.lines().all(|line| line.len() <= 100), "{message}");
         assert!(message.contains("filename=\"statement-1001.csv\"") && message.contains("To: a@b.c\r\n"));
+        assert!(message.starts_with("Date: ") && message.contains(" +0000\r\nMessage-ID: <"), "{message}");
         let file = message.rsplit("\r\n\r\n").next().expect("parts").split("--=_").next().expect("a part");
         assert_eq!(BASE64.decode(file.replace("\r\n", "").as_bytes()).expect("base64"), [7; 500]);
     }

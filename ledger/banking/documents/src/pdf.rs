@@ -5,6 +5,7 @@ use crate::error::DocumentError;
 use crate::fonts::{FaceKind, Fonts, Glyph, GlyphCache};
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::pdf_writer::{DocumentInfo, PAGE, PdfDocument};
+use crate::script::is_ideographic;
 use crate::settings::DocumentSettings;
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
@@ -88,7 +89,7 @@ impl PageLayout<'_> {
                 line_width = self.width(&line, style);
                 break_at = 0;
             }
-            let is_wide = glyph.face == FaceKind::Chinese;
+            let is_wide = is_ideographic(character);
             if is_wide && !"，。：；）》、".contains(character) {
                 break_at = line.len();
             }
@@ -181,7 +182,7 @@ impl PageLayout<'_> {
 
     fn table(&mut self, table: &DocumentTable) {
         let style = if table.columns.len() > 6 { Style::plain(8.0) } else { Style::plain(8.5) };
-        let widths = self.column_widths(table, style);
+        let (widths, style) = self.fit_columns(table, style);
         self.table_header(table, &widths, style);
         for (row_index, row) in table.rows.iter().enumerate() {
             let style = Style { is_bold: table.bold_rows.contains(&row_index), ..style };
@@ -227,42 +228,44 @@ impl PageLayout<'_> {
         }
     }
 
-    /// Computes column widths. Numeric columns get their natural width, and text columns share the rest in
-    /// proportion to theirs.
-    fn column_widths(&mut self, table: &DocumentTable, style: Style) -> Vec<f32> {
-        /// The number of rows measured. Later rows do not widen a column.
-        const MEASURED_ROWS: usize = 2_000;
-        let bold = Style { is_bold: true, ..style };
-        let mut widths: Vec<f32> = Vec::new();
-        for (column_index, column) in table.columns.iter().enumerate() {
-            let mut widest = self.width(&column.name, bold);
-            for row in table.rows.iter().take(MEASURED_ROWS) {
-                widest = widest.max(self.width(row.get(column_index).map_or("", String::as_str), bold));
-            }
-            widths.push(widest + 1.0);
+    /// Returns the narrowest width at which a column breaks no word, and the width at which it needs no
+    /// wrapping.
+    fn measure_column(&mut self, table: &DocumentTable, index: usize, style: Style) -> (f32, f32) {
+        /// The widest word of a text column that is kept on one line. Dates are much narrower.
+        const WORD_WIDTH_MAX: f32 = 110.0;
+        let (column, bold) = (&table.columns[index], Style { is_bold: true, ..style });
+        let (mut word, mut full) = (0.0_f32, 0.0_f32);
+        for cell in table.rows.iter().filter_map(|row| row.get(index)).chain([&column.name]) {
+            full = full.max(self.width(cell, bold));
+            word = cell.split(' ').fold(word, |widest, part| widest.max(self.width(part, bold)));
         }
-        let gaps = GAP * count_as_f32(table.columns.len().saturating_sub(1));
-        let sum = |widths: &[f32], is_numeric: bool| -> f32 {
-            widths
-                .iter()
-                .zip(&table.columns)
-                .filter(|(_, column)| column.is_numeric == is_numeric)
-                .map(|(width, _)| width)
-                .sum()
-        };
-        let (text_width, numeric_width) = (sum(&widths, false), sum(&widths, true));
-        let available = WIDTH - gaps;
-        // If the numeric columns alone are too wide, shrink all columns equally and wrap.
-        let scales = if numeric_width > available * 0.8 {
-            let scale = available / (text_width + numeric_width);
-            (scale, scale)
-        } else {
-            ((available - numeric_width) / text_width.max(1.0), 1.0)
-        };
-        for (width, column) in widths.iter_mut().zip(&table.columns) {
-            *width *= if column.is_numeric { scales.1 } else { scales.0 };
+        (if column.is_numeric { word } else { word.min(WORD_WIDTH_MAX) } + 1.0, full + 1.0)
+    }
+
+    /// Computes the column widths and the font size. Dates and amounts are never broken: long text wraps, and
+    /// if that is not enough, the font shrinks.
+    fn fit_columns(&mut self, table: &DocumentTable, style: Style) -> (Vec<f32>, Style) {
+        let measured: Vec<(f32, f32)> =
+            (0..table.columns.len()).map(|index| self.measure_column(table, index, style)).collect();
+        let available = WIDTH - GAP * count_as_f32(table.columns.len().saturating_sub(1));
+        let narrowest: f32 = measured.iter().map(|(narrowest, _)| narrowest).sum();
+        let full: f32 = measured.iter().map(|(_, full)| full).sum();
+        if narrowest >= available {
+            let scale = available / narrowest;
+            let widths = measured.iter().map(|(narrowest, _)| narrowest * scale).collect();
+            return (widths, Style { size: style.size * scale, ..style });
         }
-        widths
+        if full > available {
+            let share = (available - narrowest) / (full - narrowest);
+            return (measured.iter().map(|(low, high)| low + (high - low) * share).collect(), style);
+        }
+        // Text columns share the spare width in proportion to their own.
+        let columns = || measured.iter().zip(&table.columns);
+        let text: f32 = columns().filter(|(_, column)| !column.is_numeric).map(|((_, full), _)| full).sum();
+        let scale = 1.0 + (available - full) / text.max(1.0);
+        let widths =
+            columns().map(|((_, full), column)| if column.is_numeric { *full } else { full * scale });
+        (widths.collect(), style)
     }
 }
 
@@ -274,7 +277,8 @@ fn count_as_f32(count: usize) -> f32 {
 /// Renders a document as PDF.
 ///
 /// # Errors
-/// Returns an error if no font contains the characters of a name.
+/// Returns an error if no font contains a letter of the recipient or of the bank's own text. Facts and table
+/// cells name other parties, whose letters are replaced if necessary.
 pub(crate) fn write(
     content: &CustomerDocument,
     settings: &DocumentSettings,
@@ -284,6 +288,10 @@ pub(crate) fn write(
     let title = title.iter().filter(|part| !part.is_empty()).copied().collect::<Vec<_>>().join(" · ");
     let mut layout = PageLayout { glyphs: GlyphCache::new(fonts), pages: Vec::new(), y: TOP, title };
     layout.letterhead(content, settings);
+    for text in content.text.iter().chain(&content.closing).chain([&settings.footer]) {
+        layout.width(text, Style::plain(10.0));
+    }
+    layout.glyphs.check()?;
     layout.facts(&content.facts);
     for text in &content.text {
         layout.paragraph(text, Style::plain(10.0));
@@ -296,8 +304,10 @@ pub(crate) fn write(
         layout.paragraph(text, Style::plain(9.5));
         layout.y += 6.0;
     }
+    if layout.glyphs.has_missing() {
+        layout.paragraph(DocumentLabels::of(content.language).unprintable, Style::muted(8.5));
+    }
     add_footers(&mut layout, content, settings);
-    layout.glyphs.check()?;
     let info = DocumentInfo { title: &content.title, language: content.language.tag() };
     let PageLayout { mut glyphs, pages, .. } = layout;
     let mut document = PdfDocument::default();
@@ -346,8 +356,8 @@ fn write_text(
     let shaped: Vec<(char, Glyph)> =
         text.chars().map(|character| (character, glyphs.find(character, style.is_bold))).collect();
     for run in shaped.chunk_by(|one, other| one.1.face == other.1.face) {
-        // The system font has only one weight, so simulate bold by stroking the glyph outlines.
-        let is_synthetic_bold = style.is_bold && run[0].1.face == FaceKind::Chinese;
+        // A fallback font has only one weight, so simulate bold by stroking the glyph outlines.
+        let is_synthetic_bold = style.is_bold && matches!(run[0].1.face, FaceKind::Fallback(_));
         document.text((x, y), (style.size, style.grey), is_synthetic_bold, run);
         x += run.iter().map(|(_, shaped)| shaped.advance * style.size).sum::<f32>();
     }
@@ -406,5 +416,45 @@ mod tests {
             write(&content, &settings, &Fonts::new(&settings)).is_ok(),
             "unsupported symbols are omitted"
         );
+    }
+
+    #[test]
+    fn only_the_recipient_must_be_printable() {
+        let settings = DocumentSettings::default();
+        let mut table = DocumentTable::with_headers(&["Details"]);
+        table.rows.push(vec!["سارة حداد".to_owned()]);
+        let mut content = CustomerDocument { table: Some(table), ..CustomerDocument::default() };
+        assert!(write(&content, &settings, &Fonts::new(&settings)).is_ok());
+        content.holder.push("سارة حداد".to_owned());
+        let result = write(&content, &settings, &Fonts::new(&settings));
+        assert!(matches!(result, Err(DocumentError::NoFont('س'))), "{result:?}");
+    }
+
+    #[test]
+    fn dates_and_amounts_stay_on_one_line() {
+        let fonts = Fonts::new(&DocumentSettings::default());
+        let (date, amount) = ("2026-12-26", "123,456,789,012.00");
+        for (text, amounts) in
+            [("Long Company Name ".repeat(20), 3), ("x".repeat(300), 3), ("1".to_owned(), 8)]
+        {
+            let headers: Vec<&str> = ["Date", "Details"].into_iter().chain(vec![">Paid"; amounts]).collect();
+            let mut table = DocumentTable::with_headers(&headers);
+            let row: Vec<&str> = [date, text.as_str()].into_iter().chain(vec![amount; amounts]).collect();
+            table.push_bold(row.into_iter().map(str::to_owned).collect());
+            let mut layout = PageLayout {
+                glyphs: GlyphCache::new(&fonts),
+                pages: vec![Vec::new()],
+                y: TOP,
+                title: String::new(),
+            };
+            layout.table(&table);
+            let count = |expected: &str| {
+                let elements = layout.pages.iter().flatten();
+                elements
+                    .filter(|element| matches!(element, PageElement::Text { text, .. } if text == expected))
+                    .count()
+            };
+            assert_eq!((count(date), count(amount)), (1, amounts), "{text}");
+        }
     }
 }

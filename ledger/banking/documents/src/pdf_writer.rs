@@ -74,11 +74,11 @@ fn compress(data: &[u8]) -> Result<Vec<u8>, DocumentError> {
 }
 
 /// Returns the resource name by which pages refer to a font.
-const fn resource_name(face: FaceKind) -> Name<'static> {
+fn resource_name(face: FaceKind) -> String {
     match face {
-        FaceKind::Regular => Name(b"Regular"),
-        FaceKind::Bold => Name(b"Bold"),
-        FaceKind::Chinese => Name(b"Chinese"),
+        FaceKind::Regular => "Regular".to_owned(),
+        FaceKind::Bold => "Bold".to_owned(),
+        FaceKind::Fallback(index) => format!("Fallback{index}"),
     }
 }
 
@@ -120,7 +120,7 @@ impl PdfDocument {
         page.set_fill_gray(grey_fraction(grey))
             .set_stroke_gray(grey_fraction(grey))
             .set_line_width(size * 0.02);
-        page.begin_text().set_text_rendering_mode(mode).set_font(resource_name(face), size);
+        page.begin_text().set_text_rendering_mode(mode).set_font(Name(resource_name(face).as_bytes()), size);
         page.set_text_matrix([1.0, 0.0, 0.0, 1.0, x, PAGE.1 - y]).show(Str(&glyph_ids)).end_text();
     }
 
@@ -153,7 +153,7 @@ impl PdfDocument {
             let mut resources = page.resources();
             let mut font_resources = resources.fonts();
             for (face, font) in &embedded {
-                font_resources.pair(resource_name(*face), *font);
+                font_resources.pair(Name(resource_name(*face).as_bytes()), *font);
             }
         }
         let count = i32::try_from(kids.len()).map_err(render_error)?;

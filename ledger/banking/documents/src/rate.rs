@@ -5,12 +5,14 @@ use crate::loan::instalment_table;
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, account_name};
 use fen_book::AccountId;
+use fen_deposits::{AnnualRate, Deposit, DepositTerms, RateChange, Tier, TierRule};
+use fen_json::deposit_terms::parse_terms;
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
 use fen_messages::message;
-use fen_terms::Day;
-use fen_terms::shown::decimal;
+use fen_terms::{Currency, Day, Money};
 use fen_workflows::agreement;
+use fen_workflows::formatting::money_in;
 use fen_workflows::language::format_day;
 
 impl DocumentSource<'_> {
@@ -46,7 +48,8 @@ impl DocumentSource<'_> {
         Ok(document)
     }
 
-    /// Builds the notice of an account's interest rate from a given date.
+    /// Builds the notice of an account's interest rates from a given date, followed by the changes that are
+    /// already agreed.
     ///
     /// # Errors
     /// Returns an error if the account earns no interest or a ledger query fails.
@@ -61,27 +64,39 @@ impl DocumentSource<'_> {
             || DocumentError::NothingToReport(message!("error-account-has-no-interest-rate", account = name));
         let deposit = agreement::deposit(self.connection, account)?.ok_or_else(no_rate)?;
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
-        let per_year = |rate: &str| fill!(texts.rate_a_year, rate = decimal(rate));
-        let tiers = deposit.terms["tiers"].as_array().into_iter().flatten().filter_map(|tier| {
-            let from = tier["from"].as_str().or(tier["over"].as_str()).unwrap_or("0");
-            let from = from
-                .parse()
-                .map_or_else(|_| from.to_owned(), |minor| fen_workflows::formatting::money_in(ledger, minor));
-            Some(fill!(texts.tiers, rate = per_year(tier["annual_rate"].as_str()?), balance = from))
-        });
-        let rate = deposit.terms["annual_rate"].as_str().map(per_year);
-        let rate =
-            rate.or_else(|| Some(tiers.collect::<Vec<_>>().join("; ")).filter(|rates| !rates.is_empty()));
-        let rate = rate.ok_or_else(no_rate)?;
         let today =
             self.connection.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
-        let from = from.or(today).unwrap_or(Day::MIN);
+        let opened_on = Day::parse(&deposit.opened_on).ok_or_else(no_rate)?;
+        let from = from.or(today).unwrap_or(opened_on).max(opened_on);
+        let closed_on = deposit.closed_on.as_deref().and_then(Day::parse);
+        if closed_on.is_some_and(|closed_on| closed_on <= from) {
+            return Err(no_rate());
+        }
+        let currency = Currency::from_number(ledger).ok_or_else(no_rate)?;
+        let terms = parse_terms(&deposit.terms.to_string(), currency)
+            .map_err(|error| DocumentError::Render(error.reason))?;
+        let periods = rate_periods(&terms, opened_on, from);
+        let describe = |period: &RateChange| describe_tiers(texts, ledger, terms.tier_rule, &period.tiers);
+        let (current, later) = periods.split_first().ok_or_else(no_rate)?;
+        let rate = describe(current);
         let mut document = self.document_for(account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", name.replace('/', "-"));
         let (day, holder) =
             (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
         document.add_fact(texts.account, name.clone());
         document.add_fact(texts.rate, rate.clone());
+        if let Some(minimum) = terms.minimum {
+            document.add_fact(texts.minimum_balance, money_in(ledger, minimum.amount.get()));
+        }
+        for period in later {
+            let date = format_day(self.language, period.on);
+            document.closing.push(fill!(
+                texts.deposit_rate_text,
+                date,
+                account = name,
+                rate = describe(period)
+            ));
+        }
         let placeholders = [("name", holder.as_str()), ("day", &day), ("account", &name), ("rate", &rate)];
         if let Some(custom) = self.settings.custom_text("deposit_rate", self.language, &placeholders) {
             document.text.push(custom);
@@ -91,4 +106,34 @@ impl DocumentSource<'_> {
         }
         Ok(document)
     }
+}
+
+/// Returns the rates in force on `from`, followed by each later change: the end of introductory rates, dated
+/// changes and maturity.
+fn rate_periods(terms: &DepositTerms, opened_on: Day, from: Day) -> Vec<RateChange> {
+    let terms = terms.since_opening(opened_on).into_owned();
+    let mut periods = vec![RateChange { on: opened_on, tiers: terms.tiers.clone() }];
+    periods.extend(terms.changes.iter().cloned());
+    let annual_rate = terms.after_maturity.map_or(AnnualRate::ZERO, |after| after.annual_rate);
+    let deposit = Deposit { opened_on, through: from, closed_on: None, movements: Vec::new(), terms };
+    if let Some(on) = deposit.matures_on() {
+        periods.retain(|period| period.on < on);
+        periods.push(RateChange { on, tiers: vec![Tier { above: Money::ZERO, annual_rate }] });
+    }
+    let current = periods.iter().rposition(|period| period.on <= from).unwrap_or(0);
+    periods.split_off(current)
+}
+
+/// Formats each tier's rate with the balance that it applies to.
+fn describe_tiers(texts: &DocumentLabels, ledger: u32, rule: TierRule, tiers: &[Tier]) -> String {
+    let describe = |tier: &Tier| {
+        let rate = fill!(texts.rate_a_year, rate = tier.annual_rate.to_string());
+        let balance = money_in(ledger, tier.above.get());
+        match rule {
+            TierRule::ByParts | TierRule::WholeBalance if tier.above.is_zero() => rate,
+            TierRule::ByParts => fill!(texts.tier_part, rate, balance),
+            TierRule::WholeBalance => fill!(texts.tier_whole, rate, balance),
+        }
+    };
+    tiers.iter().map(describe).collect::<Vec<_>>().join("; ")
 }

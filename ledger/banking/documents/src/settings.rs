@@ -55,7 +55,7 @@ impl DocumentSettings {
     pub fn read(path: &Path) -> Result<Self, DocumentError> {
         let settings_error =
             |cause: &dyn std::fmt::Display| DocumentError::Settings(format!("{}: {cause}", path.display()));
-        let text = match std::fs::read_to_string(path) {
+        let text = match fen_tabular::read_document_file(path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Self::default()),
             read => read.map_err(|error| settings_error(&error))?,
         };

@@ -161,9 +161,13 @@ impl DocumentSource<'_> {
         let internal_accounts = self.internal_accounts(&counterparties);
         let text = |(index, line): (usize, &&StatementLine)| {
             let transfer = &line.transfer;
-            let file_purpose = remittance_texts.as_mut().and_then(|remittance_texts| {
-                reason(remittance_texts.for_line(line), transfer.credit_account_id == account)
-            });
+            let info = remittance_texts.as_mut().and_then(|remittance_texts| remittance_texts.for_line(line));
+            let details = info.as_ref().map(|info| info.texts.details.clone()).unwrap_or_default();
+            let mandate =
+                (!details.mandate_id.is_empty()).then(|| fill!(labels.mandate, mandate = details.mandate_id));
+            let creditor = (!details.creditor_id.is_empty())
+                .then(|| fill!(labels.creditor_id, creditor = details.creditor_id));
+            let file_purpose = reason(info, transfer.credit_account_id == account);
             let counterparty = counterparty_of(account, transfer);
             let name = names.get(&customer::of(counterparty.get())).cloned();
             let is_known = name.is_some();
@@ -175,7 +179,7 @@ impl DocumentSource<'_> {
             let kind = self.transfer_kind(transfer);
             let is_plain = kind == labels.payment;
             let parts = [Some(kind).filter(|_| !is_plain || (!is_known && purpose.is_none())), name, purpose];
-            parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+            parts.into_iter().chain([mandate, creditor]).flatten().collect::<Vec<_>>().join(", ")
         };
         lines.iter().enumerate().map(text).collect()
     }

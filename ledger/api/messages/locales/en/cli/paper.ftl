@@ -4,6 +4,7 @@ cli-paper-written-in-folder-sent = { $written } { COUNT($written) ->
         [one] statement
        *[other] statements
     } in { $folder }{ $sent }
+cli-paper-no-statement-for-account = no statement for account { $account }: { $reason }
 cli-paper-of-them-sent = , { $mailed } of them sent
 cli-paper-is-not-closed-yet = { $last } is not closed yet, and statements are sent only once
 cli-paper-output-file-must-end-in-pdf = the output file must end in .pdf or .csv, not .{ $extension }

@@ -1,6 +1,7 @@
 ### Messages of `ops/fen/src/paper`.
 
 cli-paper-written-in-folder-sent = { $written } 份对账单已存入 { $folder }{ $sent }
+cli-paper-no-statement-for-account = 账户 { $account } 的对账单未生成：{ $reason }
 cli-paper-of-them-sent = ，其中已发送 { $mailed } 份
 cli-paper-is-not-closed-yet = { $last } 尚未结束，而对账单只发送一次
 cli-paper-output-file-must-end-in-pdf = 只能生成 .pdf 或 .csv，不能生成 .{ $extension }
