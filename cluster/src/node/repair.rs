@@ -109,8 +109,8 @@ pub(crate) fn repairer(
     journal: Arc<Journal>,
 ) -> Option<Repairer> {
     executor.may_block_on_workers().then(|| -> Repairer {
-        let (requests, mut request_receiver) =
-            mpsc::unbounded_channel::<(u32, JournalError, oneshot::Sender<bool>)>();
+        // Each caller blocks until its reply arrives, so one slot is enough.
+        let (requests, mut request_receiver) = mpsc::channel::<(u32, JournalError, oneshot::Sender<bool>)>(1);
         tokio::spawn(async move {
             while let Some((number, error, reply)) = request_receiver.recv().await {
                 // There is no receiver if the state machine has been stopped.
@@ -121,7 +121,7 @@ pub(crate) fn repairer(
         Arc::new(move |error| {
             let Some(number) = error.corrupt_segment() else { return false };
             let (reply_sender, reply) = oneshot::channel();
-            requests.send((number, error.clone(), reply_sender)).is_ok()
+            requests.blocking_send((number, error.clone(), reply_sender)).is_ok()
                 && reply.blocking_recv().unwrap_or(false)
         })
     })
