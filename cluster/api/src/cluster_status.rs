@@ -92,13 +92,28 @@ impl ClusterStatus {
             }
         }
         let groups = groups.into_values().collect();
-        Self {
+        let mut status = Self {
             reply,
             groups,
             silent: unresponsive,
             healths,
             has_left: unknown_count > known_count,
             ..Self::default()
+        };
+        status.forget_dead_leaders();
+        status
+    }
+
+    /// Followers name their last leader until they elect another. A leader that does not respond counts only
+    /// if its group still commits, in which case only its client address is unreachable.
+    fn forget_dead_leaders(&mut self) {
+        let probes = self.healths.iter().flat_map(|health| &health.groups);
+        let committing: BTreeSet<u32> =
+            probes.filter(|probe| probe.fault.is_empty()).map(|probe| probe.group).collect();
+        for group in self.groups.iter_mut().filter(|group| !committing.contains(&group.group)) {
+            if self.silent.iter().any(|(node, _)| *node == group.leader) {
+                group.leader = 0;
+            }
         }
     }
 
@@ -186,6 +201,20 @@ mod tests {
         let healthy = status_with(Ok((response(3, vec![group(1, 2, &[])]), None)));
         assert_eq!((healthy.groups[0].lags.len(), healthy.spare_nodes()), (2, Some(1)));
         assert_eq!(status_with(Err("nothing".to_owned())).spare_nodes(), Some(0));
+    }
+
+    #[test]
+    fn unresponsive_node_leads_only_if_its_group_commits() {
+        let leader_with = |fault: &str| {
+            let groups = vec![wire::GroupStatus { group: 1, leader: 5, ..wire::GroupStatus::default() }];
+            let reply = wire::StatusReply { node: 1, groups, ..wire::StatusReply::default() };
+            let probe =
+                wire::GroupHealth { group: 1, fault: fault.to_owned(), ..wire::GroupHealth::default() };
+            let health = wire::HealthReply { groups: vec![probe], ..wire::HealthReply::default() };
+            let response = vec![(1, Ok((reply.clone(), Some(health)))), (5, Err("refused".to_owned()))];
+            ClusterStatus::of(reply, response).groups[0].leader
+        };
+        assert_eq!((leader_with("no quorum"), leader_with("")), (0, 5));
     }
 
     #[test]
