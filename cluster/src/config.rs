@@ -7,6 +7,7 @@
 //! peer_address = "10.0.0.1:7101"       # where this node listens for its peers
 //! client_address = "10.0.0.1:7001"     # where it listens for clients, gRPC and REST
 //! watch_address = "127.0.0.1:7201"     # optional: /metrics, /healthz and /readyz without certificates, on loopback
+//! zone = "rack-1"                      # optional: the failure domain; a shard's replicas are spread over zones
 //!
 //! [security]                           # certificates in PEM; paths relative to this file
 //! authority = "authority.pem"
@@ -46,14 +47,22 @@
 //! hosts = ["fen.bank.example"]         # further names under which browsers may call
 //! console_address = "127.0.0.1:7301"   # the console for browsers without a certificate, on loopback: `fen console` logs in
 //!
+//! [balancer]                           # all optional; the same on all nodes
+//! settle_seconds = 30                  # the delay after a node joins, leaves, fails or returns
+//! hold_seconds = 900                   # how long an operator's placement is left alone
+//! lost_seconds = 900                   # the downtime after which a node's replicas are replaced
+//! split_seconds = 15                   # the downtime after which a split restarts without the node
+//!
 //! [tempo]                              # all optional; the same on all nodes
 //! heartbeat_ms = 25
 //! election_ms_min = 60
 //! election_ms_max = 130
 //! ```
 
+mod balancer;
 mod tokens;
 
+pub use balancer::BalancerConfig;
 pub use tokens::TokensConfig;
 
 use crate::error::NodeError;
@@ -87,6 +96,9 @@ pub struct Config {
     /// always also served on the client address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch_address: Option<SocketAddr>,
+    /// The node's failure domain, such as a rack or an availability zone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// Connection security settings.
     pub security: SecurityConfig,
     /// Memory and disk limits.
@@ -107,6 +119,9 @@ pub struct Config {
     /// Audit trail retention.
     #[serde(default, skip_serializing_if = "is_default")]
     pub audit: AuditConfig,
+    /// The balancer's grace periods.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub balancer: BalancerConfig,
 }
 
 /// Retention of a node's audit trail. The oldest lines are deleted first.
@@ -318,6 +333,7 @@ impl Config {
             ("clients.hosts, clients.console_address", console(self) != console(other)),
             ("security.plaintext, security.tokens", authentication(self) != authentication(other)),
             ("limits", self.limits != other.limits),
+            ("zone, balancer", self.zone != other.zone || self.balancer != other.balancer),
             ("tempo", self.tempo != other.tempo),
             ("archive", self.archive != other.archive),
         ];
@@ -380,6 +396,8 @@ impl Config {
             ));
         }
         self.check_advertised()?;
+        self.zone.as_deref().map_or(Ok(()), balancer::check_zone)?;
+        self.balancer.check()?;
         if self.archive.as_ref().is_some_and(|archive| !(1..=60).contains(&archive.every_seconds)) {
             return Err("archive.every_seconds: must be 1 to 60".to_owned());
         }

@@ -9,6 +9,7 @@
 //! The leader of this group compares the desired state with the actual state and takes the next step (see
 //! `reconciler`). There is no progress to resume after a failover: the next leader simply compares again.
 
+mod balancer;
 pub mod batch_split;
 mod change;
 mod change_authorisation;
@@ -17,10 +18,13 @@ mod daily_limits;
 mod description;
 mod machine;
 mod node_removal;
+pub(crate) mod placement;
 mod shard_split;
 mod site;
 mod skipped;
+mod split_abort;
 
+pub use balancer::BalancerChange;
 pub use change::DirectoryChange;
 pub use machine::DirectoryMachine;
 pub(crate) use machine::{
@@ -30,7 +34,9 @@ pub(crate) use machine::{
 pub(crate) use node_removal::SINCE as LEAVING_SINCE;
 pub use site::{FollowedEntry, SiteChange, SiteFence, Standby, Takeover};
 pub use skipped::{Failure, SkippedCommand};
+pub use split_abort::SplitChange;
 
+use balancer::BalancerState;
 use fen_access::Access;
 use fen_book::home::{SLOTS, Slot, Slots};
 use fen_net::{INITIAL_BEHAVIOUR, NodeId, Peers};
@@ -95,6 +101,9 @@ pub struct ShardSplit {
     pub parent: u32,
     /// The slots that move.
     slots: Vec<u16>,
+    /// Whether the parent may have been told to release those customers. Recorded from behaviour version 6.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) is_releasing: bool,
     /// The position in the parent's log at which it released those customers. The copy must reach this
     /// position.
     #[serde(default)]
@@ -102,10 +111,13 @@ pub struct ShardSplit {
     /// Whether all replicas of the new shard are in place, so that it survives the loss of any one.
     #[serde(default)]
     pub is_whole: bool,
-    /// The outcome: the new shard serves its customers, or was aborted because its first bootstrap node was
-    /// lost with the only copy. Any remaining work is the parent's.
+    /// The outcome: the new shard serves its customers, or the split was aborted. Any remaining work is the
+    /// parent's.
     #[serde(default)]
     pub end: Option<SplitOutcome>,
+    /// The nodes on which an aborted split starts again. Empty if it does not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) restart_on: Vec<u64>,
 }
 
 /// The outcome of a shard split.
@@ -193,6 +205,9 @@ pub struct Directory {
     /// The number of site failovers so far.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) term: u64,
+    /// The balancer's mode and the nodes' zones.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) balancer: BalancerState,
     /// The cluster's behaviour version, which its shards follow. See [`fen_net::Release`].
     #[serde(default = "first_behaviour")]
     pub behaviour: u16,

@@ -8,7 +8,7 @@
 
 use crate::certificates::{self, CaDirectory, CertificateError, write_private};
 use crate::config::{
-    AdvertiseConfig, AuditConfig, ClientLimits, Config, Limits, SecurityConfig, TimingConfig,
+    AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, Limits, SecurityConfig, TimingConfig,
 };
 use crate::error::NodeError;
 use fen_api::{Client, ClientError, ClientOptions, wire};
@@ -189,6 +189,8 @@ impl Layout {
             clients: ClientLimits::default(),
             archive: None,
             audit: AuditConfig::default(),
+            zone: None,
+            balancer: BalancerConfig::default(),
         })
     }
 

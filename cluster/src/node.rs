@@ -4,7 +4,8 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`router`] | finds a shard's leader on any node and sends it requests |
-//! | `reconciler` | applies the directory's desired state: replicas, products, day-ends, shard splits |
+//! | `reconciler` | applies the directory's desired state: replicas, products, day-ends, shard splits; balances replicas and leaders |
+//! | `founding`, `zone` | writes a new cluster's first directory entry; records this node's zone in the directory |
 //! | `cross_shard_driver` | drives cross-shard transfers to their next step |
 //! | `repair`, `indexes` | replaces corrupt history from another replica; feeds secondary indexes |
 //! | [`backup`], `log_archive` | backup and restore; continuous archiving of all logs |
@@ -30,6 +31,7 @@ pub(crate) mod cross_shard_driver;
 pub(crate) mod customers;
 pub(crate) mod disk_space;
 pub(crate) mod failed_commands;
+mod founding;
 pub(crate) mod health;
 pub(crate) mod identity;
 pub(crate) mod indexes;
@@ -49,8 +51,11 @@ pub mod router;
 pub(crate) mod stale_disk;
 pub(crate) mod standby;
 pub(crate) mod upgrade;
+pub(crate) mod zone;
 
-use crate::directory::{Directory, DirectoryChange, NodeEntry, SHARDS_MAX, SUPPORTED_REPLICA_COUNTS};
+use crate::directory::{
+    BalancerChange, Directory, DirectoryChange, NodeEntry, SHARDS_MAX, SUPPORTED_REPLICA_COUNTS,
+};
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest};
 use crate::shard::membership::status_message;
@@ -70,9 +75,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long bootstrapping waits for nodes that are still starting, and how often it polls them.
-const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(5);
-const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a leadership transfer waits for the directory to record it.
+const HOLD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state shared by a node's listeners.
 pub struct NodeContext {
@@ -216,22 +220,7 @@ impl NodeContext {
                 (node.id, entry)
             })
             .collect();
-        let change = DirectoryChange::Found { nodes, shards: request.shards, replicas };
-        self.router.change(&change, deadline).await?;
-        // A new cluster has no old behaviour to preserve, so it starts with the newest version that all its
-        // nodes support.
-        if self.upgrade(None, deadline).await.is_err() {
-            // One of the nodes may still be starting.
-            let wait_deadline = deadline.min(Instant::now() + BOOTSTRAP_TIMEOUT);
-            while Instant::now() < wait_deadline
-                && self.releases().await.iter().any(|node| !node.fault.is_empty())
-            {
-                tokio::time::sleep(BOOTSTRAP_POLL_INTERVAL).await;
-            }
-            if let Err(error) = self.upgrade(None, deadline).await {
-                tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
-            }
-        }
+        self.initialise_directory(nodes, (request.shards, replicas), deadline).await?;
         self.wait_for_behaviour(self.router.latest_directory(deadline).await?.behaviour, deadline).await
     }
 
@@ -247,7 +236,7 @@ impl NodeContext {
         Err(ServeError::Unavailable(reason.to_owned()))
     }
 
-    /// Transfers a group's leadership.
+    /// Transfers a group's leadership at an operator's request, and keeps the balancer from undoing it.
     pub async fn transfer_leader(
         &self,
         group: GroupId,
@@ -261,10 +250,21 @@ impl NodeContext {
         if group == GroupId::DIRECTORY {
             return self.router.request_directory(&request, deadline).await.map(|_| ());
         }
-        if self.router.directory().shard(group).is_none() {
+        let directory = self.router.directory();
+        if directory.shard(group).is_none() {
             return Err(ServeError::Rejected(format!("there is no shard {}", group.0)));
         }
-        self.router.request(group, &request, deadline).await.map(|_| ())
+        self.router.request(group, &request, deadline).await?;
+        // The transfer must also work while the directory has no quorum, so the hold is best effort.
+        if directory.has_balancer() {
+            let hold = DirectoryChange::Balancer(BalancerChange::Hold { group: group.0 });
+            let deadline = deadline.min(Instant::now() + HOLD_TIMEOUT);
+            let held = tokio::time::timeout_at(deadline, self.router.change(&hold, deadline)).await;
+            if !matches!(held, Ok(Ok(()))) {
+                tracing::warn!(shard = group.0, "cannot record the transfer: the balancer may undo it");
+            }
+        }
+        Ok(())
     }
 
     /// Commits a directory change. Its effects are applied asynchronously.
@@ -272,6 +272,13 @@ impl NodeContext {
         self.router.change(change, deadline).await?;
         tracing::info!(?change, "an operator changed the desired cluster state");
         Ok(())
+    }
+
+    /// Returns the balancer's plan, from the directory's leader.
+    pub async fn rebalance_plan(&self, deadline: Instant) -> Result<wire::RebalancePlan, ServeError> {
+        self.check_has_balancer()?;
+        let response = self.router.request_directory(&PeerRequest::RebalancePlan, deadline).await?;
+        peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
     /// Returns the steps that remain until the cluster reaches its desired state.

@@ -41,6 +41,9 @@ pub enum PeerRequest {
     Texts(TextsRequest),
     /// Requests the directory leader's planned actions. The response is a [`wire::PlanReply`].
     Plan,
+    /// Requests the balancer's plan from the directory's leader. The response is a [`wire::RebalancePlan`]. Sent
+    /// from behaviour version 6.
+    RebalancePlan,
     /// Requests the leader's applied index, confirmed by a quorum. The response is a little-endian `u64`.
     ReadIndex,
     /// Requests the versions that a node supports, whether or not it is the leader. Addressed to the
@@ -123,6 +126,8 @@ pub enum MembershipRequest {
     RemoveLearners(wire::NodeIds),
 }
 
+/// The tag of a request for the balancer's plan.
+const REBALANCE_PLAN_TAG: u8 = 170;
 /// The tag of a stale read. The query follows.
 const STALE_READ_TAG: u8 = 32;
 /// The tag of a follower read. The query follows.
@@ -190,6 +195,7 @@ impl PeerRequest {
                 bytes.put_slice(change);
             }
             Self::Plan => bytes.put_u8(3),
+            Self::RebalancePlan => bytes.put_u8(REBALANCE_PLAN_TAG),
             Self::ReadIndex => bytes.put_u8(4),
             Self::Membership(MembershipRequest::Status) => bytes.put_u8(5),
             Self::Membership(MembershipRequest::AddLearner(node)) => put(&mut bytes, 6, node),
@@ -258,6 +264,7 @@ impl PeerRequest {
             }
             2 => Ok(Self::Change(bytes)),
             3 => Ok(Self::Plan),
+            REBALANCE_PLAN_TAG => Ok(Self::RebalancePlan),
             4 => Ok(Self::ReadIndex),
             5 => Ok(Self::Membership(MembershipRequest::Status)),
             6 => decode_message(bytes).map(MembershipRequest::AddLearner).map(Self::Membership),
@@ -413,6 +420,7 @@ mod tests {
                 ..wire::StandingQuery::default()
             }),
             PeerRequest::Plan,
+            PeerRequest::RebalancePlan,
             PeerRequest::Release,
             PeerRequest::Report,
             PeerRequest::Console(Bytes::from_static(b"{}")),

@@ -27,7 +27,7 @@ use crate::node::stale_disk::{self, DiskRecords};
 use crate::node::upgrade::is_too_old;
 use crate::node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
-    leadership_transfer, log_notices, reconciler, standby,
+    leadership_transfer, log_notices, reconciler, standby, zone,
 };
 use crate::shard::proposer::Proposer;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
@@ -195,8 +195,9 @@ impl Node {
         let (stale_tx, stale) = watch::channel(None);
         let (links, executor) = (builder.links.clone(), builder.environment.executor.clone());
         let stale_disk_task = stale_disk::watch(records, executor, (links, router.clone()), stale_tx);
+        let config = builder.config.clone();
         let background_tasks = tokio::spawn(async move {
-            let periodic_tasks = run_periodic_tasks(router, archiver, sampled_context);
+            let periodic_tasks = run_periodic_tasks(router, config, archiver, sampled_context);
             tokio::join!(
                 periodic_tasks,
                 certificate_task,
@@ -565,10 +566,14 @@ impl Builder {
 /// catch-up run only with a `sampled_context`.
 async fn run_periodic_tasks(
     router: Router,
+    config: Config,
     archiver: Option<Archiver>,
     sampled_context: Option<Arc<NodeContext>>,
 ) {
-    let reconciliation = reconciler::run(router.clone(), router.plan());
+    let reconciliation = async {
+        let reconciler = reconciler::run(router.clone(), router.plan(), config.balancer);
+        tokio::join!(reconciler, zone::report(router.clone(), config.zone));
+    };
     let archiving = async {
         if let Some(archiver) = archiver {
             archiver.run().await;
@@ -580,7 +585,14 @@ async fn run_periodic_tasks(
         }
     };
     let (texts, log_notice_task) = (catch_up::run(router.clone()), log_notices::watch(router.clone()));
-    tokio::join!(reconciliation, clock_monitor::watch(router), log_notice_task, sampling, texts, archiving);
+    tokio::join!(
+        reconciliation,
+        clock_monitor::watch(router.clone()),
+        log_notice_task,
+        sampling,
+        texts,
+        archiving
+    );
 }
 
 /// Opens the node's log and recovers the entries of all its groups.

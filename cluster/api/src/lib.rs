@@ -26,6 +26,7 @@ mod network;
 mod nodes;
 pub mod problems;
 pub mod proofs;
+mod rebalance;
 pub mod records;
 pub mod replies;
 pub mod report;

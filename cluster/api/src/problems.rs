@@ -110,7 +110,7 @@ fn blocking_split(status: &ClusterStatus) -> Option<Problem> {
             name(split.parent),
             name(split.shard)
         ),
-        "this normally takes seconds; if a node of the new shard is down, start it or run fen cluster replace-node",
+        "this normally takes seconds; if it persists, start the new shard's nodes or run fen cluster cancel-split",
     ))
 }
 

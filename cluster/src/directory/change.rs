@@ -1,9 +1,10 @@
 //! Changes to the cluster directory and their validation rules. They apply identically on every node, and a
 //! rejection carries a reason.
 
+use super::balancer::BalancerState;
 use super::{
-    DIRECTORY_VOTERS, Directory, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange, SlotRange,
-    SplitOutcome, VERSION, is_default,
+    BalancerChange, DIRECTORY_VOTERS, Directory, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange,
+    SlotRange, SplitChange, SplitOutcome, VERSION, is_default,
 };
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
@@ -31,6 +32,18 @@ pub enum DirectoryChange {
         /// which means 3.
         #[serde(default, skip_serializing_if = "is_default")]
         replicas: u32,
+    },
+    /// Like [`Self::Found`], and activates a behaviour version and the balancer in the same entry. Available if
+    /// every node supports `Behaviour::balances_replicas`.
+    FoundAtVersion {
+        /// The nodes, by id.
+        nodes: BTreeMap<u64, NodeEntry>,
+        /// The number of shards.
+        shards: u32,
+        /// The number of replicas per shard. Zero means 3.
+        replicas: u32,
+        /// The newest behaviour version that all nodes support.
+        version: u16,
     },
     /// Adds a node. It becomes a desired replica of every shard that has fewer than [`Directory::replicas`].
     Join {
@@ -91,6 +104,15 @@ pub enum DirectoryChange {
         /// The new or aborted shard.
         group: u32,
     },
+    /// Advances or aborts the split in progress.
+    Split {
+        /// The new shard.
+        group: u32,
+        /// The change.
+        change: SplitChange,
+    },
+    /// A change to the balancer's state, or a move by the balancer.
+    Balancer(BalancerChange),
     /// Records that all departing replicas have left a shard.
     #[serde(rename = "settled")]
     MembersLeft {
@@ -195,14 +217,24 @@ impl Directory {
     /// Applies a change, or returns the reason for rejecting it. After a rejection, this directory value must
     /// be discarded.
     pub(crate) fn apply_change(&mut self, change: DirectoryChange) -> Result<(), String> {
-        if !matches!(change, DirectoryChange::Found { .. }) && !self.is_initialised() {
+        if !matches!(change, DirectoryChange::Found { .. } | DirectoryChange::FoundAtVersion { .. })
+            && !self.is_initialised()
+        {
             return Err("the cluster has not been initialised yet: run fen cluster init".to_owned());
         }
         match change {
             DirectoryChange::Found { nodes, shards, replicas } => self.initialise(nodes, shards, replicas),
+            DirectoryChange::FoundAtVersion { nodes, shards, replicas, version } => {
+                self.initialise_at(version, nodes, shards, replicas)
+            }
+            DirectoryChange::Balancer(change) => self.change_balancer(change),
+            DirectoryChange::Split { group, change } => self.change_split(group, change),
             DirectoryChange::Join { node, entry } => self.join(node, entry),
             DirectoryChange::Replace { lost, node, entry } => self.replace(lost, node, entry),
-            DirectoryChange::Move { group, from, to } => self.move_replica(group, from, to),
+            DirectoryChange::Move { group, from, to } => {
+                self.hold_placement(group);
+                self.move_replica(group, from, to)
+            }
             DirectoryChange::AddShard { group, nodes, from } => self.add_shard(group, nodes, from),
             DirectoryChange::SplitReleased { group, at } => {
                 if let Some(shard_split) = self.shard_split_of(group) {
@@ -221,8 +253,7 @@ impl Directory {
                 Ok(())
             }
             DirectoryChange::SplitDone { group } => {
-                self.shard_split
-                    .take_if(|shard_split| shard_split.end.is_some() && shard_split.shard.group == group);
+                self.finish_split(group);
                 Ok(())
             }
             DirectoryChange::MembersLeft { group } => {
@@ -322,6 +353,23 @@ impl Directory {
         Ok(())
     }
 
+    fn initialise_at(
+        &mut self,
+        version: u16,
+        nodes: BTreeMap<u64, NodeEntry>,
+        shards: u32,
+        replicas: u32,
+    ) -> Result<(), String> {
+        let has_shards = usize::try_from(shards) == Ok(self.shards.len());
+        if self.is_initialised() && self.nodes == nodes && has_shards && self.replicas == replicas {
+            // A retry after the directory lost its leader.
+            return Ok(());
+        }
+        self.initialise(nodes, shards, replicas)?;
+        (self.behaviour, self.balancer.is_automatic) = (version, true);
+        Ok(())
+    }
+
     /// Returns a directory with the same shards, slots, products and closed days on other nodes. Used to
     /// bootstrap a new cluster from a backup.
     pub(super) fn with_new_nodes(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
@@ -344,6 +392,8 @@ impl Directory {
         restored.leaving.clear();
         restored.retired.clear();
         restored.folders.clear();
+        restored.balancer =
+            BalancerState { is_automatic: self.balancer.is_automatic, ..BalancerState::default() };
         (restored.standby, restored.fence, restored.takeover) = (None, None, None);
         restored.reset_for_restore();
         Ok(restored)
@@ -374,6 +424,7 @@ impl Directory {
             return Ok(());
         }
         self.admit(node, entry)?;
+        self.narrow_hold();
         if self.keepers.len() < DIRECTORY_VOTERS {
             self.keepers.push(node);
         }
@@ -427,7 +478,7 @@ impl Directory {
         Ok(())
     }
 
-    fn move_replica(&mut self, group: u32, from: u64, to: u64) -> Result<(), String> {
+    pub(super) fn move_replica(&mut self, group: u32, from: u64, to: u64) -> Result<(), String> {
         if !self.nodes.contains_key(&to) || self.leaving.contains(&to) {
             return Err(format!("node {to}: there is no such node; add it first"));
         }
@@ -457,6 +508,7 @@ impl Directory {
         self.leaving.remove(&node);
         self.nodes.remove(&node);
         self.folders.remove(&node);
+        self.balancer.zones.remove(&node);
         self.retired.insert(node);
         Ok(())
     }
@@ -499,6 +551,9 @@ impl DirectoryChange {
             | Self::Access(_) => true,
             Self::Asked { change, .. } => change.is_followed(),
             Self::Found { .. }
+            | Self::FoundAtVersion { .. }
+            | Self::Balancer(_)
+            | Self::Split { .. }
             | Self::Join { .. }
             | Self::Replace { .. }
             | Self::Move { .. }

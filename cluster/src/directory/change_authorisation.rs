@@ -17,12 +17,14 @@ impl DirectoryChange {
     /// never come from a client.
     pub(crate) fn operation(&self) -> Operation {
         match self {
-            Self::Found { .. } => Operation::Found,
+            Self::Found { .. } | Self::FoundAtVersion { .. } => Operation::Found,
+            Self::Balancer(change) => change.operation(),
             Self::Join { .. }
             | Self::Replace { .. }
             | Self::Move { .. }
             | Self::AddShard { .. }
             | Self::SplitReleased { .. }
+            | Self::Split { .. }
             | Self::Whole { .. }
             | Self::Open { .. }
             | Self::SplitDone { .. }

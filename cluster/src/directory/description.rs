@@ -1,6 +1,6 @@
 //! Human-readable descriptions of operator requests, for approvers and for the console's event list.
 
-use super::DirectoryChange;
+use super::{DirectoryChange, SplitChange};
 use fen_api::problems::name;
 
 impl DirectoryChange {
@@ -20,7 +20,13 @@ impl DirectoryChange {
             Self::AddShard { group, nodes, .. } => {
                 format!("shard {group} is added on nodes {nodes:?}")
             }
+            Self::Split { group, change: SplitChange::Cancel } => {
+                format!("the split that adds shard {group} is cancelled")
+            }
+            Self::Balancer(change) => change.describe().to_owned(),
             Self::Found { .. }
+            | Self::FoundAtVersion { .. }
+            | Self::Split { .. }
             | Self::SplitReleased { .. }
             | Self::Whole { .. }
             | Self::Open { .. }

@@ -34,7 +34,7 @@ impl Directory {
         }
         for index in 0..self.shards.len() {
             if self.shards[index].wanted.contains(&node) {
-                let replacement = self.choose_replacement(&self.shards[index], &others);
+                let replacement = self.choose_replacement(&self.shards[index], node, &others);
                 let shard = &mut self.shards[index];
                 shard.wanted.retain(|replica| *replica != node);
                 if let Some(replacement) = replacement {
@@ -57,12 +57,20 @@ impl Directory {
         Ok(())
     }
 
-    /// Chooses a replacement replica for a shard: the node with the fewest replicas among those not yet
-    /// hosting it.
-    fn choose_replacement(&self, shard: &ShardEntry, others: &[u64]) -> Option<u64> {
-        let replica_count =
-            |node: &u64| self.shards.iter().filter(|shard| shard.wanted.contains(node)).count();
-        others.iter().copied().filter(|other| !shard.wanted.contains(other)).min_by_key(replica_count)
+    /// Chooses the node that replaces a shard's replica on `departing`. Among the candidates that do not host
+    /// the shard yet, it prefers the zone with the fewest of its replicas, then the node with the fewest replicas.
+    pub(crate) fn choose_replacement(
+        &self,
+        shard: &ShardEntry,
+        departing: u64,
+        candidates: &[u64],
+    ) -> Option<u64> {
+        let staying: Vec<u64> = shard.wanted.iter().copied().filter(|node| *node != departing).collect();
+        let rank = |node: &u64| {
+            let replica_count = self.shards.iter().filter(|shard| shard.wanted.contains(node)).count();
+            (self.replicas_in_zone_of(*node, &staying), replica_count)
+        };
+        candidates.iter().copied().filter(|other| !shard.wanted.contains(other)).min_by_key(rank)
     }
 
     /// Changes a node's addresses.

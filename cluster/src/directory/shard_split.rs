@@ -62,8 +62,17 @@ impl Directory {
             grants: 0,
         };
         let slots = slots[slots.len().div_ceil(2)..].to_vec();
-        self.shard_split =
-            Some(ShardSplit { shard, parent, slots, let_go_at: None, is_whole: false, end: None });
+        self.shard_split = Some(ShardSplit {
+            shard,
+            parent,
+            slots,
+            is_releasing: false,
+            let_go_at: None,
+            is_whole: false,
+            end: None,
+            restart_on: Vec::new(),
+        });
+        self.hold_placement(group);
         Ok(())
     }
 

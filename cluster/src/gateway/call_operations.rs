@@ -45,6 +45,8 @@ fn classify_grpc(call: &str) -> CallAccess {
         | "Cluster/MoveNode"
         | "Cluster/MoveReplica"
         | "Cluster/AddShard"
+        | "Cluster/CancelSplit"
+        | "Cluster/Rebalance"
         | "Cluster/Access"
         | "Batches/Order"
         // A caller who closes days sees which files are due, and nothing more.
@@ -75,7 +77,7 @@ fn classify_grpc(call: &str) -> CallAccess {
         "History/ProveInclusion" => Op::Prove,
         "Batches/KeepTexts" => Op::KeepTexts,
         "Batches/EraseTexts" => Op::EraseTexts,
-        "Cluster/Status" | "Cluster/Health" | "Cluster/GetPlan" | "Cluster/Releases" => Op::ReadStatus,
+        "Cluster/Status" | "Cluster/Health" | "Cluster/GetPlan" | "Cluster/GetRebalancePlan" | "Cluster/Releases" => Op::ReadStatus,
         "Cluster/Init" => Op::Found,
         "Cluster/TransferLeader" => Op::TransferLeader,
         "Cluster/Restart" => Op::Restart,

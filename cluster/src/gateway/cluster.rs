@@ -2,7 +2,7 @@
 
 use super::{Call, Gateway, TIMEOUT_MAX, status};
 use crate::directory::command_content::CommandContent;
-use crate::directory::{DirectoryChange, NodeEntry};
+use crate::directory::{BalancerChange, DirectoryChange, NodeEntry, SplitChange};
 use crate::error::ServeError;
 use crate::peer_request::ShardQuestion;
 use crate::shard::caller::Caller;
@@ -79,6 +79,33 @@ impl Cluster for Gateway {
         let call = Call::from_metadata(request.metadata());
         let wire::AddShardRequest { group, nodes, from } = request.into_inner();
         self.change(&DirectoryChange::AddShard { group, nodes, from }, &call).await
+    }
+
+    async fn cancel_split(&self, request: Request<wire::CancelSplitRequest>) -> RpcReply<wire::ChangeReply> {
+        let call = Call::from_metadata(request.metadata());
+        let group = request.into_inner().shard;
+        self.change(&DirectoryChange::Split { group, change: SplitChange::Cancel }, &call).await
+    }
+
+    async fn rebalance(&self, request: Request<wire::RebalanceRequest>) -> RpcReply<wire::ChangeReply> {
+        let call = Call::from_metadata(request.metadata());
+        let change = match request.into_inner().action() {
+            wire::RebalanceAction::Run => BalancerChange::Run,
+            wire::RebalanceAction::Pause => BalancerChange::Pause,
+            wire::RebalanceAction::Resume => BalancerChange::Resume,
+            wire::RebalanceAction::Unspecified => {
+                return Err(status(ServeError::Rejected("action: must be run, pause or resume".to_owned())));
+            }
+        };
+        self.change(&DirectoryChange::Balancer(change), &call).await
+    }
+
+    async fn get_rebalance_plan(
+        &self,
+        request: Request<wire::RebalancePlanRequest>,
+    ) -> RpcReply<wire::RebalancePlan> {
+        let call = Call::from_metadata(request.metadata());
+        Ok(Response::new(self.context.rebalance_plan(call.deadline).await.map_err(status)?))
     }
 
     async fn get_plan(&self, request: Request<wire::PlanRequest>) -> RpcReply<wire::PlanReply> {
@@ -232,7 +259,9 @@ impl Gateway {
                 }
                 Ok(())
             }
+            DirectoryChange::Balancer(_) | DirectoryChange::Split { .. } => context.check_has_balancer(),
             DirectoryChange::Found { .. }
+            | DirectoryChange::FoundAtVersion { .. }
             | DirectoryChange::SplitReleased { .. }
             | DirectoryChange::Whole { .. }
             | DirectoryChange::Open { .. }

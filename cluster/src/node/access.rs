@@ -279,7 +279,10 @@ pub(crate) fn with_requester<'a>(
 ) -> Cow<'a, DirectoryChange> {
     let authorises_itself = matches!(
         change,
-        DirectoryChange::Access(_) | DirectoryChange::Found { .. } | DirectoryChange::Site(_)
+        DirectoryChange::Access(_)
+            | DirectoryChange::Found { .. }
+            | DirectoryChange::FoundAtVersion { .. }
+            | DirectoryChange::Site(_)
     );
     let needs_authorisation = !authorises_itself;
     let caller = Caller::current().filter(|_| needs_authorisation && directory.behaviour >= GRANTS_SINCE);

@@ -8,6 +8,7 @@ use crate::directory::LEAVING_SINCE;
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use fen_api::wire;
+use fen_book::Behaviour;
 use fen_net::NodeId;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -68,6 +69,20 @@ impl NodeContext {
         Err(ServeError::Rejected(format!(
             "this requires behaviour version {LEAVING_SINCE}, but {active} is active: install the \
              newer release on all nodes, then run fen cluster upgrade"
+        )))
+    }
+
+    /// Checks that the active behaviour version has the balancer and can cancel splits.
+    pub(crate) fn check_has_balancer(&self) -> Result<(), ServeError> {
+        let directory = self.router.directory();
+        if directory.has_balancer() {
+            return Ok(());
+        }
+        Err(ServeError::Rejected(format!(
+            "this requires behaviour version {}, but {} is active: install the newer release on all nodes, \
+             then run fen cluster upgrade",
+            Behaviour::SIXTH.get(),
+            directory.behaviour
         )))
     }
 

@@ -1,7 +1,12 @@
 //! The reconciler's pending steps, which show the progress of a cluster change.
 
 use crate::directory::Directory;
+use crate::directory::placement::{ClusterPlacement, MovePurpose};
+use fen_api::wire;
 use std::sync::Arc;
+
+/// The maximum number of moves that the balancer's plan lists.
+const LISTED_MOVES_MAX: usize = 100;
 
 /// Descriptions of the remaining steps, shared with status requests.
 #[derive(Default)]
@@ -9,6 +14,15 @@ pub(crate) struct Plan {
     /// The cluster directory that was compared with the actual state.
     pub(crate) compared: Option<Arc<Directory>>,
     pub(crate) steps: Vec<String>,
+    pub(crate) balancer: BalancerView,
+}
+
+/// What the balancer saw in its last round.
+#[derive(Clone, Default)]
+pub(crate) struct BalancerView {
+    pub(crate) placement: ClusterPlacement,
+    /// The reason why it holds back moves, if it does.
+    pub(crate) waiting: Option<String>,
 }
 
 impl Plan {
@@ -18,5 +32,55 @@ impl Plan {
             return self.steps.clone();
         }
         vec!["the latest change is being planned".to_owned()]
+    }
+
+    /// Returns the balancer's view, or `None` if it is older than `directory`.
+    pub(crate) fn balancer(&self, directory: &Arc<Directory>) -> Option<BalancerView> {
+        let is_current = self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory));
+        is_current.then(|| self.balancer.clone())
+    }
+}
+
+impl BalancerView {
+    /// Returns the placement, and the moves of a run that an operator requests now.
+    pub(crate) fn into_message(self, is_automatic: bool) -> wire::RebalancePlan {
+        let Self { mut placement, waiting } = self;
+        let (replicas, leaders) = (placement.replica_counts(), placement.leader_counts());
+        let nodes = placement.nodes.iter().map(|(id, node)| wire::NodePlacement {
+            node: *id,
+            zone: node.zone.clone().unwrap_or_default(),
+            state: node.state.name().to_owned(),
+            replicas: replicas[id] as u64,
+            leaders: leaders[id] as u64,
+        });
+        let shards = placement.shards.iter().map(|shard| wire::ShardPlacement {
+            shard: shard.group,
+            replicas: shard.replicas.clone(),
+            leader: shard.leader.unwrap_or(0),
+        });
+        let (nodes, shards) = (nodes.collect(), shards.collect());
+        let without_zone = placement.node_without_zone().map(|node| {
+            format!("node {node} has no zone although others have one, so only lost replicas move")
+        });
+        for shard in &mut placement.shards {
+            shard.is_pinned = false;
+        }
+        let planned = placement.plan(LISTED_MOVES_MAX + 1);
+        let moves = planned.iter().take(LISTED_MOVES_MAX).map(|planned| wire::RebalanceMove {
+            shard: planned.group,
+            from: planned.from,
+            to: planned.to,
+            is_leadership: planned.reason == MovePurpose::Leaders,
+            reason: planned.reason.name().to_owned(),
+            description: planned.to_string(),
+        });
+        wire::RebalancePlan {
+            is_automatic,
+            nodes,
+            shards,
+            moves: moves.collect(),
+            has_more_moves: planned.len() > LISTED_MOVES_MAX,
+            notes: waiting.filter(|_| !planned.is_empty()).into_iter().chain(without_zone).collect(),
+        }
     }
 }

@@ -1,23 +1,26 @@
 //! Drives the cluster towards the desired state in the cluster directory: group membership, products in every
-//! catalog, and days closed on every shard. Runs on the directory's leader.
+//! catalog, and days closed on every shard. It also runs the balancer. Runs on the directory's leader.
 //!
 //! **Invariants.** The reconciler's only state is how long something has been stalled. Each round compares
 //! the desired state with the actual state and takes at most one step per group, so it can be killed at any
 //! point and the next leader resumes. Every step is idempotent. Tested step by step in
 //! [`membership`](crate::shard::membership), and on real processes in `ops/fen/tests/membership.rs`.
 
+mod balancer;
 mod shard_split;
 
+use crate::config::BalancerConfig;
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::node::plan::Plan;
+use crate::node::plan::{BalancerView, Plan};
 use crate::node::router::Router;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuestion};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use crate::shard::membership::{self, MembershipStep, next_step};
+use balancer::BalancerTimers;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_api::wire;
@@ -41,22 +44,26 @@ const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs until the node stops.
-pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>) {
+pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>, config: BalancerConfig) {
     let mut changes = router.directory_changes();
     let mut stalls = Stalls::new();
+    let mut timers = BalancerTimers::new(config.clone());
     loop {
         let directory = changes.borrow_and_update().clone();
         let is_leader = router.directory_group().is_some_and(|group| group.status().is_leader);
-        let steps = if is_leader && directory.is_initialised() {
-            Round { router: &router, directory: &directory, stalls: &mut stalls, steps: Vec::new() }
+        let (steps, balancer) = if is_leader && directory.is_initialised() {
+            timers.observe(&router, &directory);
+            let (stalls, timers, leaders) = (&mut stalls, &mut timers, BTreeMap::new());
+            Round { router: &router, directory: &directory, stalls, timers, leaders, steps: Vec::new() }
                 .run()
                 .await
         } else {
-            Vec::new()
+            timers = BalancerTimers::new(config.clone());
+            (Vec::new(), BalancerView::default())
         };
         let pause = if steps.is_empty() { IDLE_INTERVAL } else { BUSY_INTERVAL };
         *plan.lock().unwrap_or_else(PoisonError::into_inner) =
-            Plan { compared: is_leader.then_some(directory), steps };
+            Plan { compared: is_leader.then_some(directory), steps, balancer };
         let changed = tokio::time::timeout(pause, changes.changed()).await;
         if changed.is_ok_and(|result| result.is_err()) {
             return;
@@ -72,12 +79,15 @@ struct Round<'a> {
     router: &'a Router,
     directory: &'a Directory,
     stalls: &'a mut Stalls,
+    timers: &'a mut BalancerTimers,
+    /// The leader of each group that has responded in this round.
+    leaders: BTreeMap<u32, u64>,
     /// The pending steps found in this round.
     steps: Vec<String>,
 }
 
 impl Round<'_> {
-    async fn run(mut self) -> Vec<String> {
+    async fn run(mut self) -> (Vec<String>, BalancerView) {
         let voters = self.directory.keepers.clone();
         // Every node has the directory; those that are not voters replicate it as learners.
         let is_learner = |node: &&u64| !voters.contains(*node) && !self.directory.leaving.contains(*node);
@@ -109,7 +119,9 @@ impl Round<'_> {
                 self.change(&DirectoryChange::Retire { node: *node }).await;
             }
         }
-        self.steps
+        let balancer =
+            if self.directory.has_balancer() { self.balance().await } else { BalancerView::default() };
+        (self.steps, balancer)
     }
 
     /// Records each node's data directory id, so that no node can return with a different directory.
@@ -147,6 +159,7 @@ impl Round<'_> {
                 return false;
             }
         };
+        self.leaders.insert(group.0, status.leader);
         let step = next_step(&status, desired, learners);
         let Some(description) = step.describe(group) else { return true };
         if let Some(unresponsive) = self.unresponsive_new_voter(&step, &status).await {

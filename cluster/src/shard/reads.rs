@@ -80,6 +80,7 @@ impl Proposer {
             }
             PeerRequest::Change(_)
             | PeerRequest::Plan
+            | PeerRequest::RebalancePlan
             | PeerRequest::Release
             | PeerRequest::Report
             | PeerRequest::Texts(_)

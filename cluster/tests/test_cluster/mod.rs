@@ -8,7 +8,7 @@ use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, LedgerCode,
     Transfer, TransferId,
 };
-use fen_cluster::config::{AdvertiseConfig, AuditConfig, ClientLimits};
+use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
 use fen_cluster::{Certificates, Config, Environment, Limits, Node, NodeError, SecurityConfig, TimingConfig};
 use fen_net::{CertificateAuthority, NODES_NAME, NetError, NodeId, Release, node_name};
 use fen_store::disk::{MemoryDisk, RealDisk};
@@ -100,6 +100,8 @@ impl TestCluster {
                 clients: ClientLimits::default(),
                 archive: None,
                 audit: AuditConfig::default(),
+                zone: None,
+                balancer: BalancerConfig::default(),
             });
         }
         prepare(&mut configs);

@@ -10,8 +10,10 @@ mod drain;
 mod membership_change;
 mod prepare;
 mod ready;
+mod rebalance;
 mod restart;
 mod sites;
+mod split;
 mod status;
 
 use crate::connect::{ClusterArgs, FIRST_RESPONSE_TIMEOUT, block_on, failure};
@@ -43,7 +45,9 @@ enum Command {
     RemoveNode(RemoveNode),
     MoveNode(MoveNode),
     MoveReplica(MoveReplica),
+    Rebalance(rebalance::Rebalance),
     AddShard(AddShard),
+    CancelSplit(split::CancelSplit),
     TransferLeader(TransferLeader),
     Upgrade(Upgrade),
     Issue(certificates::Issue),
@@ -86,7 +90,7 @@ struct Status {
     reach: ClusterArgs,
 }
 
-/// Add a running node that belongs to no cluster yet. It joins shards that lack replicas.
+/// Add a running node that belongs to no cluster yet. It joins shards that lack replicas, and the balancer gives it its share.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen start --config node-4.toml &
@@ -319,14 +323,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let change = async |client: &Client| client.move_replica(*group, *from, *to).await;
             membership_change::apply_change(&watch.reach, watch.detach, json, &text, change)?;
         }
-        Command::AddShard(add) => {
-            let text = format!("the new shard is serving its customers on nodes {:?}", add.nodes);
-            let change = async |client: &Client| {
-                let last = client.status().await?.shards_last;
-                client.add_shard(last + 1, add.nodes.clone(), add.from).await
-            };
-            membership_change::apply_change(&add.watch.reach, add.watch.detach, json, &text, change)?;
-        }
+        Command::Rebalance(options) => rebalance::run(options, json)?,
+        Command::AddShard(options) => split::add_shard(options, json)?,
+        Command::CancelSplit(options) => split::cancel(options, json)?,
         Command::TransferLeader(transfer) => {
             let was_leader = block_on(transfer_leader(&transfer.reach, transfer.group, transfer.to))?;
             if was_leader && !json {

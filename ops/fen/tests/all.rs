@@ -33,6 +33,7 @@ mod membership;
 mod nodes;
 mod paper;
 mod proof;
+mod rebalance;
 mod recovery;
 mod reports;
 mod resaved_files;

@@ -9,11 +9,11 @@
 //! 5. the directory moves the slots, and the parent resumes
 //! ```
 //! Customers who move are blocked from the second line on, for as long as it takes to copy the changes since
-//! the first. If the child's first replica is lost before others have the copy, the parent resumes with its
-//! customers.
+//! the first. If a node of the child is lost before the third line is complete, the parent resumes with its
+//! customers and the split starts again (`directory/split_abort.rs`).
 
 use super::Round;
-use crate::directory::{DirectoryChange, ShardSplit, SplitOutcome};
+use crate::directory::{DirectoryChange, ShardSplit, SplitChange, SplitOutcome};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::PeerRequest;
@@ -41,11 +41,30 @@ impl Round<'_> {
     async fn step(&mut self, shard_split: &ShardSplit) -> Result<String, ServeError> {
         let (group, parent) = (shard_split.shard.group, shard_split.parent);
         let (child_id, parent_id) = (GroupId(group), GroupId(parent));
+        if let Some((lost, nodes)) = self.restart_nodes(shard_split) {
+            tracing::warn!(
+                shard = group,
+                node = lost,
+                "a node of the new shard is down; restarting the split"
+            );
+            self.change(&DirectoryChange::Split { group, change: SplitChange::Restart { nodes } }).await;
+            return Ok(format!("node {lost} does not respond: restarting the split"));
+        }
         if shard_split.let_go_at.is_none() {
-            for node in &shard_split.shard.wanted {
+            for node in shard_split.shard.wanted.iter().filter(|_| !shard_split.is_releasing) {
+                if self.timers.is_down(*node) {
+                    return Ok(format!(
+                        "node {node} does not respond: start it, or run fen cluster cancel-split"
+                    ));
+                }
                 if !self.router.hosts_shard(NodeId(*node), child_id).await {
                     return Ok(format!("node {node} is receiving a copy of shard {parent}"));
                 }
+            }
+            // An abort must know whether customers may be blocked, so the intent is recorded first.
+            if self.directory.has_balancer() && !shard_split.is_releasing {
+                self.change(&DirectoryChange::Split { group, change: SplitChange::Release }).await;
+                return Ok(format!("all its nodes have a copy of shard {parent}"));
             }
             self.submit_split_command(parent_id, kind::RELEASE, group, shard_split).await?;
             let response = self.call(parent_id, &PeerRequest::ReadIndex).await?;
@@ -69,17 +88,39 @@ impl Round<'_> {
         Ok(format!("it has taken over from shard {parent}"))
     }
 
+    /// If the split must restart, returns the node that has stalled it and the nodes of the next attempt.
+    /// Without a spare node, it restarts only to unblock customers, and then waits for the node.
+    fn restart_nodes(&self, shard_split: &ShardSplit) -> Option<(u64, Vec<u64>)> {
+        if shard_split.is_whole || !self.directory.has_balancer() {
+            return None;
+        }
+        let (directory, shard) = (self.directory, &shard_split.shard);
+        let lost = shard.wanted.iter().copied().find(|node| self.timers.has_stalled_split(*node))?;
+        let is_available = |node: &u64| !self.timers.is_down(*node) && !directory.leaving.contains(node);
+        let available: Vec<u64> = directory.nodes.keys().copied().filter(is_available).collect();
+        let spare = directory.choose_replacement(shard, lost, &available);
+        if spare.is_none() && !shard_split.is_releasing && shard_split.let_go_at.is_none() {
+            return None;
+        }
+        let replace = |node: &u64| spare.filter(|_| *node == lost).unwrap_or(*node);
+        Some((lost, shard.wanted.iter().map(replace).collect()))
+    }
+
     async fn end_shard_split(
         &mut self,
         shard_split: &ShardSplit,
         end: SplitOutcome,
     ) -> Result<String, ServeError> {
         let group = shard_split.shard.group;
+        if shard_split.is_releasing && shard_split.let_go_at.is_none() {
+            // A release may still be in flight. The parent ignores a late one only if it has seen one before.
+            self.submit_split_command(GroupId(shard_split.parent), kind::RELEASE, group, shard_split).await?;
+        }
         self.submit_split_command(GroupId(shard_split.parent), kind::RESUME, group, shard_split).await?;
         self.change(&DirectoryChange::SplitDone { group }).await;
         Ok(match end {
             SplitOutcome::Open => "split completed".to_owned(),
-            SplitOutcome::GivenUp => "split aborted: its only copy was lost".to_owned(),
+            SplitOutcome::GivenUp => "split aborted".to_owned(),
         })
     }
 

@@ -98,6 +98,14 @@ impl Router {
                 let steps = self.plan.lock().unwrap_or_else(PoisonError::into_inner).steps(&directory);
                 Ok(Bytes::from(wire::PlanReply { steps }.encode_to_vec()))
             }
+            PeerRequest::RebalancePlan => {
+                group.read_index().await?;
+                let directory = self.directory();
+                let view = self.plan.lock().unwrap_or_else(PoisonError::into_inner).balancer(&directory);
+                // The caller retries until the reconciler has seen the latest change.
+                let view = view.ok_or(GroupError::NotLeader { leader: None })?;
+                Ok(Bytes::from(view.into_message(directory.balancer.is_automatic).encode_to_vec()))
+            }
             PeerRequest::Membership(MembershipRequest::TransferLeadership(to)) => {
                 group.read_index().await?;
                 let to = to.ids.first().copied().map(NodeId);

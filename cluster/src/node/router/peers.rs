@@ -6,7 +6,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
 use crate::node::access::reauthorise;
-use crate::peer_request::{self, PeerRequest};
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::shard::caller::{Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps::kind::is_from_another_shard;
 use crate::shard::kind::PULSE;
@@ -63,6 +63,11 @@ impl Router {
         let peer_request = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
         let response = self.request_node(node, GroupId(shard.group), &peer_request).await;
         !matches!(response, Err(ServeError::DiskFull(_)))
+    }
+
+    /// Returns whether a node's replica of a shard is running and promptly catches up with the leader.
+    pub(crate) async fn is_caught_up(&self, node: NodeId, group: GroupId) -> bool {
+        self.request_node(node, group, &PeerRequest::FollowerRead(ShardQuestion::BusinessDate)).await.is_ok()
     }
 
     /// Encodes a request for a peer, with the latest log time known to this node.

@@ -8,7 +8,7 @@ use crate::trace::Trace;
 use crate::wire::SimNetwork;
 use fen_book::BusinessDate;
 use fen_cluster::clock::ProposalClock;
-use fen_cluster::config::{AdvertiseConfig, AuditConfig, ClientLimits};
+use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
 use fen_cluster::gateway::Gateway;
 use fen_cluster::{
     ArchiveConfig, ClientListener, Config, Environment, Limits, Node, SecurityConfig, TimingConfig,
@@ -22,6 +22,15 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
+
+/// The scenario decides where replicas are, and the oracles expect consecutive shard numbers. The balancer's
+/// grace periods therefore outlast every run.
+const PASSIVE_BALANCER: BalancerConfig = BalancerConfig {
+    settle_seconds: u64::MAX,
+    hold_seconds: u64::MAX,
+    lost_seconds: u64::MAX,
+    split_seconds: u64::MAX,
+};
 
 /// The ledger's start date, 2 March 2026, in nanoseconds since 1970.
 const FIRST_DAY: u64 = 1_772_409_600_000_000_000;
@@ -289,6 +298,8 @@ impl SimCluster {
             clients: ClientLimits::default(),
             archive: self.archives.own.as_ref().map(|_| archive),
             audit: AuditConfig::default(),
+            zone: None,
+            balancer: PASSIVE_BALANCER,
         }
     }
 

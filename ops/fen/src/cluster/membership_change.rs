@@ -22,22 +22,33 @@ pub(super) fn apply_change(
         let client = connection.client()?;
         change(&client).await.map_err(failure)?;
         if detach {
-            return print_stdout(&if json {
-                format!("{}\n", json!({"kept": true, "done": false}))
-            } else {
-                "the change is stored and the cluster is carrying it out: see fen cluster status\n".to_owned()
-            });
+            return print_stored(json);
         }
         wait_for_plan(&client, json).await?;
-        print_stdout(&if json {
-            format!("{}\n", json!({"kept": true, "done": true}))
-        } else {
-            format!("{done_message}\n")
-        })
+        print_done(json, done_message)
     })
 }
 
-async fn wait_for_plan(client: &Client, json: bool) -> Result<(), Failure> {
+/// Reports a change that the cluster is still carrying out.
+pub(super) fn print_stored(json: bool) -> Result<(), Failure> {
+    print_stdout(&if json {
+        format!("{}\n", json!({"kept": true, "done": false}))
+    } else {
+        "the change is stored and the cluster is carrying it out: see fen cluster status\n".to_owned()
+    })
+}
+
+/// Reports a completed change.
+pub(super) fn print_done(json: bool, message: &str) -> Result<(), Failure> {
+    print_stdout(&if json {
+        format!("{}\n", json!({"kept": true, "done": true}))
+    } else {
+        format!("{message}\n")
+    })
+}
+
+/// Waits until the cluster has no steps left.
+pub(super) async fn wait_for_plan(client: &Client, json: bool) -> Result<(), Failure> {
     let shows_progress = !json && std::io::stderr().is_terminal();
     let mut last_steps: Vec<String> = Vec::new();
     loop {

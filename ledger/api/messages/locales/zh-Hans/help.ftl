@@ -405,6 +405,17 @@ help-fen-cluster-move-replica =
     .arg-endpoint = { -endpoint }
     .arg-certificates = { -certificates }
 
+help-fen-cluster-rebalance = 在节点和可用区之间均衡副本和主节点，每次迁移一项
+    .arg-dry-run = 只显示当前分布和迁移计划，不做更改
+    .arg-pause = 完成当前迁移后暂停均衡
+    .arg-resume = 从现在起自动均衡
+    .arg-endpoint = { -endpoint }
+    .arg-certificates = { -certificates }
+
+help-fen-cluster-cancel-split = 取消尚未生效的分片拆分，所有客户留在原分片
+    .arg-endpoint = { -endpoint }
+    .arg-certificates = { -certificates }
+
 help-fen-cluster-add-shard =
     .arg-endpoint = { -endpoint }
     .arg-certificates = { -certificates }

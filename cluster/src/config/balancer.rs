@@ -1,0 +1,43 @@
+//! The `[balancer]` section of a node's configuration, and the validation of its zone.
+
+use serde::{Deserialize, Serialize};
+
+/// Maximum length of a zone's name, as for a Kubernetes label.
+const ZONE_BYTES_MAX: usize = 63;
+
+/// The balancer's grace periods. Those of the cluster directory's leader apply, so set the same on all nodes.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[serde(default, deny_unknown_fields)]
+pub struct BalancerConfig {
+    /// How long no node may have joined, left, failed or returned before the balancer starts.
+    pub settle_seconds: u64,
+    /// How long the balancer leaves an operator's placement alone.
+    pub hold_seconds: u64,
+    /// How long a node may be unresponsive before its replicas are replaced.
+    pub lost_seconds: u64,
+    /// How long a split waits for an unresponsive node before it restarts without it.
+    pub split_seconds: u64,
+}
+
+impl Default for BalancerConfig {
+    fn default() -> Self {
+        Self { settle_seconds: 30, hold_seconds: 900, lost_seconds: 900, split_seconds: 15 }
+    }
+}
+
+impl BalancerConfig {
+    pub(super) fn check(&self) -> Result<(), String> {
+        if self.lost_seconds == 0 || self.split_seconds == 0 {
+            return Err("balancer: lost_seconds and split_seconds must be at least 1".to_owned());
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn check_zone(zone: &str) -> Result<(), String> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    if (1..=ZONE_BYTES_MAX).contains(&zone.len()) && zone.bytes().all(is_allowed) {
+        return Ok(());
+    }
+    Err(format!("zone: must be 1 to {ZONE_BYTES_MAX} ASCII letters, digits, '-', '_' or '.'"))
+}

@@ -1,0 +1,217 @@
+//! The balancer's replicated state: whether it runs, the nodes' zones, and the hold that protects an operator's
+//! placement. `placement.rs` plans the moves, and `node/reconciler/balancer.rs` decides when to make them.
+//!
+//! **Invariants.** The state is empty below behaviour version 6, so a cluster that was upgraded starts with the
+//! balancer paused. A change by the balancer names the revision on which it was planned, and is rejected if an
+//! operator or another leader has acted since.
+
+use super::{Directory, is_default};
+use fen_access::Operation;
+use fen_book::Behaviour;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The balancer's part of the cluster directory.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[serde(default)]
+pub(crate) struct BalancerState {
+    /// Whether the balancer acts without an operator's request.
+    pub(crate) is_automatic: bool,
+    /// Whether an operator has requested a run that has not finished.
+    pub(crate) is_requested: bool,
+    /// The zone of each node that has one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) zones: BTreeMap<u64, String>,
+    pub(crate) hold: Option<PlacementHold>,
+    /// Counts the changes that invalidate a planned move.
+    pub(crate) revision: u64,
+}
+
+/// Keeps the balancer from undoing an operator's placement. The directory's leader ends it after a while.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub(crate) struct PlacementHold {
+    /// The revision of the operator's latest placement.
+    pub(crate) revision: u64,
+    /// The groups that the operator placed.
+    pub(crate) groups: BTreeSet<u32>,
+    /// Whether all other shards are held too, so that a drained node stays drained. Ends when a node joins.
+    pub(crate) covers_all: bool,
+}
+
+/// A change to the balancer's state. Available from `Behaviour::balances_replicas`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum BalancerChange {
+    /// Requests one run now, even if the balancer is paused or held.
+    Run,
+    /// Stops the balancer after the move in progress.
+    Pause,
+    /// Lets the balancer act by itself.
+    Resume,
+    /// Records that an operator has transferred a group's leadership.
+    Hold {
+        /// The group.
+        group: u32,
+    },
+    /// Records the zone in a node's configuration.
+    Zone {
+        /// The node's id.
+        node: u64,
+        /// The zone, if the node has one.
+        zone: Option<String>,
+    },
+    /// Moves a replica on behalf of the balancer.
+    Move {
+        /// The revision on which the move was planned.
+        revision: u64,
+        /// The shard.
+        group: u32,
+        /// The source node.
+        from: u64,
+        /// The target node.
+        to: u64,
+    },
+    /// Ends a requested run or an expired hold.
+    Finish {
+        /// The revision at which it ended.
+        revision: u64,
+    },
+}
+
+impl BalancerChange {
+    pub(super) fn operation(&self) -> Operation {
+        if matches!(self, Self::Hold { .. }) { Operation::TransferLeader } else { Operation::ChangeMembers }
+    }
+
+    pub(super) fn describe(&self) -> &'static str {
+        match self {
+            Self::Run => "replicas and leaders are rebalanced",
+            Self::Pause => "the balancer is paused",
+            Self::Resume => "the balancer is resumed",
+            Self::Hold { .. } | Self::Zone { .. } | Self::Move { .. } | Self::Finish { .. } => {
+                "the balancer's state changes"
+            }
+        }
+    }
+}
+
+impl Directory {
+    /// Returns whether the active behaviour version has the balancer, and can cancel and restart splits.
+    pub(crate) fn has_balancer(&self) -> bool {
+        Behaviour::new(self.behaviour).balances_replicas()
+    }
+
+    /// Returns a node's zone, once the node has reported one.
+    pub(crate) fn zone_of(&self, node: u64) -> Option<&str> {
+        self.balancer.zones.get(&node).map(String::as_str)
+    }
+
+    /// Counts the replicas that are in the same zone as a node. Without zones, these are all of them.
+    pub(crate) fn replicas_in_zone_of(&self, node: u64, replicas: &[u64]) -> usize {
+        replicas.iter().filter(|replica| self.zone_of(**replica) == self.zone_of(node)).count()
+    }
+
+    pub(super) fn change_balancer(&mut self, change: BalancerChange) -> Result<(), String> {
+        if let BalancerChange::Move { revision, .. } | BalancerChange::Finish { revision } = change
+            && revision != self.balancer.revision
+        {
+            return Err("the balancer's plan is out of date".to_owned());
+        }
+        let state = &mut self.balancer;
+        state.revision += 1;
+        match change {
+            BalancerChange::Run => (state.is_requested, state.hold) = (true, None),
+            BalancerChange::Pause => (state.is_automatic, state.is_requested) = (false, false),
+            BalancerChange::Resume => state.is_automatic = true,
+            BalancerChange::Finish { .. } => (state.is_requested, state.hold) = (false, None),
+            BalancerChange::Hold { group } => self.hold_placement(group),
+            BalancerChange::Zone { node, zone } => {
+                state.zones.remove(&node);
+                state.zones.extend(zone.filter(|_| self.nodes.contains_key(&node)).map(|zone| (node, zone)));
+            }
+            BalancerChange::Move { group, from, to, .. } => self.move_replica(group, from, to)?,
+        }
+        Ok(())
+    }
+
+    /// Records that an operator has placed a group. This also ends a requested run.
+    pub(super) fn hold_placement(&mut self, group: u32) {
+        if !self.has_balancer() {
+            return;
+        }
+        let state = &mut self.balancer;
+        state.revision += 1;
+        state.is_requested = false;
+        let hold = state.hold.get_or_insert_default();
+        (hold.revision, hold.covers_all) = (state.revision, true);
+        hold.groups.insert(group);
+    }
+
+    /// Releases the shards that the operator did not place, so that a new node gets its share.
+    pub(super) fn narrow_hold(&mut self) {
+        if let Some(hold) = &mut self.balancer.hold {
+            hold.covers_all = false;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{DirectoryChange, NodeEntry};
+
+    fn entry(node: u64) -> NodeEntry {
+        NodeEntry { peer_address: format!("p:{node}"), client_address: format!("c:{node}") }
+    }
+
+    fn nodes(count: u64) -> BTreeMap<u64, NodeEntry> {
+        (1..=count).map(|node| (node, entry(node))).collect()
+    }
+
+    fn new_cluster(count: u64) -> Directory {
+        let mut directory = Directory::default();
+        let version = Behaviour::SIXTH.get();
+        let found = DirectoryChange::FoundAtVersion { nodes: nodes(count), shards: 1, replicas: 0, version };
+        directory.apply_change(found.clone()).unwrap();
+        directory.apply_change(found).expect("a retry after a leader change succeeds");
+        directory
+    }
+
+    #[test]
+    fn new_cluster_balances_and_upgraded_cluster_does_not() {
+        let new = new_cluster(4);
+        assert!(new.has_balancer() && new.balancer.is_automatic);
+        let mut old = Directory::default();
+        old.apply_change(DirectoryChange::Found { nodes: nodes(4), shards: 1, replicas: 0 }).unwrap();
+        old.apply_change(DirectoryChange::Move { group: 1, from: 1, to: 4 }).unwrap();
+        old.apply_change(DirectoryChange::Behave { version: new.behaviour }).unwrap();
+        assert_eq!(old.balancer, BalancerState::default());
+    }
+
+    #[test]
+    fn operator_move_holds_the_balancer_and_invalidates_its_plan() {
+        let mut directory = new_cluster(5);
+        let planned =
+            BalancerChange::Move { revision: directory.balancer.revision, group: 1, from: 2, to: 5 };
+        let mut undisturbed = directory.clone();
+        undisturbed.change_balancer(planned.clone()).unwrap();
+        assert_eq!((&undisturbed.shards[0].wanted[..], undisturbed.balancer.hold), (&[1, 3, 5][..], None));
+
+        directory.apply_change(DirectoryChange::Move { group: 1, from: 1, to: 4 }).unwrap();
+        assert!(directory.clone().change_balancer(planned).unwrap_err().contains("out of date"));
+        assert!(directory.balancer.hold.as_ref().unwrap().covers_all);
+        directory.apply_change(DirectoryChange::Join { node: 6, entry: entry(6) }).unwrap();
+        let hold = directory.balancer.hold.unwrap();
+        assert_eq!((hold.covers_all, hold.groups), (false, [1].into()));
+    }
+
+    #[test]
+    fn removed_node_is_replaced_from_its_own_zone() {
+        let mut directory = new_cluster(5);
+        for (node, zone) in (1..).zip(["a", "b", "c", "a", "c"]) {
+            directory.change_balancer(BalancerChange::Zone { node, zone: Some(zone.to_owned()) }).unwrap();
+        }
+        directory.apply_change(DirectoryChange::Remove { node: 3 }).unwrap();
+        assert_eq!(directory.shards[0].wanted, [1, 2, 5]);
+    }
+}

@@ -1,0 +1,287 @@
+//! The balancer's planner: a pure function from the current placement of replicas and leaders to the next move.
+//!
+//! It takes the first of these that applies:
+//!
+//! ```text
+//! 1. replace a replica on a lost node
+//! 2. move a replica out of a zone that has more than its share of the shard
+//! 3. move a replica to a node that has at least two replicas fewer
+//! 4. transfer a leadership towards a node that leads at least two shards fewer
+//! ```
+//!
+//! **Invariants.** A move keeps the shard's replica count and never puts more of its replicas into one zone.
+//! Each kind of move improves its own measure and worsens none above it, so planning ends and never returns to
+//! an earlier placement. `placement/tests.rs` checks this on random clusters.
+//!
+//! **Limits.** All shards count the same, whatever their size or load. The directory's voters are not placed.
+
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
+
+/// The nodes and shards of a cluster, as the planner sees them.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct ClusterPlacement {
+    pub(crate) nodes: BTreeMap<u64, PlacedNode>,
+    /// The shards. Their replicas are on nodes in `nodes`.
+    pub(crate) shards: Vec<PlacedShard>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct PlacedNode {
+    pub(crate) zone: Option<String>,
+    pub(crate) state: NodeState,
+}
+
+/// A node's fitness for replicas and leaderships.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum NodeState {
+    /// The node can take replicas and leaderships.
+    Up,
+    /// The node responds and keeps what it has, but takes nothing more.
+    Unfit,
+    /// The node does not respond, and may come back.
+    Down,
+    /// The node has not responded for so long that its replicas are replaced.
+    Lost,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct PlacedShard {
+    pub(crate) group: u32,
+    pub(crate) replicas: Vec<u64>,
+    /// `None` if the shard has no leader, so that its membership cannot change.
+    pub(crate) leader: Option<u64>,
+    /// Whether an operator has placed the shard recently. Only its lost replicas are moved.
+    pub(crate) is_pinned: bool,
+}
+
+/// One step of the balancer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct PlannedMove {
+    pub(crate) group: u32,
+    pub(crate) from: u64,
+    pub(crate) to: u64,
+    pub(crate) reason: MovePurpose,
+}
+
+/// The purpose of a move. Only [`Self::Leaders`] copies no data.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum MovePurpose {
+    LostNode,
+    Zones,
+    Replicas,
+    Leaders,
+}
+
+impl NodeState {
+    pub(crate) fn responds(self) -> bool {
+        matches!(self, Self::Up | Self::Unfit)
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Up => "up",
+            Self::Unfit => "unfit",
+            Self::Down => "down",
+            Self::Lost => "lost",
+        }
+    }
+}
+
+impl MovePurpose {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::LostNode => "lost_node",
+            Self::Zones => "zones",
+            Self::Replicas => "replicas",
+            Self::Leaders => "leaders",
+        }
+    }
+}
+
+impl fmt::Display for PlannedMove {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { group, from, to, reason } = self;
+        let (subject, purpose) = match reason {
+            MovePurpose::LostNode => ("a replica", "because its node is lost"),
+            MovePurpose::Zones => ("a replica", "to spread it over zones"),
+            MovePurpose::Replicas => ("a replica", "to even out replicas"),
+            MovePurpose::Leaders => ("the leadership", "to even out leaders"),
+        };
+        write!(formatter, "shard {group}: move {subject} from node {from} to node {to}, {purpose}")
+    }
+}
+
+/// A possible replica move and its effect.
+struct ReplicaOption {
+    planned: PlannedMove,
+    /// The decrease in the number of pairs of the shard's replicas that share a zone.
+    zone_gain: usize,
+    source_load: usize,
+    target_load: usize,
+    moves_leader: bool,
+}
+
+impl ClusterPlacement {
+    /// Returns the next move, or `None` if the cluster is balanced.
+    pub(crate) fn next_move(&self) -> Option<PlannedMove> {
+        self.next_repair(|_| true).or_else(|| self.next_replica_move()).or_else(|| self.next_leader_move())
+    }
+
+    /// Returns up to `moves_max` moves, assuming that each succeeds and that nothing else changes.
+    pub(crate) fn plan(mut self, moves_max: usize) -> Vec<PlannedMove> {
+        let next = || self.next_move().inspect(|planned| self.apply(planned));
+        std::iter::from_fn(next).take(moves_max).collect()
+    }
+
+    /// Returns the replacement of a lost replica in one of the selected shards.
+    pub(crate) fn next_repair(&self, is_selected: impl Fn(u32) -> bool) -> Option<PlannedMove> {
+        let has_quorum = |shard: &PlacedShard| self.responsive_replicas(shard) * 2 > shard.replicas.len();
+        let is_source = |shard: &PlacedShard, node| {
+            self.state(node) == NodeState::Lost && is_selected(shard.group) && has_quorum(shard)
+        };
+        let best = self
+            .replica_options(is_source)
+            .min_by_key(|option| (Reverse(option.zone_gain), option.target_load))?;
+        Some(PlannedMove { reason: MovePurpose::LostNode, ..best.planned })
+    }
+
+    /// Returns a responsive node that has no zone although others have one. Its failure domain is unknown, so
+    /// replicas move only to replace lost ones.
+    pub(crate) fn node_without_zone(&self) -> Option<u64> {
+        let unlabelled = self.nodes.iter().find(|(_, node)| node.zone.is_none() && node.state.responds());
+        unlabelled.map(|(id, _)| *id).filter(|_| self.has_zones())
+    }
+
+    /// Returns the number of replicas on each node.
+    pub(crate) fn replica_counts(&self) -> BTreeMap<u64, usize> {
+        self.count(self.shards.iter().flat_map(|shard| shard.replicas.iter().copied()))
+    }
+
+    /// Returns the number of shards that each node leads.
+    pub(crate) fn leader_counts(&self) -> BTreeMap<u64, usize> {
+        self.count(self.shards.iter().filter_map(|shard| shard.leader))
+    }
+
+    fn count(&self, nodes: impl Iterator<Item = u64>) -> BTreeMap<u64, usize> {
+        let mut counts: BTreeMap<u64, usize> = self.nodes.keys().map(|node| (*node, 0)).collect();
+        for node in nodes {
+            *counts.entry(node).or_default() += 1;
+        }
+        counts
+    }
+
+    fn state(&self, node: u64) -> NodeState {
+        self.nodes.get(&node).map_or(NodeState::Down, |node| node.state)
+    }
+
+    fn zone(&self, node: u64) -> Option<&str> {
+        self.nodes.get(&node)?.zone.as_deref()
+    }
+
+    fn has_zones(&self) -> bool {
+        self.nodes.values().any(|node| node.zone.is_some())
+    }
+
+    fn responsive_replicas(&self, shard: &PlacedShard) -> usize {
+        shard.replicas.iter().filter(|node| self.state(**node).responds()).count()
+    }
+
+    fn next_replica_move(&self) -> Option<PlannedMove> {
+        if self.node_without_zone().is_some() {
+            return None;
+        }
+        // A shard that has lost a replica is left alone: a membership change would add to its risk.
+        let is_source = |shard: &PlacedShard, _node| {
+            !shard.is_pinned && self.responsive_replicas(shard) == shard.replicas.len()
+        };
+        self.replica_options(is_source)
+            .filter(|option| option.zone_gain > 0 || option.source_load > option.target_load + 1)
+            .min_by_key(|option| {
+                let load = (option.target_load, Reverse(option.source_load));
+                (Reverse(option.zone_gain), load, option.moves_leader)
+            })
+            .map(|option| option.planned)
+    }
+
+    /// Returns all moves of the selected replicas that do not crowd a shard into fewer zones.
+    fn replica_options(
+        &self,
+        is_source: impl Fn(&PlacedShard, u64) -> bool,
+    ) -> impl Iterator<Item = ReplicaOption> {
+        let (loads, has_zones) = (self.replica_counts(), self.has_zones());
+        let is_target = |node: &PlacedNode| node.state == NodeState::Up && node.zone.is_some() == has_zones;
+        let targets = self.nodes.iter().filter(|(_, node)| is_target(node));
+        let targets: Vec<_> = targets.map(|(id, node)| (*id, node.zone.as_deref(), loads[id])).collect();
+        let shards = self.shards.iter().filter(|shard| shard.leader.is_some());
+        let sources = shards.flat_map(|shard| shard.replicas.iter().map(move |from| (shard, *from)));
+        sources.filter(move |(shard, from)| is_source(shard, *from)).flat_map(move |(shard, from)| {
+            let others = shard.replicas.iter().filter(|node| **node != from);
+            let other_zones: Vec<Option<&str>> = others.map(|node| self.zone(*node)).collect();
+            let sharing = |zone: Option<&str>| other_zones.iter().filter(|other| **other == zone).count();
+            let (source_sharing, source_load) = (sharing(self.zone(from)), loads[&from]);
+            let option = |(to, zone, target_load): &(u64, Option<&str>, usize)| {
+                let zone_gain = source_sharing.checked_sub(sharing(*zone))?;
+                let reason = if zone_gain > 0 { MovePurpose::Zones } else { MovePurpose::Replicas };
+                Some(ReplicaOption {
+                    planned: PlannedMove { group: shard.group, from, to: *to, reason },
+                    zone_gain,
+                    source_load,
+                    target_load: *target_load,
+                    moves_leader: shard.leader == Some(from),
+                })
+            };
+            let free = targets.iter().filter(|(to, ..)| !shard.replicas.contains(to));
+            free.filter_map(option).collect::<Vec<_>>()
+        })
+    }
+
+    /// A busy node may share no shard with an idle one, so leaderships are passed along a chain of nodes. This
+    /// returns the last link of the shortest chain, which leaves a shorter one.
+    fn next_leader_move(&self) -> Option<PlannedMove> {
+        let counts = self.leader_counts();
+        let mut transfers: BTreeMap<u64, Vec<PlannedMove>> = BTreeMap::new();
+        for shard in self.shards.iter().filter(|shard| !shard.is_pinned) {
+            let Some(from) = shard.leader else { continue };
+            let targets =
+                shard.replicas.iter().filter(|to| **to != from && self.state(**to) == NodeState::Up);
+            let transfer =
+                |to: &u64| PlannedMove { group: shard.group, from, to: *to, reason: MovePurpose::Leaders };
+            transfers.entry(from).or_default().extend(targets.map(transfer));
+        }
+        for options in transfers.values_mut() {
+            options.sort_by_key(|planned| counts[&planned.to]);
+        }
+        let shortest_chain = |source: &u64| {
+            let (mut queue, mut seen) = (VecDeque::from([(*source, 1)]), BTreeSet::from([*source]));
+            while let Some((node, length)) = queue.pop_front() {
+                for planned in transfers.get(&node).into_iter().flatten() {
+                    if counts[&planned.to] + 1 < counts[source] {
+                        return Some(((length, Reverse(counts[source])), *planned));
+                    }
+                    if seen.insert(planned.to) {
+                        queue.push_back((planned.to, length + 1));
+                    }
+                }
+            }
+            None
+        };
+        transfers.keys().filter_map(shortest_chain).min_by_key(|(rank, _)| *rank).map(|(_, planned)| planned)
+    }
+
+    /// Applies a move. A leader whose replica moves is assumed to hand over to the new replica.
+    fn apply(&mut self, planned: &PlannedMove) {
+        let Some(shard) = self.shards.iter_mut().find(|shard| shard.group == planned.group) else { return };
+        if planned.reason != MovePurpose::Leaders {
+            shard.replicas.retain(|node| *node != planned.from);
+            shard.replicas.push(planned.to);
+        }
+        if shard.leader == Some(planned.from) {
+            shard.leader = Some(planned.to);
+        }
+    }
+}

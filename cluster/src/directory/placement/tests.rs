@@ -1,0 +1,136 @@
+//! Properties of the planner on random clusters. The checks recount everything from the replica lists.
+
+use super::*;
+use proptest::prelude::*;
+use proptest::sample::{Index, select};
+
+fn shard(group: u32, replicas: &[u64]) -> PlacedShard {
+    PlacedShard { group, replicas: replicas.to_vec(), leader: replicas.first().copied(), is_pinned: false }
+}
+
+fn healthy(zones: &[Option<&str>], shards: Vec<PlacedShard>) -> ClusterPlacement {
+    let node = |zone: &Option<&str>| PlacedNode { zone: zone.map(str::to_owned), state: NodeState::Up };
+    ClusterPlacement { nodes: (1..).zip(zones.iter().map(node)).collect(), shards }
+}
+
+/// Generates clusters whose replicas are crowded onto the first nodes, as after nodes have joined.
+fn placements(is_healthy: bool) -> impl Strategy<Value = ClusterPlacement> {
+    use NodeState::{Down, Lost, Unfit, Up};
+    let states = if is_healthy { vec![Up] } else { vec![Up, Up, Up, Up, Up, Unfit, Down, Lost] };
+    let nodes = prop::collection::vec((select(states), any::<Index>()), 1..12);
+    let shards = prop::collection::vec((any::<[Index; 5]>(), 0..12_u8), 1..20);
+    (nodes, shards, 0..5_usize, select(vec![3_usize, 5]), 3..12_usize).prop_map(
+        move |(nodes, shards, zones, replicas, used)| {
+            let node = |(state, zone): (NodeState, Index)| PlacedNode {
+                zone: (zones > 0).then(|| zone.index(zones).to_string()),
+                state,
+            };
+            let nodes: BTreeMap<u64, PlacedNode> = (1..).zip(nodes.into_iter().map(node)).collect();
+            let place = |(group, (picks, flaw)): (u32, ([Index; 5], u8))| {
+                let mut free: Vec<u64> = nodes.keys().copied().take(used.max(replicas)).collect();
+                let picks = picks.into_iter().take(replicas.min(free.len()));
+                let replicas: Vec<u64> = picks.map(|pick| free.remove(pick.index(free.len()))).collect();
+                let leader = replicas.iter().copied().find(|node| nodes[node].state.responds());
+                let leader = leader.filter(|_| is_healthy || flaw != 0);
+                PlacedShard { group, replicas, leader, is_pinned: !is_healthy && flaw == 1 }
+            };
+            let shards = (1..).zip(shards).map(place).collect();
+            ClusterPlacement { nodes, shards }
+        },
+    )
+}
+
+/// Returns the number of a shard's replicas in each of its zones.
+fn per_zone(placement: &ClusterPlacement, shard: &PlacedShard) -> Vec<usize> {
+    let mut zones: Vec<_> = shard.replicas.iter().map(|node| &placement.nodes[node].zone).collect();
+    zones.sort_unstable();
+    zones.chunk_by(|left, right| left == right).map(<[_]>::len).collect()
+}
+
+/// Runs the planner to its end and checks every move. `successor` picks the leader that follows one whose
+/// replica moves, which the planner does not control.
+fn converge(mut placement: ClusterPlacement, successor: usize) -> ClusterPlacement {
+    let mut earlier = Vec::new();
+    while let Some(planned) = placement.next_move() {
+        assert!(!earlier.contains(&placement.shards), "the planner oscillates at {planned}");
+        assert!(earlier.len() < 400, "the planner does not converge");
+        earlier.push(placement.shards.clone());
+        let index = placement.shards.iter().position(|shard| shard.group == planned.group).unwrap();
+        let before = placement.shards[index].clone();
+        placement.apply(&planned);
+        let after = placement.shards[index].clone();
+        assert_eq!(placement.nodes[&planned.to].state, NodeState::Up);
+        assert!(before.leader.is_some() && before.replicas.contains(&planned.from));
+        assert!(after.replicas.contains(&after.leader.unwrap()));
+        assert_eq!(after.replicas.iter().collect::<BTreeSet<_>>().len(), before.replicas.len());
+        let (zones_before, zones_after) = (per_zone(&placement, &before), per_zone(&placement, &after));
+        assert!(zones_after.len() >= zones_before.len(), "{planned} reduces the number of zones");
+        assert!(zones_after.iter().max() <= zones_before.iter().max(), "{planned} crowds a zone");
+        assert!(!before.is_pinned || placement.nodes[&planned.from].state == NodeState::Lost);
+        if planned.reason != MovePurpose::Leaders && before.leader == Some(planned.from) {
+            placement.shards[index].leader = Some(after.replicas[successor % after.replicas.len()]);
+        }
+    }
+    placement
+}
+
+/// Returns the difference between the highest and the lowest count among the nodes.
+fn spread(nodes: impl Iterator<Item = u64>, count: impl Fn(u64) -> usize) -> usize {
+    let counts: Vec<usize> = nodes.map(count).collect();
+    counts.iter().max().unwrap() - counts.iter().min().unwrap()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(128))]
+
+    #[test]
+    fn planner_converges_safely_despite_failures(placement in placements(false), successor in 0..5_usize) {
+        converge(placement, successor);
+    }
+
+    #[test]
+    fn healthy_cluster_ends_balanced(placement in placements(true), successor in 0..5_usize) {
+        let end = converge(placement, successor);
+        let zones: BTreeSet<_> = end.nodes.values().map(|node| &node.zone).collect();
+        for shard in &end.shards {
+            prop_assert_eq!(per_zone(&end, shard).len(), zones.len().min(shard.replicas.len()));
+        }
+        let replicas = |node| end.shards.iter().filter(|shard| shard.replicas.contains(&node)).count();
+        for zone in &zones {
+            let nodes = end.nodes.iter().filter(|(_, node)| node.zone == **zone).map(|(id, _)| *id);
+            prop_assert!(spread(nodes, replicas) <= 1);
+        }
+        let leaders = |node| end.shards.iter().filter(|shard| shard.leader == Some(node)).count();
+        prop_assert!(zones.len() > 1 || spread(end.nodes.keys().copied(), leaders) <= 1);
+    }
+}
+
+#[test]
+fn doubling_the_nodes_moves_half_of_the_replicas() {
+    let shards = (1..=6).map(|group| shard(group, &[1, 2, 3])).collect();
+    let zones = ["a", "b", "c", "a", "b", "c"].map(Some);
+    let moves = healthy(&zones, shards).plan(100);
+    let copies: Vec<_> = moves.iter().filter(|planned| planned.reason != MovePurpose::Leaders).collect();
+    assert_eq!(copies.len(), 9);
+    assert!(copies.iter().all(|planned| planned.to == planned.from + 3), "a replica stays in its zone");
+}
+
+#[test]
+fn lost_replica_is_replaced_in_its_zone_only() {
+    let mut placement = healthy(&["a", "b", "c", "a", "c"].map(Some), vec![shard(1, &[1, 2, 3])]);
+    let mut next_with = |node: u64, state| {
+        placement.nodes.get_mut(&node).unwrap().state = state;
+        placement.next_move()
+    };
+    assert_eq!(next_with(3, NodeState::Down), None, "the node may come back");
+    let repair = PlannedMove { group: 1, from: 3, to: 5, reason: MovePurpose::LostNode };
+    assert_eq!(next_with(3, NodeState::Lost), Some(repair));
+    assert_eq!(next_with(5, NodeState::Lost), None, "zone a must not get a quorum of the replicas");
+}
+
+#[test]
+fn replicas_stay_while_a_node_lacks_a_zone() {
+    let shards = vec![shard(1, &[1, 2, 3]), shard(2, &[2, 3, 1])];
+    let placement = healthy(&[Some("a"), Some("a"), Some("b"), None], shards);
+    assert_eq!((placement.node_without_zone(), placement.next_move()), (Some(4), None));
+}

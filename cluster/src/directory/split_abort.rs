@@ -1,0 +1,117 @@
+//! Aborts a split, because an operator cancels it or because one of the new shard's nodes is lost.
+//!
+//! **Invariants.** A split is aborted only before it is recorded as whole, and the new shard takes over only
+//! after that, so no customer is ever served by both shards. An aborted shard's number is never reused: a
+//! restarted split takes the next one, so that no log entry or file of the first attempt is mistaken for its own.
+
+use super::{Directory, SplitOutcome};
+use serde::{Deserialize, Serialize};
+
+/// A change to the split in progress. Available from `Behaviour::balances_replicas`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum SplitChange {
+    /// Records that the parent may be told to release its customers from now on.
+    Release,
+    /// Aborts the split.
+    Cancel,
+    /// Aborts the split, and starts it again once the parent has resumed.
+    Restart {
+        /// The nodes of the next attempt.
+        nodes: Vec<u64>,
+    },
+}
+
+impl Directory {
+    /// Changes the split that creates shard `group`.
+    pub(super) fn change_split(&mut self, group: u32, change: SplitChange) -> Result<(), String> {
+        let too_late = || format!("the split has taken effect: shard {group} cannot be cancelled any more");
+        if self.shards.iter().any(|shard| shard.group == group) {
+            return Err(too_late());
+        }
+        let Some(split) = self.shard_split.as_mut().filter(|split| split.shard.group == group) else {
+            // A retry finds the split gone. If it was restarted meanwhile, the caller must know.
+            let is_over = self.shard_split.is_none() && group != 0 && group == self.given_up;
+            return if is_over { Ok(()) } else { Err(format!("no split is creating shard {group}")) };
+        };
+        let restart_on = match change {
+            SplitChange::Release if split.end.is_some() => return Err("the split was aborted".to_owned()),
+            SplitChange::Release => {
+                split.is_releasing = true;
+                return Ok(());
+            }
+            SplitChange::Cancel | SplitChange::Restart { .. } if split.is_whole => return Err(too_late()),
+            SplitChange::Restart { .. } if split.end.is_some() => return Ok(()),
+            SplitChange::Restart { nodes } => nodes,
+            SplitChange::Cancel => Vec::new(),
+        };
+        (split.end, split.restart_on) = (Some(SplitOutcome::GivenUp), restart_on);
+        self.given_up = group;
+        Ok(())
+    }
+
+    /// Forgets a split whose parent has resumed, and starts the next attempt if there is to be one.
+    pub(super) fn finish_split(&mut self, group: u32) {
+        let finished = self.shard_split.take_if(|split| split.end.is_some() && split.shard.group == group);
+        if let Some(split) = finished.filter(|split| !split.restart_on.is_empty()) {
+            // If one of the nodes has been removed meanwhile, the split stays aborted.
+            let _rejected = self.add_shard(self.next_shard(), split.restart_on, split.parent);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{DirectoryChange, NodeEntry};
+
+    fn splitting() -> Directory {
+        let entry =
+            |node| NodeEntry { peer_address: format!("p:{node}"), client_address: format!("c:{node}") };
+        let nodes = (1..=4).map(|node| (node, entry(node))).collect();
+        let mut directory = Directory::default();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 1, replicas: 0 }).unwrap();
+        directory
+            .apply_change(DirectoryChange::AddShard { group: 2, nodes: vec![4, 1, 2], from: 0 })
+            .unwrap();
+        directory
+    }
+
+    #[test]
+    fn split_is_either_cancelled_or_takes_effect() {
+        let mut cancelled = splitting();
+        cancelled.change_split(2, SplitChange::Cancel).unwrap();
+        assert!(cancelled.clone().change_split(2, SplitChange::Release).is_err());
+        for late in [DirectoryChange::Whole { group: 2 }, DirectoryChange::Open { group: 2 }] {
+            cancelled.apply_change(late).unwrap();
+        }
+        assert!(!cancelled.shard_split.as_ref().unwrap().is_whole);
+        cancelled.finish_split(2);
+        cancelled.change_split(2, SplitChange::Cancel).expect("a retry succeeds");
+        assert_eq!((cancelled.groups().count(), cancelled.next_shard()), (1, 3));
+
+        let mut whole = splitting();
+        whole.apply_change(DirectoryChange::Whole { group: 2 }).unwrap();
+        for change in [SplitChange::Cancel, SplitChange::Restart { nodes: vec![1, 2, 3] }] {
+            assert!(whole.clone().change_split(2, change).unwrap_err().contains("has taken effect"));
+        }
+        assert!(whole.change_split(7, SplitChange::Cancel).unwrap_err().contains("no split"));
+    }
+
+    #[test]
+    fn restarted_split_takes_the_next_number_unless_it_is_cancelled() {
+        let restart = SplitChange::Restart { nodes: vec![1, 2, 3] };
+        let mut restarted = splitting();
+        restarted.change_split(2, restart.clone()).unwrap();
+        let mut cancelled = restarted.clone();
+        restarted.finish_split(2);
+        let split = restarted.active_split().unwrap();
+        assert_eq!((split.shard.group, split.parent, &split.shard.wanted[..]), (3, 1, &[1, 2, 3][..]));
+        assert!(restarted.change_split(2, SplitChange::Cancel).is_err(), "the next attempt is still running");
+
+        cancelled.change_split(2, SplitChange::Cancel).unwrap();
+        cancelled.change_split(2, restart).unwrap();
+        cancelled.finish_split(2);
+        assert_eq!(cancelled.shard_split, None);
+    }
+}

@@ -1,0 +1,62 @@
+//! Writes a new cluster's first directory entry, at the newest behaviour version that all its nodes support.
+//!
+//! If every node can read it, one entry holds both the nodes and the version, so no failure can leave the
+//! cluster at the first version. Otherwise the version follows in a second entry, as in earlier releases.
+
+use crate::directory::{BalancerChange, DirectoryChange, NodeEntry};
+use crate::error::ServeError;
+use crate::node::NodeContext;
+use fen_book::Behaviour;
+use fen_net::NodeId;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long bootstrapping waits for nodes that are still starting, and how often it polls them.
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(5);
+const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+impl NodeContext {
+    /// Initialises the cluster directory, whose group must have been bootstrapped.
+    pub(super) async fn initialise_directory(
+        &self,
+        nodes: BTreeMap<u64, NodeEntry>,
+        (shards, replicas): (u32, u32),
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
+        // Half of the time is left for the entries.
+        let now = Instant::now();
+        let wait_deadline = now + BOOTSTRAP_TIMEOUT.min(deadline.saturating_duration_since(now) / 2);
+        let probes =
+            nodes.iter().map(|(id, entry)| self.newest_version_of(NodeId(*id), entry, wait_deadline));
+        let common = join_all(probes).await.into_iter().min().flatten();
+        if let Some(version) = common.filter(|version| Behaviour::new(*version).balances_replicas()) {
+            let change = DirectoryChange::FoundAtVersion { nodes, shards, replicas, version };
+            return self.router.change(&change, deadline).await;
+        }
+        self.router.change(&DirectoryChange::Found { nodes, shards, replicas }, deadline).await?;
+        // The upgrade queries the nodes in this node's copy, which lags if another node has become the leader.
+        self.router.latest_directory(deadline).await?;
+        if let Err(error) = self.upgrade(None, deadline).await {
+            tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
+        }
+        if self.router.latest_directory(deadline).await?.has_balancer() {
+            self.router.change(&DirectoryChange::Balancer(BalancerChange::Resume), deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the newest behaviour version that a node supports, or `None` if it does not respond in time.
+    async fn newest_version_of(&self, node: NodeId, entry: &NodeEntry, deadline: Instant) -> Option<u16> {
+        loop {
+            if let Ok(release) = self.router.release_at(node, &entry.peer_address).await {
+                return u16::try_from(release.behaviour).ok();
+            }
+            if Instant::now() >= deadline {
+                return None;
+            }
+            tokio::time::sleep(BOOTSTRAP_POLL_INTERVAL).await;
+        }
+    }
+}

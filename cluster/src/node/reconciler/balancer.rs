@@ -1,0 +1,239 @@
+//! Decides when the balancer acts, and makes the moves that `directory/placement.rs` plans.
+//!
+//! **Invariants.** One thing moves at a time: a move starts only in a round in which the reconciler has nothing
+//! else to do. The exception is the replacement of a lost replica, which waits only for other replica moves. A
+//! replica moves by a change of the desired state, so the next leader finishes it. The timers are local to the
+//! directory's leader and restart after a failover, which can only delay a move.
+
+use super::{Round, sorted};
+use crate::config::BalancerConfig;
+use crate::directory::placement::{
+    ClusterPlacement, MovePurpose, NodeState, PlacedNode, PlacedShard, PlannedMove,
+};
+use crate::directory::{BalancerChange, Directory, DirectoryChange};
+use crate::node::clocks::SKEW_MAX_NS;
+use crate::node::plan::BalancerView;
+use crate::node::router::Router;
+use crate::peer_request::MembershipRequest;
+use fen_api::wire;
+use fen_net::NodeId;
+use fen_raft::GroupId;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The minimum interval between two moves, so that their pauses do not add up for a client.
+const MOVE_INTERVAL: Duration = Duration::from_secs(1);
+/// A node is unfit once the same move to it has been tried this often. It may be handing a leadership back.
+const ATTEMPTS_MAX: u32 = 3;
+/// How long an attempt is remembered.
+const ATTEMPT_TTL: Duration = Duration::from_mins(10);
+
+/// What the directory's leader remembers between rounds.
+pub(super) struct BalancerTimers {
+    config: BalancerConfig,
+    /// The time since which each unresponsive node has been so.
+    down_since: BTreeMap<u64, Instant>,
+    /// The facts whose change restarts the settling period, and the time of their last change.
+    conditions: Option<(Conditions, Instant)>,
+    /// The revision of the current hold, and the time at which it was first seen.
+    hold: Option<(u64, Instant)>,
+    /// The number of attempts and the time of the last, by shard and target node.
+    attempts: BTreeMap<(u32, u64), (u32, Instant)>,
+    last_move: Option<Instant>,
+}
+
+#[derive(PartialEq)]
+struct Conditions {
+    /// Whether each node is unresponsive, and its zone.
+    nodes: Vec<(u64, bool, Option<String>)>,
+    is_automatic: bool,
+    is_requested: bool,
+}
+
+impl BalancerTimers {
+    pub(super) fn new(config: BalancerConfig) -> Self {
+        Self {
+            config,
+            down_since: BTreeMap::new(),
+            conditions: None,
+            hold: None,
+            attempts: BTreeMap::new(),
+            last_move: None,
+        }
+    }
+
+    /// Updates the timers at the start of a round.
+    pub(super) fn observe(&mut self, router: &Router, directory: &Directory) {
+        let (now, state) = (Instant::now(), &directory.balancer);
+        let is_down = |node: &u64| *node != router.node().0 && router.clocks().is_unresponsive(*node);
+        let since = |node: u64| (node, self.down_since.get(&node).copied().unwrap_or(now));
+        self.down_since = directory.nodes.keys().copied().filter(is_down).map(since).collect();
+        let node = |node: &u64| (*node, self.is_down(*node), state.zones.get(node).cloned());
+        let conditions = Conditions {
+            nodes: directory.nodes.keys().map(node).collect(),
+            is_automatic: state.is_automatic,
+            is_requested: state.is_requested,
+        };
+        if self.conditions.as_ref().is_none_or(|(earlier, _)| *earlier != conditions) {
+            self.conditions = Some((conditions, now));
+            self.attempts.clear();
+        }
+        self.attempts.retain(|_, (_, at)| at.elapsed() < ATTEMPT_TTL);
+        let earlier = self.hold;
+        self.hold = state.hold.as_ref().map(|hold| {
+            earlier.filter(|(revision, _)| *revision == hold.revision).unwrap_or((hold.revision, now))
+        });
+    }
+
+    pub(super) fn is_down(&self, node: u64) -> bool {
+        self.down_since.contains_key(&node)
+    }
+
+    /// Returns whether a split has waited long enough for this node.
+    pub(super) fn has_stalled_split(&self, node: u64) -> bool {
+        self.is_down_for(node, self.config.split_seconds)
+    }
+
+    /// A node is detected as unresponsive only after [`UNRESPONSIVE_AFTER`], which counts towards the period.
+    fn is_down_for(&self, node: u64, seconds: u64) -> bool {
+        let period = Duration::from_secs(seconds);
+        self.down_since.get(&node).is_some_and(|since| since.elapsed() + UNRESPONSIVE_AFTER >= period)
+    }
+
+    fn node_state(&self, node: u64, clock_offsets_ms: &BTreeMap<u64, i64>) -> NodeState {
+        let is_skewed = clock_offsets_ms.get(&node).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);
+        let mut attempts = self.attempts.iter().filter(|((_, to), _)| *to == node);
+        if self.is_down_for(node, self.config.lost_seconds) {
+            NodeState::Lost
+        } else if self.is_down(node) {
+            NodeState::Down
+        } else if is_skewed || attempts.any(|(_, (count, _))| *count >= ATTEMPTS_MAX) {
+            NodeState::Unfit
+        } else {
+            NodeState::Up
+        }
+    }
+
+    /// Returns the seconds that remain of the hold, if there is one.
+    fn hold_left(&self) -> Option<u64> {
+        self.hold.map(|(_, since)| self.config.hold_seconds.saturating_sub(since.elapsed().as_secs()))
+    }
+
+    fn settling_left(&self) -> u64 {
+        let elapsed = self.conditions.as_ref().map_or(0, |(_, since)| since.elapsed().as_secs());
+        self.config.settle_seconds.saturating_sub(elapsed)
+    }
+}
+
+/// The time that the clock monitor needs to declare a node unresponsive.
+const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(5);
+
+impl Round<'_> {
+    /// Makes at most one move, and returns the state that `fen cluster rebalance --dry-run` shows.
+    pub(super) async fn balance(&mut self) -> BalancerView {
+        let (state, placement) = (&self.directory.balancer, self.placement());
+        let waiting = self.waiting_reason();
+        let finish = DirectoryChange::Balancer(BalancerChange::Finish { revision: state.revision });
+        if self.timers.hold_left() == Some(0) {
+            self.change(&finish).await;
+        } else if state.is_automatic || state.is_requested {
+            let is_free = waiting.is_none();
+            match self.next_repair(&placement).or_else(|| is_free.then(|| placement.next_move())?) {
+                Some(planned) => self.start_move(planned).await,
+                None if is_free && state.is_requested => self.change(&finish).await,
+                None => {}
+            }
+        }
+        let held = self.timers.hold_left().map(|seconds| {
+            format!("shards that an operator placed stay where they are for another {seconds} s")
+        });
+        BalancerView { placement, waiting: waiting.or(held) }
+    }
+
+    /// Returns the reason why no optional move may start now.
+    fn waiting_reason(&self) -> Option<String> {
+        let state = &self.directory.balancer;
+        let has_moving_shard = self.moving_shards().next().is_some();
+        if !state.is_automatic && !state.is_requested {
+            return Some("the balancer is paused".to_owned());
+        }
+        if state.hold.as_ref().is_some_and(|hold| hold.covers_all) {
+            let seconds = self.timers.hold_left().unwrap_or(0);
+            return Some(format!("an operator's placement is kept for another {seconds} s"));
+        }
+        if !self.steps.is_empty() || has_moving_shard || !self.directory.leaving.is_empty() {
+            return Some("another change is in progress".to_owned());
+        }
+        let seconds = self.timers.settling_left();
+        (seconds > 0 && !state.is_requested).then(|| format!("the cluster settles for another {seconds} s"))
+    }
+
+    /// Returns the shards that are changing their replicas and have a leader to do so.
+    fn moving_shards(&self) -> impl Iterator<Item = u32> {
+        let shards = self.directory.shards.iter().filter(|shard| self.leaders.contains_key(&shard.group));
+        shards.filter(|shard| sorted(&shard.holders) != sorted(&shard.wanted)).map(|shard| shard.group)
+    }
+
+    /// While shards are moving, only they are repaired: the lost node may be the target that they wait for.
+    fn next_repair(&self, placement: &ClusterPlacement) -> Option<PlannedMove> {
+        let moving: Vec<u32> = self.moving_shards().collect();
+        placement.next_repair(|group| moving.is_empty() || moving.contains(&group))
+    }
+
+    fn placement(&self) -> ClusterPlacement {
+        let (directory, offsets) = (self.directory, self.router.clocks().offsets_ms());
+        let node = |id: &u64| {
+            let state = self.timers.node_state(*id, &offsets);
+            let is_leaving = state == NodeState::Up && directory.leaving.contains(id);
+            let zone = directory.zone_of(*id).map(str::to_owned);
+            (*id, PlacedNode { zone, state: if is_leaving { NodeState::Unfit } else { state } })
+        };
+        let hold = directory.balancer.hold.as_ref();
+        let shards = directory.shards.iter().map(|shard| PlacedShard {
+            group: shard.group,
+            replicas: shard.wanted.clone(),
+            leader: self.leaders.get(&shard.group).copied(),
+            is_pinned: hold.is_some_and(|hold| hold.groups.contains(&shard.group)),
+        });
+        ClusterPlacement { nodes: directory.nodes.keys().map(node).collect(), shards: shards.collect() }
+    }
+
+    async fn start_move(&mut self, planned: PlannedMove) {
+        self.steps.push(planned.to_string());
+        if self.timers.last_move.is_some_and(|at| at.elapsed() < MOVE_INTERVAL) {
+            return;
+        }
+        let PlannedMove { group, from, to, reason } = planned;
+        let earlier = self.timers.attempts.get(&(group, to)).map_or(0, |(count, _)| *count);
+        if self.is_ready_for(&planned).await {
+            tracing::info!(shard = group, from, to, reason = reason.name(), "balancer move started");
+            if reason == MovePurpose::Leaders {
+                let request = MembershipRequest::TransferLeadership(wire::NodeIds { ids: vec![to] });
+                if let Err(error) = self.membership_request(GroupId(group), request).await {
+                    tracing::warn!(shard = group, to, fault = %error, "leadership transfer failed");
+                }
+            } else {
+                let revision = self.directory.balancer.revision;
+                let change = BalancerChange::Move { revision, group, from, to };
+                self.change(&DirectoryChange::Balancer(change)).await;
+            }
+        }
+        let now = Instant::now();
+        self.timers.attempts.insert((group, to), (earlier + 1, now));
+        self.timers.last_move = Some(now);
+    }
+
+    /// Checks the target just before a move. A shard accepts no commands while it transfers its leadership,
+    /// so that target must have caught up, too.
+    async fn is_ready_for(&self, planned: &PlannedMove) -> bool {
+        let to = NodeId(planned.to);
+        let Some(entry) = self.directory.node(to) else { return false };
+        self.router.release_of(to, &entry.peer_address).await.is_ok()
+            && self.router.has_disk_space(to).await
+            && (planned.reason != MovePurpose::Leaders
+                || self.router.is_caught_up(to, GroupId(planned.group)).await)
+            // An operator may have acted during this round.
+            && self.router.directory().balancer.revision == self.directory.balancer.revision
+    }
+}

@@ -1,0 +1,54 @@
+//! `fen cluster add-shard` and `fen cluster cancel-split`: start and cancel a shard split.
+
+use super::membership_change::{apply_change, print_done, print_stored, wait_for_plan};
+use super::{AddShard, WatchArguments};
+use crate::connect::{block_on, failure};
+use crate::exit::Failure;
+use clap::Args;
+use fen_api::Client;
+
+/// Cancel the shard split in progress, unless it has taken effect. All customers stay on the old shard.
+#[derive(Args, Debug)]
+#[command(after_help = "Example:
+  fen cluster cancel-split --endpoint 127.0.0.1:7001
+
+A split takes effect once all replicas of the new shard have the final copy. The cancelled shard's number is not used again.
+Exit codes: 0 cancelled, 1 no split is in progress or it is too late.")]
+pub(super) struct CancelSplit {
+    #[command(flatten)]
+    watch: WatchArguments,
+}
+
+pub(super) fn add_shard(options: &AddShard, json: bool) -> Result<(), Failure> {
+    block_on(async {
+        let client = options.watch.reach.client()?;
+        let status = client.status().await.map_err(failure)?;
+        let next = status.shards_last + 1;
+        client.add_shard(next, options.nodes.clone(), options.from).await.map_err(failure)?;
+        if options.watch.detach {
+            return print_stored(json);
+        }
+        wait_for_plan(&client, json).await?;
+        // The split may have been cancelled, or restarted on other nodes. Earlier versions report no placement.
+        let nodes = match client.rebalance_plan().await {
+            Ok(plan) => {
+                let first = status.split.map_or(next, |split| split.shard);
+                let added = plan.shards.into_iter().find(|shard| shard.shard >= first);
+                let aborted = || Failure::rejected("the split was cancelled or aborted: no shard was added");
+                added.ok_or_else(aborted)?.replicas
+            }
+            Err(_unsupported) => options.nodes.clone(),
+        };
+        print_done(json, &format!("the new shard is serving its customers on nodes {nodes:?}"))
+    })
+}
+
+pub(super) fn cancel(options: &CancelSplit, json: bool) -> Result<(), Failure> {
+    let WatchArguments { reach, detach } = &options.watch;
+    let status = block_on(async { reach.client()?.status().await.map_err(failure) })?;
+    let split = status.split.ok_or_else(|| Failure::rejected("no split is in progress"))?;
+    let message = format!("the split is cancelled: shard {} keeps all its customers", split.parent);
+    apply_change(reach, *detach, json, &message, async |client: &Client| {
+        client.cancel_split(split.shard).await
+    })
+}

@@ -1,0 +1,172 @@
+//! The balancer, and cancelled and restarted splits, on node processes and through the `fen` program.
+
+use crate::nodes::{Nodes, wait_until};
+use fen_api::{Client, ClientOptions};
+use fen_book::{Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const CUSTOMERS: u128 = 8;
+const CNY: LedgerCode = LedgerCode::new(156);
+
+/// Nodes 1 to 3 in zones a, b and c, and node 4 in zone a, which runs but has not joined.
+struct ZonedCluster {
+    nodes: Nodes,
+    client: Client,
+    endpoints: String,
+    /// The number of completed calls of [`Self::pay`].
+    rounds: u128,
+}
+
+fn customer(number: u128) -> AccountId {
+    AccountId::new((number % CUSTOMERS + 1) << 64 | 1)
+}
+
+impl ZonedCluster {
+    async fn start(shards: &str, balancer: &str) -> Self {
+        let mut nodes = Nodes::new();
+        for (node, zone) in (1..).zip(["a", "b", "c", "a"]) {
+            nodes.write_config(node, "c0ffee");
+            let config = std::fs::read_to_string(nodes.config(node)).unwrap();
+            let tempo = "heartbeat_ms = 100\nelection_ms_min = 400\nelection_ms_max = 800";
+            let config = format!("zone = \"{zone}\"\n{config}[tempo]\n{tempo}\n[balancer]\n{balancer}\n");
+            std::fs::write(nodes.config(node), config).unwrap();
+            nodes.start(node);
+        }
+        nodes.run_ok(&["cluster", "init", "--shards", shards, "node-1.toml", "node-2.toml", "node-3.toml"]);
+        let endpoints = nodes.endpoints(&[2, 3]);
+        let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
+        let client = Client::new(&endpoints, options).unwrap();
+        let account =
+            |number| Account { id: customer(number), ledger: CNY, code: Code::new(1), ..Account::default() };
+        client.create_accounts(&(0..CUSTOMERS).map(account).collect::<Vec<_>>()).await.unwrap();
+        Self { nodes, client, endpoints: endpoints.join(","), rounds: 0 }
+    }
+
+    /// Runs `fen cluster`, and returns its exit code and all its output.
+    fn try_run(&self, command: &str) -> (Option<i32>, String) {
+        let command = format!("cluster {command} --endpoint {}", self.endpoints);
+        let output = self.nodes.run(&command.split(' ').collect::<Vec<_>>());
+        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    fn run(&self, command: &str) -> String {
+        let (code, output) = self.try_run(command);
+        assert_eq!(code, Some(0), "{command}: {output}");
+        output
+    }
+
+    fn plan(&self) -> Value {
+        serde_json::from_str(&self.run("rebalance --dry-run --json")).unwrap()
+    }
+
+    /// Returns the shards on node 4.
+    async fn shards_on_new_node(&self) -> Vec<u32> {
+        let shards = self.client.rebalance_plan().await.unwrap().shards;
+        shards.iter().filter(|shard| shard.replicas.contains(&4)).map(|shard| shard.shard).collect()
+    }
+
+    async fn wait_for_shards_on_new_node(&self, count: usize) {
+        wait_until("the balancer moves a replica", async || {
+            self.shards_on_new_node().await.len() == count && self.client.plan().await.unwrap().is_empty()
+        })
+        .await;
+    }
+
+    /// Has every customer pay 1 to the next, and checks all balances.
+    async fn pay(&mut self) {
+        self.rounds += 1;
+        let transfer = |number| Transfer {
+            id: TransferId::new(self.rounds * 100 + number),
+            debit_account_id: customer(number),
+            credit_account_id: customer(number + 1),
+            amount: Amount::new(1),
+            ledger: CNY,
+            code: Code::new(1),
+            ..Transfer::default()
+        };
+        let transfers: Vec<Transfer> = (0..CUSTOMERS).map(transfer).collect();
+        for outcome in self.client.create_transfers(&transfers).await.unwrap() {
+            assert!(matches!(outcome.status, CreateTransferStatus::Created | CreateTransferStatus::Exists));
+        }
+        let ids: Vec<AccountId> = (0..CUSTOMERS).map(customer).collect();
+        for account in self.client.lookup_accounts(&ids).await.unwrap() {
+            let account = account.unwrap();
+            assert_eq!([account.debits_posted.get(), account.credits_posted.get()], [self.rounds; 2]);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn balancer_fills_a_new_node_respects_the_operator_and_replaces_a_lost_node() {
+    let mut cluster = ZonedCluster::start("2", "settle_seconds = 0\nlost_seconds = 1").await;
+    assert_eq!(cluster.plan()["automatic"], true, "a new cluster balances itself");
+    cluster.run("rebalance --pause");
+    cluster.run("add-node node-4.toml");
+    wait_until("all nodes report their zones", async || {
+        cluster.client.rebalance_plan().await.unwrap().nodes.iter().all(|node| !node.zone.is_empty())
+    })
+    .await;
+    let plan = cluster.plan();
+    let first = &plan["moves"][0];
+    assert_eq!(
+        [&first["kind"], &first["from"], &first["to"]],
+        [&json!("replica"), &json!(1), &json!(4)],
+        "{plan}"
+    );
+    assert_eq!(
+        (&plan["notes"], &plan["nodes"][3]["replicas"]),
+        (&json!(["the balancer is paused"]), &json!(0))
+    );
+
+    cluster.run("rebalance --resume");
+    cluster.pay().await;
+    cluster.wait_for_shards_on_new_node(1).await;
+
+    // The operator empties node 4 again. That lasts until they request a run.
+    let moved = cluster.shards_on_new_node().await[0];
+    cluster.run(&format!("move-replica --group {moved} --from 4 --to 1"));
+    let held = cluster.run("rebalance --dry-run");
+    assert!(held.contains("node 4: up, zone a, replicas 0") && held.contains("placement is kept"), "{held}");
+    cluster.run("rebalance");
+    assert_eq!(cluster.shards_on_new_node().await.len(), 1);
+
+    cluster.nodes.kill(4);
+    cluster.wait_for_shards_on_new_node(0).await;
+    assert_eq!(cluster.plan()["nodes"][0]["replicas"], 2, "node 1 is the only other node in zone a");
+    cluster.pay().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stalled_split_can_be_cancelled_and_restarts_without_a_lost_node() {
+    let mut cluster = ZonedCluster::start("1", "split_seconds = 1").await;
+    cluster.run("add-node node-4.toml");
+    cluster.pay().await;
+    assert_eq!(cluster.try_run("cancel-split").0, Some(1), "no split is in progress");
+    // A file in place of the shards' directory keeps node 4 from copying a shard, which stalls each split.
+    std::fs::write(cluster.nodes.directory().join("node-4/shards"), "").unwrap();
+    let start_split = async |cluster: &ZonedCluster, shard: u32| {
+        cluster.client.add_shard(shard, vec![4, 2, 3], 0).await.unwrap();
+        for endpoint in cluster.nodes.endpoints(&[2, 3]) {
+            let node = Client::new(&[endpoint], ClientOptions::default()).unwrap();
+            wait_until("the split is known", async || node.status().await.unwrap().shards_last >= shard)
+                .await;
+        }
+    };
+
+    start_split(&cluster, 2).await;
+    assert!(cluster.run("cancel-split").contains("shard 1 keeps all its customers"));
+    assert_eq!(cluster.client.rebalance_plan().await.unwrap().shards.len(), 1);
+    cluster.pay().await;
+
+    start_split(&cluster, 3).await;
+    cluster.nodes.kill(4);
+    wait_until("the split completes", async || cluster.client.plan().await.unwrap().is_empty()).await;
+    let added = cluster.client.rebalance_plan().await.unwrap().shards.remove(1);
+    assert_eq!((added.shard, added.replicas), (4, vec![1, 2, 3]));
+    assert!(cluster.client.cancel_split(4).await.unwrap_err().to_string().contains("has taken effect"));
+    cluster.pay().await;
+    let verified = cluster.client.verify(&|_| {}).await.unwrap();
+    let errors = verified.members.iter().flat_map(|member| &member.faults).chain(&verified.faults);
+    assert_eq!(errors.collect::<Vec<_>>(), Vec::<&String>::new());
+}
