@@ -263,9 +263,8 @@ impl Gateway {
             steps.extend(outcome?);
             directory = self.context.router.latest_directory(call.deadline).await?;
         }
-        if steps.iter().all(|step| step.is_done) {
-            self.pay_for_receivables(call).await?;
-        }
+        // A shard ends its chunk after ordering payments, because the next day must see their effect.
+        self.pay_for_receivables(call).await?;
         let is_created =
             |step: &&wire::DayEnd| step.result.as_ref().is_some_and(|outcome| outcome.status == 0);
         // One shard finishing before the others does not mean that the day was already closed.

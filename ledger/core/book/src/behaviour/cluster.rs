@@ -41,6 +41,10 @@ rules! {
     avoids_step_id_collisions since FIFTH;
     /// A reservation that a shard split recreates is not counted as spending again.
     preserves_spending_across_splits since FIFTH;
+    /// Replacing a spending rule with one that allows more needs the same approval as ending it.
+    requires_approval_to_relax_rules since SIXTH;
+    /// A receivable's payment to another shard carries its value date and is made before the next day is closed.
+    pays_remote_holders_on_the_due_date since SIXTH;
 
     /// The home shard of a loan, receivable or decision id holds the object or a forwarding record.
     forwards_ids_from_home_slots since SIXTH;

@@ -11,6 +11,7 @@
 //! Limits: 12 bytes per day in the checkpoint. Tested here and by the ledger's statement tests.
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
+use crate::receivables::{DUE_CODE, RECOURSE_CODE, VALUE_DATE_MARK};
 use crate::transfer::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, Transfer};
 use fen_terms::Day;
 
@@ -35,13 +36,15 @@ fn end_of_calendar_day(day: Day) -> Timestamp {
     Timestamp::new(days.saturating_mul(NANOSECONDS_PER_DAY).saturating_sub(1))
 }
 
-/// Returns a transfer's explicit value date. Loan transfers and backdated entries have one. A plain transfer
-/// takes effect on its booking date.
+/// Returns a transfer's explicit value date. Loan transfers, backdated entries and cross-shard payments of
+/// receivables have one. A plain transfer takes effect on its booking date.
 pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
     use super::codes::{DAY_END_CODE, EVENT_CODE};
     let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
     let is_late = record.code.get() == LATE_ENTRY_CODE && record.user_data_128 == LATE_ENTRY_REFERENCE;
-    let is_explicit = (is_loan_transfer || is_late) && record.user_data_32 != 0;
+    let is_due =
+        matches!(record.code.get(), DUE_CODE | RECOURSE_CODE) && record.user_data_64 == VALUE_DATE_MARK;
+    let is_explicit = (is_loan_transfer || is_late || is_due) && record.user_data_32 != 0;
     if is_explicit { Day::from_number(record.user_data_32.cast_signed()) } else { None }
 }
 

@@ -7,9 +7,9 @@ use crate::purpose::REST_CODE;
 use crate::purpose::register::RemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day};
-use crate::receivables::tables::{Assignment, Hand};
+use crate::receivables::tables::{Assignment, Hand, VALUE_DATED};
 use crate::receivables::view::{Holding, ReceivableView, to_view};
-use crate::receivables::{DUE_CODE, RECOURSE_CODE};
+use crate::receivables::{DUE_CODE, RECOURSE_CODE, VALUE_DATE_MARK};
 use crate::transfer::{Transfer, TransferFlags};
 
 impl Book {
@@ -84,7 +84,18 @@ impl Book {
                 Some(Hand::Returned) => RECOURSE_CODE,
                 Some(Hand::Confirmed | Hand::Passed | Hand::Sold) | None => return Some(payment),
             };
-            Some(Transfer { user_data_128: claim.id, user_data_64: 0, code: Code::new(code), ..payment })
+            let (user_data_64, user_data_32) = if assignment.has(VALUE_DATED) {
+                (VALUE_DATE_MARK, assignment.on.cast_unsigned())
+            } else {
+                (0, 0)
+            };
+            Some(Transfer {
+                user_data_128: claim.id,
+                user_data_64,
+                user_data_32,
+                code: Code::new(code),
+                ..payment
+            })
         };
         self.receivables.in_flight_assignments().filter_map(to_transfer).take(limit).collect()
     }

@@ -210,6 +210,11 @@ impl Receivables {
         }
     }
 
+    /// Returns the number of payments in flight.
+    pub(crate) fn in_flight_count(&self) -> usize {
+        self.in_flight.len()
+    }
+
     /// Returns the assignments whose payment is in flight, oldest first.
     pub(crate) fn in_flight_assignments(&self) -> impl Iterator<Item = &Assignment> + '_ {
         self.in_flight.iter().map(|index| self.assignment(*index))

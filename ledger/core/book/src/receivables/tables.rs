@@ -17,6 +17,8 @@ pub(crate) const IN_FLIGHT: u16 = 2;
 pub(crate) const FAILED: u16 = 4;
 /// The bank bought the part. The discount is income over the part's remaining term.
 pub(crate) const BOUGHT_BY_BANK: u16 = 8;
+/// The cross-shard payment carries the assignment's day as its value date.
+pub(crate) const VALUE_DATED: u16 = 16;
 
 named! {
     /// The way in which a part changed holders.
@@ -112,7 +114,7 @@ pub(crate) struct Assignment {
     pub(crate) next: u32,
     pub(crate) on: i32,
     pub(crate) kind: u16,
-    /// [`WITH_RECOURSE`], [`IN_FLIGHT`], [`FAILED`], [`BOUGHT_BY_BANK`].
+    /// [`WITH_RECOURSE`], [`IN_FLIGHT`], [`FAILED`], [`BOUGHT_BY_BANK`], [`VALUE_DATED`].
     pub(crate) state: u16,
 }
 

@@ -1,5 +1,8 @@
 //! Collection of receivables when their due date is closed. The debtor pays all holders pro rata, as far as
 //! its balance allows. The guarantor of a part pays what the debtor does not.
+//!
+//! The gateway makes the payments to other shards between two day-end chunks. Until then, their amounts are
+//! not available for other claims, and no further day is closed in the same chunk.
 
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, bank_id};
@@ -18,7 +21,7 @@ use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, TransferId};
 use crate::receivables::order::LateTerms;
 use crate::receivables::register::day;
-use crate::receivables::tables::{Assignment, Claim, Hand, IN_FLIGHT, Part};
+use crate::receivables::tables::{Assignment, Claim, Hand, IN_FLIGHT, Part, VALUE_DATED};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
@@ -102,6 +105,7 @@ impl Book {
     ) -> usize {
         let Some(yesterday) = starting_day.plus_days(-1) else { return 0 };
         let mut used = 0_usize;
+        let in_flight = self.receivables.in_flight_count();
         while used < budget {
             let Some(claim_index) = self.receivables.next_due(starting_day) else { break };
             self.day_end_item = Some(DayEndItem::Receivable(claim_index));
@@ -126,7 +130,8 @@ impl Book {
             let timestamps = timestamp.get().saturating_sub(before.get()) / TIMESTAMPS_PER_BUDGET_UNIT;
             used = used.saturating_add(1).saturating_add(usize::try_from(timestamps).unwrap_or(usize::MAX));
         }
-        used
+        let has_ordered = self.receivables.in_flight_count() > in_flight;
+        if has_ordered && self.behaviour().pays_remote_holders_on_the_due_date() { budget } else { used }
     }
 
     /// Pays one claim. Returns whether an amount is still outstanding.
@@ -267,13 +272,21 @@ impl Book {
         let (Some(slot), true) = (slot, held > 0) else { return payable_max };
         let free = available_balance(self.accounts.get(slot))
             .saturating_sub_unsigned(held.min(u128::from(claim.held())));
-        payable_max.min(u128::try_from(free).unwrap_or(0))
+        payable_max.min(u128::try_from(free).unwrap_or(0).saturating_sub(self.ordered_from(claim.debtor)))
     }
 
     /// Returns the maximum amount by which an account can be debited. For an account on another shard, the
     /// full amount is requested.
     fn payment_capacity(&self, account: AccountId) -> u128 {
-        self.accounts.slot_of(account).map_or(u128::MAX, |slot| self.debit_capacity(slot))
+        let capacity = |slot| self.debit_capacity(slot).saturating_sub(self.ordered_from(account));
+        self.accounts.slot_of(account).map_or(u128::MAX, capacity)
+    }
+
+    /// Returns the amount due that an account has been ordered to pay to other shards but has not paid yet.
+    fn ordered_from(&self, payer: AccountId) -> u128 {
+        let in_flight = self.receivables.in_flight_assignments();
+        let ordered = in_flight.filter(|payment| payment.to == payer && payment.has(VALUE_DATED));
+        ordered.fold(0, |sum: u128, payment| sum.saturating_add(payment.price))
     }
 
     /// Pays for a part, or reserves it until the gateway has made the cross-shard payment. Returns `false` if
@@ -313,6 +326,8 @@ impl Book {
                 return false;
             }
         }
+        let value_dated =
+            if self.behaviour().pays_remote_holders_on_the_due_date() { VALUE_DATED } else { 0 };
         let assignment = self.receivables.record_assignment(Assignment {
             id,
             from: due.holder,
@@ -322,7 +337,7 @@ impl Book {
             claim: due.claim,
             on: on.number(),
             kind: u16::from(due.kind.number()),
-            state: if is_same_shard { 0 } else { IN_FLIGHT },
+            state: if is_same_shard { 0 } else { IN_FLIGHT | value_dated },
             ..Assignment::default()
         });
         self.reserve_parts(assignment, Some(due.guarantor));
