@@ -116,10 +116,14 @@ pub(super) async fn pay(Path(from): Path<String>, posted: PostedForm) -> PageRes
         }
     }
     let payment_input = payee_id.and_then(|to| PaymentInput::from_form(&posted, (payer, to), None));
-    let result = send(&posted, payment_input).await?;
-    if let Ok((payment, _)) = &result {
-        payee::save_purpose(&posted, payer, payment.id).await?;
+    let payment_id = payment_input.as_ref().ok().map(|input| input.id);
+    let result = send(&posted, payment_input).await;
+    // A payment that awaits approval is later posted under the same id.
+    let is_accepted = result.as_ref().map_or_else(|error| error.proposal().is_some(), Result::is_ok);
+    if let Some(payment_id) = payment_id.filter(|_| is_accepted) {
+        payee::save_purpose(&posted, payer, payment_id).await?;
     }
+    let result = result?;
     respond(&posted, &from, result, labels.paid, |input, ledger| {
         (labels.pay, pay_form(session, &from, ledger, input))
     })
