@@ -7,13 +7,16 @@
 //! **Invariants.** Each change is delivered once per stream, with the position after it, so a reader that
 //! resumes from the last position it processed misses nothing. A slow reader applies backpressure: at most
 //! one page per shard plus two more are buffered for it. If a shard rejects the position, that error is
-//! delivered before anything else. An idle stream sends empty pages as keep-alives.
+//! delivered before anything else. An idle stream sends empty pages as keep-alives. The reader is
+//! authorised again for each page, so a stream ends when its role is revoked or narrowed.
 
 use super::{Call, Gateway, not_bootstrapped};
 use crate::directory::Directory;
 use crate::error::ServeError;
+use crate::node::access::forbidden;
 use crate::peer_request::{self, ShardQuestion};
-use fen_access::Operation;
+use crate::shard::caller::Caller;
+use fen_access::{Mode, Operation};
 use fen_api::wire;
 use fen_ledger::FeedPosition;
 use fen_raft::GroupId;
@@ -111,8 +114,30 @@ impl Gateway {
             tokio::spawn(self.clone().stream_shard(*shard, request, parts_tx.clone()));
         }
         let (pages, pages_rx) = mpsc::channel(1);
-        tokio::spawn(merge(MergedFeed { cursor, shards, ended: BTreeSet::new() }, parts, changes, pages));
+        let (gateway, ledger) = (self.clone(), request.ledger);
+        let merged = MergedFeed { cursor, shards, ended: BTreeSet::new() };
+        let stream = merge(merged, parts, changes, pages, move || gateway.authorise_feed(ledger));
+        match Caller::current() {
+            Some(caller) => tokio::spawn(caller.scope(stream)),
+            None => tokio::spawn(stream),
+        };
         Ok(pages_rx)
+    }
+
+    /// Checks that the current grants allow the caller to read the feed of a ledger, or of all ledgers.
+    fn authorise_feed(&self, ledger: Option<u32>) -> Result<(), ServeError> {
+        let directory = self.context.router.directory();
+        let is_enforced = directory.access.mode() == Mode::Closed;
+        let Some(caller) = Caller::current().filter(|caller| is_enforced && !caller.is_approved) else {
+            return Ok(());
+        };
+        directory.access.authorize(caller.principal.as_ref(), Operation::ReadFeed).map_err(forbidden)?;
+        let Some(scope) = self.read_scope(Operation::ReadFeed) else { return Ok(()) };
+        let allowed = scope.ledger(ledger)?;
+        if allowed != ledger.filter(|ledger| *ledger != 0) {
+            return Err(scope.out_of_scope("all ledgers, which this feed covers"));
+        }
+        scope.require_all_products(allowed.as_slice())
     }
 
     /// Streams one shard's changes, page by page.
@@ -219,8 +244,10 @@ async fn merge(
     mut parts: mpsc::Receiver<(u32, ShardFeedPage)>,
     mut changes: watch::Receiver<Arc<Directory>>,
     pages: mpsc::Sender<ShardFeedPage>,
+    authorise: impl Fn() -> Result<(), ServeError>,
 ) {
     for page in merged.first_pages(&mut parts).await {
+        let page = authorise().and(page);
         let is_error = page.is_err();
         if pages.send(page).await.is_err() || is_error {
             return;
@@ -244,6 +271,7 @@ async fn merge(
             () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive()),
             () = pages.closed() => return,
         };
+        let merged_page = authorise().and(merged_page);
         let is_error = merged_page.is_err();
         if pages.send(merged_page).await.is_err() || is_error {
             return;
