@@ -31,6 +31,7 @@ use fen_book::command::kind;
 use fen_book::customer::CustomerRecord;
 use fen_book::loan::order::{DUE, LoanAction, LoanOrder};
 use fen_book::loan::product::{Product, ProductId};
+use fen_book::purpose::rule::SpendingRule;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LedgerCode, LimitChange,
     Transfer, TransferFlags, TransferId,
@@ -85,6 +86,11 @@ pub(crate) trait CommandFacts {
     /// Returns whether the record relaxes the customer's restrictions, other than through limits that a
     /// teller may set.
     fn relaxes_restrictions(&self, _account: AccountId, _record: &CustomerRecord) -> bool {
+        false
+    }
+
+    /// Returns whether the rule allows a payment that the account's current spending rule forbids.
+    fn relaxes_rule(&self, _account: AccountId, _rule: &SpendingRule) -> bool {
         false
     }
 
@@ -512,6 +518,12 @@ impl<'a> CommandAuthoriser<'a> {
                 && self.facts.relaxes_restrictions(order.account_id, record)
             {
                 operation = Operation::LiftCustomer;
+            }
+            if let AgreementAction::SetRule(rule) = &order.act
+                && self.behaviour.requires_approval_to_relax_rules()
+                && self.facts.relaxes_rule(order.account_id, rule)
+            {
+                operation = Operation::EndRule;
             }
             let ledger = ledger_of_agreement(order, self.facts);
             let sums = if SumKind::of(operation) == SumKind::Lent { &mut sums.1 } else { &mut sums.0 };

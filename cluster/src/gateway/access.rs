@@ -3,7 +3,7 @@
 //!
 //! See [`admission`](super::admission) for authentication, and `docs/access.md` for the rules.
 
-use super::daily_limits::EventOutcomes;
+use super::event_outcomes::EventOutcomes;
 use super::{Call, Gateway, status};
 use crate::clock::ProposalClock as _;
 use crate::command_subjects::{file_operation, is_standing};

@@ -1,6 +1,7 @@
 //! Presents cross-shard transfers as clients see them: from payer to payee. A payment's record is sufficient
 //! by itself; for a reserved transfer, the reservation on the source is merged with the leg on the target.
 
+use super::transfer_search::{Matches, search_transfers};
 use crate::error::ServeError;
 use crate::node::router::Router;
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
@@ -14,44 +15,19 @@ use fen_book::home::{Home, home};
 use fen_book::{AccountId, Code, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
 const POST_OR_VOID: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
+/// How long a lookup that has found every id waits for the other shards, so that an id which was used twice
+/// gives the same record each time.
+const LOOKUP_GRACE: Duration = Duration::from_millis(100);
+
 fn malformed_response() -> ServeError {
     ServeError::Unavailable("malformed response from a shard".to_owned())
-}
-
-/// Sends the same request to all shards concurrently.
-pub(super) async fn broadcast(
-    router: &Router,
-    request: &PeerRequest,
-    deadline: Instant,
-) -> Result<Vec<(GroupId, Bytes)>, ServeError> {
-    let directory = router.directory();
-    if !directory.is_initialised() {
-        return Err(super::not_bootstrapped());
-    }
-    if let [only] = &directory.shards[..] {
-        let group = GroupId(only.group);
-        return Ok(vec![(group, router.request(group, request, deadline).await?.bytes)]);
-    }
-    let tasks: Vec<_> = directory
-        .shards
-        .iter()
-        .map(|shard| {
-            let (router, request, group) = (router.clone(), request.clone(), GroupId(shard.group));
-            tokio::spawn(async move { (group, router.request(group, &request, deadline).await) })
-        })
-        .collect();
-    let mut responses = Vec::with_capacity(tasks.len());
-    for task in tasks {
-        let (group, response) = task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
-        responses.push((group, response?.bytes));
-    }
-    Ok(responses)
 }
 
 /// Looks up records by id on all shards and returns them as stored.
@@ -60,28 +36,10 @@ async fn lookup_records(
     ids: &[TransferId],
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
-    let mut found = vec![None; ids.len()];
-    if ids.is_empty() {
-        return Ok(found);
-    }
-    let wire_ids = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
-    for (_group, response) in
-        broadcast(router, &PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: wire_ids })), deadline)
-            .await?
-    {
-        let part: wire::Transfers =
-            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
-        if part.found.len() != ids.len() {
-            return Err(malformed_response());
-        }
-        for (slot, part) in found.iter_mut().zip(part.found) {
-            let Some(message) = part.transfer.filter(|_| slot.is_none()) else { continue };
-            let record = records::transfer(&message).map_err(ServeError::Unavailable)?;
-            // A payment is reported by the payer's shard, once the payee's shard has acknowledged it.
-            *slot = Some(record).filter(|record| !record.flags.contains(TransferFlags::FROM_ELSEWHERE));
-        }
-    }
-    Ok(found)
+    // A payment is reported by the payer's shard, once the payee's shard has acknowledged it.
+    let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_ELSEWHERE);
+    let found = search_transfers(router, ids, is_payers, LOOKUP_GRACE, deadline).await?;
+    Ok(found.into_iter().map(|matches: Matches| matches.into_values().find(is_payers)).collect())
 }
 
 /// Looks up transfers by id. A cross-shard transfer is returned, from payer to payee, once the payee has

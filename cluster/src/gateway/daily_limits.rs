@@ -8,10 +8,11 @@
 //!
 //! **Invariant.** Two concurrent calls, on any nodes, never consume the same remaining allowance.
 
+use super::event_outcomes::{EventOutcome, EventOutcomes};
 use super::{Call, Gateway, malformed_response};
 use crate::command_subjects::{self, MovedAmount, OrderDetails, ReservationDetails};
-use crate::directory::Directory;
 use crate::directory::command_content::{CommandContent, GatewayFacts};
+use crate::directory::{Directory, batch_split};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuestion};
@@ -26,64 +27,11 @@ use fen_api::{records, wire};
 use fen_book::command::kind as book;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOrder;
-use fen_book::{AccountId, Behaviour, CreateTransferStatus, LimitChange, Transfer};
-use fen_net::NodeId;
+use fen_book::{AccountId, Behaviour, LimitChange, Transfer};
 use fen_raft::GroupId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::timeout_at;
-
-/// A response that reports the outcome of each event.
-pub(super) trait EventOutcomes {
-    /// Returns whether each event was applied by this call or, with `include_existing`, by any call.
-    fn applied(&self, include_existing: bool) -> Vec<bool>;
-}
-
-fn applied_by_status_name<'a>(names: impl Iterator<Item = &'a String>, include_existing: bool) -> Vec<bool> {
-    names.map(|name| name == "created" || (include_existing && name == "exists")).collect()
-}
-
-impl EventOutcomes for (Bytes, Option<NodeId>) {
-    fn applied(&self, include_existing: bool) -> Vec<bool> {
-        let exists = CreateTransferStatus::Exists.number();
-        let results = records::unpack_results(&self.0).unwrap_or_default();
-        results
-            .iter()
-            .map(|result| result.status == 0 || (include_existing && result.status == exists))
-            .collect()
-    }
-}
-
-impl EventOutcomes for Vec<wire::Result> {
-    fn applied(&self, include_existing: bool) -> Vec<bool> {
-        applied_by_status_name(self.iter().map(|result| &result.name), include_existing)
-    }
-}
-
-impl EventOutcomes for wire::Receipts {
-    fn applied(&self, include_existing: bool) -> Vec<bool> {
-        applied_by_status_name(self.receipts.iter().map(|receipt| &receipt.name), include_existing)
-    }
-}
-
-impl EventOutcomes for wire::Openings {
-    fn applied(&self, include_existing: bool) -> Vec<bool> {
-        applied_by_status_name(self.openings.iter().map(|opening| &opening.name), include_existing)
-    }
-}
-
-/// Limit changes move no money.
-impl EventOutcomes for wire::Results {
-    fn applied(&self, _include_existing: bool) -> Vec<bool> {
-        Vec::new()
-    }
-}
-
-impl EventOutcomes for wire::ChainResults {
-    fn applied(&self, include_existing: bool) -> Vec<bool> {
-        applied_by_status_name(self.results.iter().map(|result| &result.name), include_existing)
-    }
-}
 
 fn sum_events<'a>(events: impl Iterator<Item = &'a DaySum>) -> Vec<DaySum> {
     let mut sums = Vec::new();
@@ -171,7 +119,13 @@ impl Gateway {
                 }
                 return Ok((
                     Ok(()),
-                    Some(DailyAllowance { person: user, command, events, is_retry: is_repeated }),
+                    Some(DailyAllowance {
+                        person: user,
+                        command,
+                        events,
+                        is_retry: is_repeated,
+                        is_executed: false,
+                    }),
                 ));
             }
             is_fresh = true;
@@ -185,46 +139,87 @@ impl Gateway {
         result: &Result<T, ServeError>,
         call: &Call,
     ) {
-        let Some(allowed) = Caller::current().and_then(|caller| caller.take_allowance()) else { return };
-        let outcomes = match result {
-            Ok(response) => response.applied(allowed.is_retry),
+        let Some(caller) = Caller::current() else { return };
+        let Some(allowed) = caller.take_allowance() else { return };
+        match result {
+            Ok(response) => {
+                // After a retry, an existing event may be the work of an earlier attempt.
+                let counts_existing = allowed.is_retry || caller.was_retried();
+                self.adjust_allowance(allowed, &response.outcomes(), counts_existing, call).await;
+            }
             Err(
                 ServeError::Rejected(_)
                 | ServeError::Forbidden(_)
                 | ServeError::NeedsApproval(_)
                 | ServeError::AwaitingApproval { .. }
                 | ServeError::DiskFull(_),
-            ) => Vec::new(),
-            Err(
-                ServeError::Busy
-                | ServeError::Unavailable(_)
-                | ServeError::ShardUnavailable { .. }
-                | ServeError::NotLeader(_),
-            ) => return,
-        };
-        self.release_unapplied(allowed, &outcomes, call).await;
-    }
-
-    /// Releases the amounts reserved for a command that is never submitted.
-    pub(super) async fn release_allowance(&self, allowed: Option<DailyAllowance>, call: &Call) {
-        if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry) {
-            self.release_unapplied(allowed, &[], call).await;
+            ) if !caller.was_retried() => self.release_allowance(Some(allowed), call).await,
+            Err(_) => {}
         }
     }
 
-    async fn release_unapplied(&self, allowed: DailyAllowance, outcomes: &[bool], call: &Call) {
-        let DailyAllowance { person: user, command, events, .. } = allowed;
-        let unapplied =
-            events.iter().enumerate().filter(|(index, _)| !outcomes.get(*index).unwrap_or(&false));
-        let amounts = sum_events(unapplied.flat_map(|(_, event)| event));
-        let totals_shard = self.context.router.directory().shards.first().map(|shard| GroupId(shard.group));
-        if let Some(totals_shard) = totals_shard.filter(|_| !amounts.is_empty()) {
-            let release_command = SumCommand::Return { person: user, command, amounts };
-            if let Err(error) = self.submit_sum_command(totals_shard, &release_command, call).await {
-                tracing::warn!(fault = %error, "failed to release the allowance of a rejected command; it counts towards the user's \
-                     daily limit until tomorrow");
+    /// Releases the amounts reserved for a command that failed as a whole, unless a shard or an earlier
+    /// attempt may have executed a part of it.
+    pub(super) async fn release_allowance(&self, allowed: Option<DailyAllowance>, call: &Call) {
+        if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry && !allowed.is_executed) {
+            self.adjust_allowance(allowed, &[], false, call).await;
+        }
+    }
+
+    async fn adjust_allowance(
+        &self,
+        allowed: DailyAllowance,
+        outcomes: &[EventOutcome],
+        counts_existing: bool,
+        call: &Call,
+    ) {
+        let DailyAllowance { person, command, events, is_retry, .. } = allowed;
+        let (mut unused, mut created) = (Vec::new(), Vec::new());
+        for (index, event) in events.iter().enumerate() {
+            let sums = match outcomes.get(index) {
+                Some(EventOutcome::Created) if is_retry => &mut created,
+                Some(EventOutcome::Created) => continue,
+                Some(EventOutcome::Exists) if counts_existing => continue,
+                Some(EventOutcome::Exists | EventOutcome::Rejected) | None => &mut unused,
+            };
+            for amount in event {
+                amount.add_to(sums);
             }
         }
+        if unused.is_empty() && created.is_empty() {
+            return;
+        }
+        if let Err(error) = self.return_amounts((person, command), unused, created, call).await {
+            tracing::warn!(fault = %error, "failed to adjust a daily allowance; the reserved amount counts until tomorrow");
+        }
+    }
+
+    /// Returns a command's unused amounts, which only the first attempt to finish can do. `created` is what a
+    /// retry has moved: if a concurrent attempt finished first, it returned that too, so it is charged again.
+    async fn return_amounts(
+        &self,
+        (person, command): (Principal, String),
+        unused: Vec<DaySum>,
+        created: Vec<DaySum>,
+        call: &Call,
+    ) -> Result<(), ServeError> {
+        let first = self.context.router.directory().shards.first().map(|shard| GroupId(shard.group));
+        let Some(totals_shard) = first else { return Ok(()) };
+        let release =
+            SumCommand::Return { person: person.clone(), command: command.clone(), amounts: unused };
+        let mut reply = self.submit_sum_command(totals_shard, &release, call).await?;
+        let mut must_charge = reply.outcome == SumOutcome::Before && !created.is_empty();
+        while must_charge {
+            let charge = SumCommand::Allow {
+                person: person.clone(),
+                command: format!("{command}/retry"),
+                known: reply.sums,
+                amounts: created.clone(),
+            };
+            reply = self.submit_sum_command(totals_shard, &charge, call).await?;
+            must_charge = reply.outcome == SumOutcome::Changed;
+        }
+        Ok(())
     }
 
     async fn submit_sum_command(
@@ -283,26 +278,41 @@ impl Gateway {
         }
     }
 
-    /// Looks up the reservations to be posted, on all shards. One that is not found is either created by the
-    /// same command or rejected by the ledger.
+    /// Looks up the reservations to be posted, each on the shard that will receive its post. One that is not
+    /// found is either created by the same command or rejected by the ledger.
     async fn look_up_reservations(
         &self,
         (record_kind, bytes): (u16, &[u8]),
         facts: &mut GatewayFacts<'_>,
         call: &Call,
     ) -> Result<(), ServeError> {
-        let posted = command_subjects::posted_by_records(record_kind, bytes);
-        if posted.is_empty() {
+        if command_subjects::posted_by_records(record_kind, bytes).is_empty() {
             return Ok(());
         }
-        let ids = super::execute::ids(posted.iter().map(|pending| pending.get()));
-        for (_group, response) in
-            self.query_all(&ShardQuestion::Reservations(ids), &call.leaders_only()).await?
-        {
-            let part: Vec<Option<ReservationDetails>> =
+        let (directory, call) = (facts.directory, &call.leaders_only());
+        let parts = if record_kind == book::END_CHAINS {
+            let routes = self.route_chain_ends(directory, bytes, call).await?;
+            batch_split::chain_ends(directory, bytes, &routes.found).map_err(ServeError::Rejected)?.1
+        } else {
+            let routes = self.route_resolutions(directory, bytes, call).await?;
+            routes.split(directory, bytes, &BTreeSet::new())?.parts
+        };
+        for (group, part) in parts {
+            let posted = command_subjects::posted_by_records(record_kind, &part.records);
+            if posted.is_empty() {
+                continue;
+            }
+            let query = ShardQuestion::Reservations(super::execute::ids(posted.iter().map(|id| id.get())));
+            let response = self.read_shard(group, &query, call).await?;
+            let found: Vec<Option<ReservationDetails>> =
                 serde_json::from_slice(&response).map_err(|_| malformed_response())?;
-            let open = posted.iter().zip(part).filter_map(|(pending, details)| Some((*pending, details?)));
-            facts.reservations.extend(open);
+            for (pending, details) in posted.into_iter().zip(found) {
+                let Some(details) = details else { continue };
+                // If a command posts two reservations with one id, the larger one counts for both.
+                if facts.reservations.get(&pending).is_none_or(|other| other.alone().1 < details.alone().1) {
+                    facts.reservations.insert(pending, details);
+                }
+            }
         }
         Ok(())
     }

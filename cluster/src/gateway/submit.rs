@@ -1,19 +1,18 @@
 //! Command submission: splits a command by shard, forwards each part to its leader and merges the responses.
 
 use super::{Call, Gateway, malformed_response, not_bootstrapped};
-use crate::directory::batch_split::{self, Parts, Split, Unrouted};
+use crate::directory::batch_split::{self, Parts, Unrouted};
 use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
 use crate::node::access::record_rejection;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use bytes::Bytes;
-use fen_api::records::{self, RECORD_BYTES, halves};
+use fen_api::records::{self, RECORD_BYTES};
 use fen_api::wire;
-use fen_book::home::keeper;
 use fen_book::{CreateTransferStatus, EVENTS_MAX, TransferId};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -54,17 +53,15 @@ impl Gateway {
                 let (bytes, leader) = self.submit_to(GroupId(only.group), kind_number, records, call).await?;
                 Ok((bytes, Some(leader)))
             }
+            _several if kind_number == kind::CREATE_ACCOUNTS => {
+                let parts = batch_split::accounts(&directory, &records).map_err(ServeError::Rejected)?;
+                let responses = self.submit_parts(kind_number, parts, call).await?;
+                Ok((batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None))
+            }
             _several => {
-                let split = if kind_number == kind::CREATE_ACCOUNTS {
-                    let parts = batch_split::accounts(&directory, &records).map_err(ServeError::Rejected)?;
-                    Split { parts, ..Split::default() }
-                } else {
-                    let pending_ids = batch_split::pendings_to_find(&records);
-                    let found = self.locate_pending_transfers(&pending_ids, call).await?;
-                    let rejected = self.unmatched_price_reversals(&directory, &records, call).await?;
-                    batch_split::transfers(&directory, &records, &found, &rejected)
-                        .map_err(ServeError::Rejected)?
-                };
+                let routes = self.route_resolutions(&directory, &records, call).await?;
+                let rejected = self.unmatched_price_reversals(&directory, &records, call).await?;
+                let split = routes.split(&directory, &records, &rejected)?;
                 if split.parts.is_empty() && !split.unrouted.is_empty() {
                     self.check_grants_unchanged(call).await?;
                 }
@@ -75,9 +72,14 @@ impl Gateway {
                         .await?;
                 let mut responses = self.submit_parts(kind_number, split.parts, call).await?;
                 responses.push(batch_split::unrouted_results(&split.unrouted, &existing));
-                batch_split::merge_results(events, &responses)
-                    .map(|results| (results, None))
-                    .ok_or_else(malformed_response)
+                let results =
+                    batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?;
+                let statuses = || {
+                    let results = records::unpack_results(&results).unwrap_or_default();
+                    results.iter().map(|result| u32::from(result.status)).collect()
+                };
+                self.burn_unmatched(&routes, statuses, call).await?;
+                Ok((results, None))
             }
         }
     }
@@ -91,12 +93,9 @@ impl Gateway {
         call: &Call,
     ) -> Result<(Bytes, NodeId), ServeError> {
         let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body });
-        let response = self
-            .context
-            .router
-            .request(group, &request, call.deadline)
-            .await
-            .inspect_err(record_rejection)?;
+        let response = self.context.router.request(group, &request, call.deadline).await;
+        record_outcome(&response);
+        let response = response.inspect_err(record_rejection)?;
         call.record_leader(response.leader);
         Ok((response.bytes, response.leader))
     }
@@ -107,6 +106,8 @@ impl Gateway {
         parts: Parts,
         call: &Call,
     ) -> Result<Vec<(Vec<usize>, Bytes)>, ServeError> {
+        let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
+        self.authorise_parts(kind_number, bodies, call).await?;
         let mut tasks = Vec::new();
         for (group, part) in parts {
             let (router, deadline) = (self.context.router.clone(), call.deadline);
@@ -130,42 +131,11 @@ impl Gateway {
         }
         let mut responses = Vec::new();
         for (events, task) in tasks {
-            let response = task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
-            let response = response.inspect_err(record_rejection)?;
-            responses.push((events, response));
+            let response = task.await.unwrap_or_else(|error| Err(ServeError::Unavailable(error.to_string())));
+            record_outcome(&response);
+            responses.push(response.map(|response| (events, response)));
         }
-        Ok(responses)
-    }
-
-    /// Finds the shards that hold the given transfers, such as pending transfers that a batch posts or voids
-    /// without naming an account.
-    pub(super) async fn locate_pending_transfers(
-        &self,
-        pending_ids: &[TransferId],
-        call: &Call,
-    ) -> Result<BTreeMap<TransferId, GroupId>, ServeError> {
-        let mut found = BTreeMap::new();
-        if pending_ids.is_empty() {
-            return Ok(found);
-        }
-        let directory = self.context.router.directory();
-        let ids = pending_ids.iter().map(|id| halves(id.get()).unwrap_or_default()).collect();
-        for (group, response) in
-            self.query_all(&ShardQuestion::Transfers(wire::Ids { ids }), &call.leaders_only()).await?
-        {
-            let transfers: wire::Transfers =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
-            for (pending, entry) in pending_ids.iter().zip(&transfers.found) {
-                let Some(message) = &entry.transfer else { continue };
-                // After a split both shards have the record, but only one of them may post or void it.
-                let record = records::transfer(message).map_err(ServeError::Unavailable)?;
-                let home = keeper(&record).and_then(|slot| directory.shard_of(slot));
-                if home.is_none_or(|home| home == group) || !found.contains_key(pending) {
-                    found.insert(*pending, home.unwrap_or(group));
-                }
-            }
-        }
-        Ok(found)
+        responses.into_iter().collect::<Result<Vec<_>, _>>().inspect_err(record_rejection)
     }
 
     /// Submits transfers and returns their receipts.
@@ -181,12 +151,11 @@ impl Gateway {
     async fn receipts_admitted(&self, records: &Bytes, call: &Call) -> Result<wire::Receipts, ServeError> {
         let directory = self.context.router.directory();
         let events = records.len() / RECORD_BYTES;
-        let found = self.locate_pending_transfers(&batch_split::pendings_to_find(records), call).await?;
+        let routes = self.route_resolutions(&directory, records, call).await?;
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)
             .map_err(ServeError::Rejected)?;
         let rejected = self.unmatched_price_reversals(&directory, records, call).await?;
-        let split =
-            batch_split::transfers(&directory, records, &found, &rejected).map_err(ServeError::Rejected)?;
+        let split = routes.split(&directory, records, &rejected)?;
         let (parts, unroutable) = split.require_local().map_err(ServeError::Rejected)?;
         let mut responses = self.submit_parts(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
         responses.extend(
@@ -195,6 +164,8 @@ impl Gateway {
                 .map(|unroutable| (unroutable.events.clone().collect(), receipts_of(unroutable))),
         );
         let receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
+        self.burn_unmatched(&routes, || receipts.iter().map(|receipt| receipt.status).collect(), call)
+            .await?;
         Ok(wire::Receipts { receipts })
     }
 
@@ -250,11 +221,12 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::ChainResults, ServeError> {
         let directory = self.context.router.directory();
-        let found = self.locate_pending_transfers(&batch_split::chains_to_find(records), call).await?;
+        let routes = self.route_chain_ends(&directory, records, call).await?;
         let (events, parts) =
-            batch_split::chain_ends(&directory, records, &found).map_err(ServeError::Rejected)?;
+            batch_split::chain_ends(&directory, records, &routes.found).map_err(ServeError::Rejected)?;
         let responses = self.submit_parts(kind::END_CHAINS, parts, call).await?;
         let results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
+        self.burn_unmatched(&routes, || results.iter().map(|result| result.status).collect(), call).await?;
         Ok(wire::ChainResults { results })
     }
 }
@@ -275,15 +247,26 @@ impl Gateway {
             part.0.push(index);
             part.1.push(order);
         }
-        let bodies =
-            parts.into_iter().map(|(group, (indices, orders))| (group, indices, Bytes::from(encode(orders))));
-        let tasks = bodies.map(|(group, indices, body)| async move {
+        let bodies: Vec<(GroupId, Vec<usize>, Bytes)> = (parts.into_iter())
+            .map(|(group, (indices, orders))| (group, indices, Bytes::from(encode(orders))))
+            .collect();
+        let previews = bodies.iter().map(|(group, _, body)| (*group, &body[..])).collect();
+        self.authorise_parts(kind_number, previews, call).await?;
+        let tasks = bodies.into_iter().map(|(group, indices, body)| async move {
             let (response, _leader) = self.submit_to(group, kind_number, body, call).await?;
             Ok((indices, response))
         });
         let responses: Vec<(Vec<usize>, Bytes)> =
             join_all(tasks).await.into_iter().collect::<Result<_, ServeError>>()?;
         merge_responses(count, &responses, |part: wire::LoanReply| part.results)
+    }
+}
+
+/// Notes that a shard has executed its part of the caller's request, or may have.
+fn record_outcome<T>(response: &Result<T, ServeError>) {
+    let may_be_executed = response.as_ref().err().is_none_or(ServeError::is_unavailable);
+    if let Some(caller) = Caller::current().filter(|_| may_be_executed) {
+        caller.record_execution();
     }
 }
 

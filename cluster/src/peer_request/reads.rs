@@ -148,6 +148,8 @@ queries! {
     Quick Details(orders: wire::LoanBatch);
     /// The amounts held by open reservations. Returns JSON with an optional `ReservationDetails` for each.
     Quick Reservations(ids: wire::Ids);
+    /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
+    Quick Authorisation(preview: wire::LoanBatch);
     /// Returns [`wire::GeneralLedgerPart`].
     Whole GeneralLedger(asked: wire::GeneralLedgerRequest) = 79;
     /// Accounts at a consistent cut. Returns a [`CutPart`](super::cut::CutPart).

@@ -37,6 +37,8 @@ pub(crate) struct DailyAllowance {
     pub(crate) events: Vec<Vec<DaySum>>,
     /// Whether the same command was allowed before, in which case its completed events are already counted.
     pub(crate) is_retry: bool,
+    /// Whether a shard has executed a part of the command, or may have.
+    pub(crate) is_executed: bool,
 }
 
 /// The caller of a request.
@@ -168,6 +170,13 @@ impl Caller {
     /// Records the part of a daily limit that was allotted to the caller's next command.
     pub(crate) fn set_allowance(&self, allowance: Option<DailyAllowance>) {
         *self.allowance.lock().unwrap_or_else(PoisonError::into_inner) = allowance;
+    }
+
+    /// Records that a shard has executed a part of the caller's command, or may have.
+    pub(crate) fn record_execution(&self) {
+        if let Some(allowance) = &mut *self.allowance.lock().unwrap_or_else(PoisonError::into_inner) {
+            allowance.is_executed = true;
+        }
     }
 
     /// Takes the recorded allotment, leaving none.

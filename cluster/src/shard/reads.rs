@@ -148,6 +148,7 @@ impl ShardReader<'_> {
             ShardQuestion::AllowedToday(person) => self.allowed_today(person).boxed(),
             ShardQuestion::Details(orders) => self.details(orders).boxed(),
             ShardQuestion::Reservations(ids) => self.reservations(ids).boxed(),
+            ShardQuestion::Authorisation(preview) => self.authorisation(preview).boxed(),
             ShardQuestion::GeneralLedger(request) => self.general_ledger(request).boxed(),
             ShardQuestion::AccountsAtCut(request) => self.at_cut(request, CutContent::Accounts).boxed(),
             ShardQuestion::GeneralLedgerAtCut(request) => self.at_cut(request, CutContent::Lines).boxed(),
@@ -211,6 +212,11 @@ impl ShardReader<'_> {
     async fn reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
         encode_json(&self.read_state(move |shard| shard.books().reservations(&ids)).await?)
+    }
+
+    async fn authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
+        let response = self.read_state(move |shard| shard.books().preview_access(&preview.command)).await?;
+        response.map_err(|error| ServeError::Rejected(error.to_string()))
     }
 
     async fn business_date(&self) -> Result<Bytes, ServeError> {

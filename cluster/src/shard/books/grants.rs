@@ -9,6 +9,9 @@
 //! authorised on the shard that received it. Tested here and by the simulator, which changes grants while
 //! clients pay.
 
+pub(crate) mod preview;
+mod rule_changes;
+
 use super::{ShardLedger, WRONG_SHARD, invalid_entry};
 use crate::command_subjects::{
     CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
@@ -34,6 +37,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::ProductId;
 use fen_book::pendings::Pending;
+use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Transfer, TransferId};
 use prost::Message as _;
@@ -163,6 +167,18 @@ impl ShardLedger {
 
     /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
     pub(super) fn check_access(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
+        let anonymous = Requesters::default();
+        let callers = if self.caller.name.is_empty() { &anonymous } else { &self.parsed_caller.1 };
+        self.check_access_of((callers, self.caller.grants_version), number, body)
+    }
+
+    /// Like [`ShardLedger::check_access`], for the given callers and the grants version that admitted them.
+    fn check_access_of(
+        &self,
+        (callers, grants_version): (&Requesters, u32),
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<Option<Bytes>> {
         if !self.grants.is_closed() || self.behaviour() < AUTHORIZATION_SINCE {
             return Ok(None);
         }
@@ -171,23 +187,28 @@ impl ShardLedger {
             return Ok(None);
         }
         let retry = || Some(Bytes::from_static(WRONG_SHARD));
-        Ok(match self.authorize(number, body)? {
+        Ok(match self.authorize(callers, number, body)? {
             Some(_) if !self.grants.is_current_for(self.number) => retry(),
             None | Some(Ok(())) => None,
-            Some(Err(_)) if self.caller.grants_version > self.grants.version() => retry(),
+            Some(Err(_)) if grants_version > self.grants.version() => retry(),
             Some(Err(Rejection::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
             Some(Err(rejection)) => Some(forbidden(&rejection)),
         })
     }
 
     /// Authorises a command. Returns `None` for the cluster's internal commands.
-    fn authorize(&self, number: u16, body: &[u8]) -> io::Result<Option<Result<(), Rejection>>> {
+    fn authorize(
+        &self,
+        callers: &Requesters,
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<Option<Result<(), Rejection>>> {
         let records = |authoriser: CommandAuthoriser<'_>| authoriser.check_records(number, body);
         if number == kind::OUT {
             let events: &[Transfer] = steps::read(body).map_err(invalid_entry)?;
             // Payments ordered by a book are made by the cluster itself.
             let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED));
-            return Ok((!is_ordered).then(|| self.admit(records)));
+            return Ok((!is_ordered).then(|| self.admit(callers, records)));
         }
         if number > kind::OUT {
             return Ok(None);
@@ -195,11 +216,11 @@ impl ShardLedger {
         if number == book::LOANS {
             return Ok(match LoanCommand::decode(body) {
                 Ok(LoanCommand::Orders(orders)) => {
-                    Some(self.admit(|authoriser| authoriser.check_loan_events(&orders)))
+                    Some(self.admit(callers, |authoriser| authoriser.check_loan_events(&orders)))
                 }
                 // The cluster also closes days on its own, once an operator has requested it.
                 Ok(LoanCommand::DayEnd { .. }) if !self.caller.name.is_empty() => {
-                    Some(self.admit(|authoriser| {
+                    Some(self.admit(callers, |authoriser| {
                         authoriser.holders.check_role(authoriser.principal, Operation::CloseDay).map(|_| ())
                     }))
                 }
@@ -213,14 +234,14 @@ impl ShardLedger {
             | Command::CreateTransfersWithBalances(_)
             | Command::OpenAccounts(_)
             | Command::SetLimits(_)
-            | Command::EndChains(_) => Some(self.admit(records)),
+            | Command::EndChains(_) => Some(self.admit(callers, records)),
             Command::Agreements(command) => match AgreementCommand::decode(command) {
                 // Gateways never accept a settlement from a client.
                 Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_settlement) => None,
                 Ok(AgreementCommand::Orders(orders)) => {
-                    Some(self.admit(|authoriser| authoriser.check_agreements(&orders)))
+                    Some(self.admit(callers, |authoriser| authoriser.check_agreements(&orders)))
                 }
-                Ok(AgreementCommand::Lend(loans)) => Some(self.admit(|authoriser| {
+                Ok(AgreementCommand::Lend(loans)) => Some(self.admit(callers, |authoriser| {
                     let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
                     authoriser.check_agreements(&decisions)?;
                     let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
@@ -238,9 +259,11 @@ impl ShardLedger {
         })
     }
 
-    fn admit(&self, check: impl Fn(CommandAuthoriser<'_>) -> Result<(), Rejection>) -> Result<(), Rejection> {
-        let anonymous = Requesters::default();
-        let callers = if self.caller.name.is_empty() { &anonymous } else { &self.parsed_caller.1 };
+    fn admit(
+        &self,
+        callers: &Requesters,
+        check: impl Fn(CommandAuthoriser<'_>) -> Result<(), Rejection>,
+    ) -> Result<(), Rejection> {
         let behaviour = Behaviour::new(self.behaviour());
         self.grants.authorize(callers, |holders, principal, eyes| {
             check(CommandAuthoriser { holders, principal, approval: eyes, facts: self, behaviour })
@@ -485,6 +508,12 @@ impl CommandFacts for ShardLedger {
     fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
         self.record_of_customer(account).is_some_and(|existing| allows_more(&existing, record))
             && !self.grants.is_limited_by_teller(customer(account))
+    }
+
+    fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
+        let today = self.totals_day(self.proposed_time);
+        let current = self.shard.book().agreed_on(account);
+        current.is_some_and(|(current, _)| rule_changes::is_relaxed(&current, rule, today))
     }
 
     fn moved_today(&self, principal: &Principal, ledger: u32, kind: SumKind) -> u128 {

@@ -1,0 +1,264 @@
+//! Routes posts and voids that do not name the payer. One that does goes to the payer's shard directly.
+//!
+//! The pending id is searched on all shards:
+//!
+//! | Reservations found | Result |
+//! |---|---|
+//! | One | The event goes to its shard. Shards that are unavailable are left out of the search. |
+//! | Several | The event is ambiguous and is rejected, unless it is the retry of one that was applied. |
+//! | None | One shard rejects the event, and its id is then burned on all shards. |
+//!
+//! **Invariant.** An event that was reported as `pending_transfer_not_found` is never applied later,
+//! whichever shard receives the reservation and whichever shards are available for the retry.
+
+use super::transfer_search::{Matches, search_transfers};
+use super::{Call, Gateway, malformed_response};
+use crate::command_subjects;
+use crate::directory::Directory;
+use crate::directory::batch_split::{self, Split};
+use crate::error::ServeError;
+use crate::shard::kind;
+use bytes::Bytes;
+use fen_api::records;
+use fen_book::clearing::{NO_TRANSFER, is_clearing};
+use fen_book::home::{Path, keeper, path};
+use fen_book::{Behaviour, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_raft::GroupId;
+use futures_util::future::try_join_all;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use zerocopy::IntoBytes;
+
+/// How long the other shards have to report a second reservation with the same id.
+const AMBIGUITY_GRACE: Duration = Duration::from_secs(1);
+
+/// The status of an ambiguous post or void. It names the remedy, and released clients can decode it.
+const AMBIGUOUS: Status = Status::DebitAccountIdMustNotBeZero;
+
+/// The outcome of the search for a batch's reservations.
+#[derive(Default)]
+pub(super) struct PendingRoutes {
+    /// The shard of each pending id.
+    pub(super) found: BTreeMap<TransferId, GroupId>,
+    /// The indexes of the events that match several reservations.
+    ambiguous: BTreeSet<usize>,
+    /// The events whose pending id no shard has, by index.
+    missing: BTreeMap<usize, Transfer>,
+}
+
+impl PendingRoutes {
+    /// Splits the batch by shard. `partial_reversals` are further events that no shard receives.
+    pub(super) fn split(
+        &self,
+        directory: &Directory,
+        records: &[u8],
+        partial_reversals: &BTreeSet<usize>,
+    ) -> Result<Split, ServeError> {
+        let rejected = partial_reversals | &self.ambiguous;
+        let mut split = batch_split::transfers(directory, records, &self.found, &rejected)
+            .map_err(ServeError::Rejected)?;
+        for unrouted in &mut split.unrouted {
+            if unrouted.event.is_some_and(|event| self.ambiguous.contains(&event)) {
+                unrouted.status = AMBIGUOUS;
+            }
+        }
+        Ok(split)
+    }
+
+    /// Sends events without a reservation to the shard of their linked chain, which then fails as it does
+    /// on one shard.
+    fn follow_chains(&mut self, directory: &Directory, events: &[Transfer]) {
+        let mut start = 0;
+        for chain in events.split_inclusive(|event| !event.flags.contains(TransferFlags::LINKED)) {
+            let shard = chain.iter().find_map(|event| match keeper(event) {
+                Some(slot) => directory.shard_of(slot),
+                None => self.found.get(&event.pending_id).copied(),
+            });
+            if let Some(shard) = shard {
+                for (_, event) in self.missing.range(start..start + chain.len()) {
+                    self.found.entry(event.pending_id).or_insert(shard);
+                }
+            }
+            start += chain.len();
+        }
+    }
+}
+
+fn is_reservation(record: &Transfer) -> bool {
+    record.flags.contains(TransferFlags::PENDING)
+}
+
+/// Returns the shards that serve the selected records. After a split, two shards store the same record.
+fn owners(directory: &Directory, matches: &Matches, select: impl Fn(&Transfer) -> bool) -> BTreeSet<GroupId> {
+    let selected = matches.iter().filter(|(_, record)| select(record));
+    selected
+        .map(|(group, record)| keeper(record).and_then(|slot| directory.shard_of(slot)).unwrap_or(*group))
+        .collect()
+}
+
+/// Returns whether a reservation agrees with every field that a post or void specifies. The record of a
+/// cross-shard reservation has a clearing account in place of the payee.
+fn agrees(event: &Transfer, reservation: &Transfer) -> bool {
+    let payee = reservation.credit_account_id;
+    (event.debit_account_id.is_zero() || event.debit_account_id == reservation.debit_account_id)
+        && (event.credit_account_id.is_zero() || event.credit_account_id == payee || is_clearing(payee))
+        && (event.ledger.is_zero() || event.ledger == reservation.ledger)
+        && (event.code.is_zero() || event.code == reservation.code)
+}
+
+/// Returns the shards that an event can refer to. Ended reservations count too: the caller may mean one that
+/// has just expired. If no reservation agrees with the event, any record with the id lets its shard report
+/// the reason.
+fn candidates(directory: &Directory, event: &Transfer, matches: &Matches) -> BTreeSet<GroupId> {
+    let agreeing = owners(directory, matches, |record| is_reservation(record) && agrees(event, record));
+    if !agreeing.is_empty() {
+        return agreeing;
+    }
+    let reservation = owners(directory, matches, is_reservation).pop_first();
+    reservation.or_else(|| owners(directory, matches, |_| true).pop_first()).into_iter().collect()
+}
+
+impl Gateway {
+    /// Finds the shards of the reservations that a batch of transfers resolves without naming the payer.
+    pub(super) async fn route_resolutions(
+        &self,
+        directory: &Directory,
+        records: &[u8],
+        call: &Call,
+    ) -> Result<PendingRoutes, ServeError> {
+        let mut routes = PendingRoutes::default();
+        let ids =
+            if directory.shards.len() > 1 { batch_split::pendings_to_find(records) } else { Vec::new() };
+        if ids.is_empty() {
+            return Ok(routes);
+        }
+        let matches = self.search_reservations(&ids, call).await?;
+        let matches: BTreeMap<TransferId, Matches> = ids.into_iter().zip(matches).collect();
+        let events: Vec<Transfer> = command_subjects::records(records).collect();
+        let mut shards: BTreeMap<usize, BTreeSet<GroupId>> = BTreeMap::new();
+        for (index, event) in events.iter().enumerate() {
+            if let Some(matches) = matches.get(&event.pending_id).filter(|_| path(event) == Path::WithPending)
+            {
+                shards.insert(index, candidates(directory, event, matches));
+            }
+        }
+        self.narrow_retries(directory, &events, &mut shards, call).await?;
+        for (index, shards) in shards {
+            let event = events[index];
+            let Some(&shard) = shards.first() else {
+                routes.missing.insert(index, event);
+                continue;
+            };
+            if shards.len() > 1 || *routes.found.entry(event.pending_id).or_insert(shard) != shard {
+                routes.ambiguous.insert(index);
+            }
+        }
+        routes.follow_chains(directory, &events);
+        Ok(routes)
+    }
+
+    /// Finds the shards of the chains that packed [`ChainEnd`]s resolve. Such an event cannot name an account,
+    /// so an ambiguous one rejects the request.
+    pub(super) async fn route_chain_ends(
+        &self,
+        directory: &Directory,
+        records: &[u8],
+        call: &Call,
+    ) -> Result<PendingRoutes, ServeError> {
+        let as_transfer = |end: ChainEnd| Transfer {
+            id: end.id,
+            pending_id: end.pending_id,
+            flags: TransferFlags::VOID_PENDING_TRANSFER,
+            ..Transfer::default()
+        };
+        let events: Vec<Transfer> = command_subjects::records(records).map(as_transfer).collect();
+        let routes = self.route_resolutions(directory, events.as_bytes(), call).await?;
+        match routes.ambiguous.first() {
+            None => Ok(routes),
+            Some(index) => Err(ServeError::Rejected(format!(
+                "events[{index}].pending_id: ambiguous, because reservations on several shards have this \
+                 id: use another reservation of the chain, or post or void each with its debit_account_id"
+            ))),
+        }
+    }
+
+    async fn search_reservations(&self, ids: &[TransferId], call: &Call) -> Result<Vec<Matches>, ServeError> {
+        search_transfers(&self.context.router, ids, is_reservation, AMBIGUITY_GRACE, call.deadline).await
+    }
+
+    /// Sends an event with several candidate shards to the one that has already applied it, if any.
+    async fn narrow_retries(
+        &self,
+        directory: &Directory,
+        events: &[Transfer],
+        shards: &mut BTreeMap<usize, BTreeSet<GroupId>>,
+        call: &Call,
+    ) -> Result<(), ServeError> {
+        let ambiguous: Vec<usize> =
+            shards.iter().filter(|(_, shards)| shards.len() > 1).map(|(index, _)| *index).collect();
+        let ids: Vec<TransferId> = ambiguous.iter().map(|index| events[*index].id).collect();
+        let found = search_transfers(&self.context.router, &ids, |_| true, AMBIGUITY_GRACE, call.deadline);
+        for (index, matches) in ambiguous.into_iter().zip(found.await?) {
+            let applied = owners(directory, &matches, |record| record.pending_id == events[index].pending_id);
+            if applied.len() == 1 {
+                shards.insert(index, applied);
+            }
+        }
+        Ok(())
+    }
+
+    /// Burns on all shards the ids of the events that were rejected because no shard has their reservation.
+    /// `statuses` returns the status numbers of the batch. The client must not receive them before this ends.
+    pub(super) async fn burn_unmatched(
+        &self,
+        routes: &PendingRoutes,
+        statuses: impl FnOnce() -> Vec<u32>,
+        call: &Call,
+    ) -> Result<(), ServeError> {
+        let directory = self.context.router.directory();
+        if routes.missing.is_empty() || !Behaviour::new(directory.behaviour).burns_ids_of_rejected_posts() {
+            return Ok(());
+        }
+        // A retry burns the id again, in case the first attempt was interrupted.
+        let burned = [Status::PendingTransferNotFound, Status::IdAlreadyFailed].map(Status::number);
+        let statuses = statuses();
+        let rejected: Vec<Transfer> = (routes.missing.iter())
+            .filter(|(index, _)| statuses.get(**index).is_some_and(|one| burned.map(u32::from).contains(one)))
+            .map(|(_, event)| *event)
+            .collect();
+        if rejected.is_empty() {
+            return Ok(());
+        }
+        // A void of a reservation that cannot exist does nothing but burn its id.
+        let void = |event: &Transfer| Transfer {
+            id: event.id,
+            pending_id: NO_TRANSFER,
+            flags: TransferFlags::VOID_PENDING_TRANSFER,
+            ..Transfer::default()
+        };
+        let body = Bytes::copy_from_slice(rejected.iter().map(void).collect::<Vec<_>>().as_bytes());
+        let mut submissions = Vec::new();
+        for shard in &directory.shards {
+            submissions.push(self.submit_to(
+                GroupId(shard.group),
+                kind::CREATE_TRANSFERS,
+                body.clone(),
+                call,
+            ));
+        }
+        let mut contested = Vec::new();
+        for (response, _leader) in try_join_all(submissions).await? {
+            let results = records::unpack_results(&response).ok_or_else(malformed_response)?;
+            let in_use = rejected.iter().zip(results).filter(|(_, result)| !burned.contains(&result.status));
+            contested.extend(in_use.map(|(event, _)| event.pending_id));
+        }
+        // The id is in use on a shard. If the reservation has appeared since the search, a concurrent copy of
+        // this request may have applied the event there, and a retry gets that result.
+        if self.search_reservations(&contested, call).await?.iter().any(|matches| !matches.is_empty()) {
+            return Err(ServeError::Unavailable(
+                "a reservation was created while it was being posted or voided: retry".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+}

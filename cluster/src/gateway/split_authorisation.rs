@@ -1,0 +1,88 @@
+//! Authorises a request that spans shards as a whole, before any shard executes its part.
+//!
+//! Some facts are known only to a shard, such as the amount of a reservation or the product of a loan. If a
+//! decision can depend on them, every shard of the request first reports whether it would accept its part.
+//! Other requests, including all plain payments, need no such round.
+//!
+//! **Limit.** Each shard authorises its part again in log order. If the grants or the facts change in between,
+//! one shard can reject its part after another has executed its own.
+
+use super::{Call, Gateway};
+use crate::command_subjects;
+use crate::compat_0_2_0_3::decode_denial;
+use crate::error::ServeError;
+use crate::node::access::record_rejection;
+use crate::peer_request::ShardQuestion;
+use crate::shard::books::grants::preview::encode_preview;
+use crate::shard::books::{WRONG_SHARD, parse_rejection};
+use crate::shard::caller::Caller;
+use crate::shard::kind;
+use fen_access::check::EffectivePermissions;
+use fen_access::{Mode, Permission};
+use fen_api::wire;
+use fen_book::{Behaviour, Transfer, TransferFlags};
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+
+/// Returns whether a shard can reject a part that the gateway has authorised against the same grants.
+fn depends_on_shard(permissions: &EffectivePermissions, kind_number: u16, body: &[u8]) -> bool {
+    let is_scoped =
+        |permission| permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
+    let resolves = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+    match kind_number {
+        kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => false,
+        kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES => {
+            is_scoped(Permission::Pay)
+                && command_subjects::records::<Transfer>(body).any(|event| event.flags.intersects(resolves))
+        }
+        kind::END_CHAINS => is_scoped(Permission::Pay),
+        kind::LOANS => {
+            [Permission::Pay, Permission::TakeRepayments, Permission::Lend].into_iter().any(is_scoped)
+        }
+        // The state of a customer or a spending rule can change which operation an agreement is.
+        _agreements_or_limits => true,
+    }
+}
+
+impl Gateway {
+    /// Returns an error if any shard would reject the caller's authority for its part of a request.
+    pub(super) async fn authorise_parts(
+        &self,
+        kind_number: u16,
+        parts: Vec<(GroupId, &[u8])>,
+        call: &Call,
+    ) -> Result<(), ServeError> {
+        let Some(caller) = Caller::current().filter(|_| parts.len() > 1) else { return Ok(()) };
+        let directory = self.context.router.directory();
+        let is_active = directory.access.mode() == Mode::Closed
+            && Behaviour::new(directory.behaviour).authorises_requests_as_a_whole();
+        let Some(identity) = caller.logged_identity().filter(|_| is_active) else { return Ok(()) };
+        let permissions =
+            caller.principal.as_ref().and_then(|principal| directory.access.holders().get(principal));
+        let is_decided = permissions.is_some_and(|permissions| {
+            !parts.iter().any(|(_, body)| depends_on_shard(permissions, kind_number, body))
+        });
+        if is_decided && !caller.is_approved {
+            return Ok(());
+        }
+        let (identity, call) = (identity.encode(), &call.leaders_only());
+        let mut previews = Vec::new();
+        for (group, body) in parts {
+            let command = encode_preview(&identity, kind_number, body);
+            let query = ShardQuestion::Authorisation(wire::LoanBatch { command });
+            previews.push(async move { self.read_shard(group, &query, call).await });
+        }
+        let mut rejections = Vec::new();
+        for response in join_all(previews).await {
+            let response = response?;
+            if &response[..] == WRONG_SHARD {
+                return Err(ServeError::Busy);
+            }
+            rejections.extend(parse_rejection(&response).map(decode_denial));
+        }
+        // As on one shard, a denial takes precedence over the need for approval.
+        let rejection =
+            rejections.into_iter().min_by_key(|error| matches!(error, ServeError::NeedsApproval(_)));
+        rejection.inspect(record_rejection).map_or(Ok(()), Err)
+    }
+}

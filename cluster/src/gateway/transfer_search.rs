@@ -1,0 +1,82 @@
+//! Searches all shards for transfers by id, without depending on shards that do not have them.
+//!
+//! **Invariant.** An id is reported as missing only if every shard has responded.
+
+use super::{malformed_response, not_bootstrapped};
+use crate::error::ServeError;
+use crate::node::router::Router;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use fen_api::{records, wire};
+use fen_book::{Transfer, TransferId};
+use fen_raft::GroupId;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+
+/// The stored records with one id, by shard.
+pub(super) type Matches = BTreeMap<GroupId, Transfer>;
+
+/// Returns the matches of each id. Once every id has a record that `is_wanted` accepts, the remaining shards
+/// have `grace` to respond, and those that fail or take longer are left out.
+pub(super) async fn search_transfers(
+    router: &Router,
+    ids: &[TransferId],
+    is_wanted: fn(&Transfer) -> bool,
+    grace: Duration,
+    deadline: Instant,
+) -> Result<Vec<Matches>, ServeError> {
+    let mut found = vec![Matches::new(); ids.len()];
+    if ids.is_empty() {
+        return Ok(found);
+    }
+    let directory = router.directory();
+    if !directory.is_initialised() {
+        return Err(not_bootstrapped());
+    }
+    let wire_ids = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
+    let request = PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: wire_ids }));
+    let mut responses = FuturesUnordered::new();
+    for shard in &directory.shards {
+        let (group, request) = (GroupId(shard.group), &request);
+        responses.push(async move { (group, router.request(group, request, deadline).await) });
+    }
+    let (mut first_error, mut grace_end) = (None, None::<Instant>);
+    loop {
+        let next = match grace_end {
+            Some(end) => timeout_at(end, responses.next()).await.unwrap_or_default(),
+            None => responses.next().await,
+        };
+        match next {
+            None => break,
+            Some((_, Err(error))) => first_error = first_error.or(Some(error)),
+            Some((group, Ok(response))) => {
+                let part = peer_request::decode_message(response.bytes).map_err(ServeError::Unavailable)?;
+                add_matches(&mut found, group, part)?;
+            }
+        }
+        if grace_end.is_none() && found.iter().all(|matches| matches.values().any(is_wanted)) {
+            // The caller needs the other half of the remaining time to act on the result.
+            let now = Instant::now();
+            grace_end = Some(now + grace.min(deadline.saturating_duration_since(now) / 2));
+        }
+    }
+    match first_error {
+        // An overloaded shard is still serving, so the caller retries instead of leaving it out.
+        Some(error) if grace_end.is_none() || !error.is_unavailable() => Err(error),
+        Some(_) | None => Ok(found),
+    }
+}
+
+fn add_matches(found: &mut [Matches], group: GroupId, part: wire::Transfers) -> Result<(), ServeError> {
+    if part.found.len() != found.len() {
+        return Err(malformed_response());
+    }
+    for (matches, entry) in found.iter_mut().zip(part.found) {
+        if let Some(message) = entry.transfer {
+            matches.insert(group, records::transfer(&message).map_err(ServeError::Unavailable)?);
+        }
+    }
+    Ok(())
+}
