@@ -11,6 +11,7 @@ mod console;
 mod cross_shard;
 mod layers;
 mod shard_split;
+mod sharding;
 mod stale_disks;
 mod standby_site;
 mod test_cluster;

@@ -26,7 +26,7 @@ pub const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 
 /// Returns two addresses per node, on a loopback host unique to this cluster. No outgoing connection or other
 /// listener uses that host, so a restarted node always finds its ports free.
-fn addresses() -> Vec<SocketAddr> {
+pub fn addresses() -> Vec<SocketAddr> {
     static TEST_CLUSTERS: AtomicU32 = AtomicU32::new(2);
     let test_cluster = TEST_CLUSTERS.fetch_add(1, Ordering::Relaxed) & 0x3ff;
     let host = Ipv4Addr::from(0x7f00_0000 | (std::process::id() & 0x3fff) << 10 | test_cluster);

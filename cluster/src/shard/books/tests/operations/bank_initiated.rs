@@ -9,6 +9,8 @@ use fen_book::reversal::reversal_id;
 fn close(fixture: &mut Fixture, day: &str) {
     fixture.close_through(day);
     assert_eq!(fixture.pay_for_parts(), None);
+    // A chunk ends with the day on which it orders payments.
+    fixture.close_through(day);
 }
 
 fn for_each_layout(scenario: fn(Fixture)) {

@@ -1,0 +1,9 @@
+//! Sharding changes no result: the same requests give the same statuses, balances, statements and trial
+//! balance on one shard and on several. `docs/concepts/consistency.md` lists the exceptions.
+
+mod approvals;
+mod random;
+mod receivables;
+mod reservations;
+mod scripts;
+mod twins;

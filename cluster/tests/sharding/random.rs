@@ -1,0 +1,149 @@
+//! Random requests on one shard and on two to four. `FEN_SHARDING_SEEDS` sets the number of seeds.
+//!
+//! The requests avoid the documented exceptions: ids are unique, chains stay with one customer, the events of a
+//! batch share no account, and a payment that both sides would reject may get either status.
+
+use super::twins::{Request, Twins, linked, post_of, reserve};
+use crate::test_cluster::{BANK, customer, pay};
+use fen_book::{AccountId, Amount, Transfer, TransferFlags};
+
+const CUSTOMERS: u64 = 8;
+const STEPS: u32 = 120;
+
+struct Generator {
+    state: u64,
+    last_id: u128,
+    /// The reservations so far, and ids that posts refer to before they are reserved.
+    reserved: Vec<Transfer>,
+    announced: Vec<u128>,
+    sent: Vec<Request>,
+    day: u64,
+}
+
+impl Generator {
+    fn below(&mut self, end: u64) -> u64 {
+        self.state =
+            self.state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.state >> 33) % end
+    }
+
+    fn index(&mut self, length: usize) -> usize {
+        usize::try_from(self.below(u64::try_from(length).unwrap())).unwrap()
+    }
+
+    fn id(&mut self) -> u128 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    fn amount(&mut self) -> u128 {
+        u128::from(1 + self.below(700))
+    }
+
+    /// Returns all customers in a random rotation.
+    fn customers(&mut self) -> Vec<AccountId> {
+        let (first, stride) = (self.below(CUSTOMERS), 1 + 2 * self.below(CUSTOMERS / 2));
+        (0..CUSTOMERS).map(|index| customer(1 + (first + index * stride) % CUSTOMERS)).collect()
+    }
+
+    /// Returns a post or void, sometimes of a reservation that does not exist yet.
+    fn resolution(&mut self) -> Transfer {
+        if self.reserved.is_empty() || self.below(4) == 0 {
+            let pending = self.id();
+            self.announced.push(pending);
+            return post_of(self.id(), pending);
+        }
+        let index = self.index(self.reserved.len());
+        let reservation = self.reserved[index];
+        let post = post_of(self.id(), reservation.id.get());
+        match self.below(5) {
+            0 => Transfer { flags: TransferFlags::VOID_PENDING_TRANSFER, amount: Amount::ZERO, ..post },
+            1 => Transfer { amount: Amount::new(self.amount()), ..post },
+            2 => Transfer { debit_account_id: reservation.debit_account_id, ..post },
+            _ => post,
+        }
+    }
+
+    fn transfers(&mut self) -> Vec<Transfer> {
+        let customers = self.customers();
+        let (payer, payee, amount) = (customers[0], customers[1], self.amount());
+        match self.below(12) {
+            0..=2 => {
+                let id = self.announced.pop().unwrap_or_else(|| self.id());
+                let mut reservation = reserve(id, payer, payee, amount);
+                if self.below(10) == 0 {
+                    reservation.flags = reservation.flags.with(TransferFlags::CLOSING_DEBIT);
+                }
+                self.reserved.push(reservation);
+                vec![reservation]
+            }
+            3..=6 => vec![self.resolution()],
+            7 => {
+                vec![linked(pay(self.id(), BANK, payer, amount)), pay(self.id(), payer, BANK, self.amount())]
+            }
+            8 => vec![Transfer {
+                flags: TransferFlags::BALANCING_DEBIT,
+                ..pay(self.id(), payer, payee, amount)
+            }],
+            9 => customers.chunks(2).map(|pair| pay(self.id(), pair[0], pair[1], self.amount())).collect(),
+            _ => vec![pay(self.id(), payer, payee, amount)],
+        }
+    }
+
+    fn request(&mut self) -> Request {
+        let account = self.customers()[0];
+        let line = match self.below(20) {
+            0..=4 if !self.sent.is_empty() => {
+                let index = self.index(self.sent.len());
+                return self.sent[index].clone();
+            }
+            5 => format!(
+                r#"{{"op":"set_customer","account_id":"{account}","ledger":156,"day_max":{}}}"#,
+                self.amount()
+            ),
+            6 if self.day < 28 => {
+                self.day += 1;
+                format!(r#"{{"op":"day_end","through":"2026-05-{:02}"}}"#, self.day)
+            }
+            _ => {
+                let request = Request::Transfers(self.transfers());
+                self.sent.push(request.clone());
+                return request;
+            }
+        };
+        Request::Json(line)
+    }
+}
+
+/// Returns whether the statuses agree, given that a cross-shard payment is checked on the payer's side first.
+fn is_either_side(single: &str, sharded: &str) -> bool {
+    single == sharded || (single == "credit_account_already_closed" && sharded.starts_with("exceeds_"))
+}
+
+async fn run(seed: u64) {
+    let shards = 2 + u32::try_from(seed % 3).unwrap();
+    let customers: Vec<AccountId> = (1..=CUSTOMERS).map(customer).collect();
+    let mut twins = Twins::with_customers(shards, &customers, 1_000).await;
+    twins.expect(Request::Json(r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned()), &["created"]).await;
+    let (reserved, announced, sent) = Default::default();
+    let mut generator = Generator { state: seed, last_id: 0, reserved, announced, sent, day: 0 };
+    for step in 0..STEPS {
+        let request = generator.request();
+        let single = twins.single.send(&request).await.unwrap();
+        let sharded = twins.sharded.send(&request).await.unwrap();
+        assert!(
+            single.iter().zip(&sharded).all(|(single, sharded)| is_either_side(single, sharded)),
+            "seed {seed}, step {step}: {single:?} on one shard, {sharded:?} on {shards}: {request:?}"
+        );
+    }
+    twins.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn random_requests_give_the_results_of_one_shard() {
+    let number = |name: &str, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    for seed in number("FEN_SHARDING_FIRST_SEED", 0)..number("FEN_SHARDING_SEEDS", 3) {
+        println!("seed {seed}");
+        run(seed).await;
+    }
+}

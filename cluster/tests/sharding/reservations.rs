@@ -1,0 +1,93 @@
+//! Posts and voids that name no account.
+
+use super::twins::{Request, Twins, customer_on, linked, post_of, reserve};
+use crate::test_cluster::{BANK, pay, post};
+use fen_book::{AccountId, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_raft::GroupId;
+
+/// Returns two customers of each of two shards.
+fn customers() -> [AccountId; 4] {
+    [(1, 0), (1, 1), (2, 0), (2, 1)].map(|(shard, index)| customer_on(shard, 2, index))
+}
+
+fn chain_post(id: u128, pending: u128) -> Request {
+    let (id, pending_id) = (TransferId::new(id), TransferId::new(pending));
+    let flags = TransferFlags::POST_PENDING_TRANSFER;
+    Request::ChainEnds(vec![ChainEnd { id, pending_id, flags, reserved: [0; 7] }])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rejected_post_stays_rejected_on_every_shard() {
+    let [anna, bea, carl, dora] = customers();
+    let mut twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let transfer = |event| Request::Transfers(vec![event]);
+    let (missing, failed) = ("pending_transfer_not_found", "id_already_failed");
+    for (id, payer, payee) in [(10, anna, bea), (20, carl, dora), (30, dora, anna)] {
+        let posts = [
+            transfer(post_of(id + 1, id)),
+            Request::Receipts(vec![post_of(id + 2, id)]),
+            chain_post(id + 3, id),
+        ];
+        for request in &posts {
+            twins.expect(request.clone(), &[missing]).await;
+        }
+        let chain = vec![linked(pay(id + 4, BANK, carl, 1)), post_of(id + 5, id)];
+        twins.expect(Request::Transfers(chain), &["linked_event_failed", missing]).await;
+        twins.expect(transfer(reserve(id, payer, payee, 100)), &["created"]).await;
+        for request in posts {
+            twins.expect(request, &[failed]).await;
+        }
+        twins.expect(transfer(Transfer { debit_account_id: payer, ..post_of(id + 1, id) }), &[failed]).await;
+        twins.expect(transfer(post_of(id + 5, id)), &[failed]).await;
+        twins.expect(transfer(post_of(id + 6, id)), &["created"]).await;
+    }
+    twins.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ambiguous_post_pays_nothing() {
+    let [anna, bea, carl, dora] = customers();
+    let twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let (bank, client) = (&twins.sharded, &twins.sharded.client);
+    let ambiguous = Status::DebitAccountIdMustNotBeZero;
+    for (event, status) in [
+        (reserve(20, anna, bea, 100), Status::Created),
+        (reserve(20, carl, dora, 700), Status::Created),
+        (post_of(21, 20), ambiguous),
+        (Transfer { debit_account_id: anna, ..post_of(21, 20) }, Status::Created),
+        // A retry is recognised. Any other post may still mean the reservation that has ended.
+        (post_of(21, 20), Status::Exists),
+        (post_of(22, 20), ambiguous),
+        // A payment with the same id is not a reservation.
+        (reserve(30, anna, bea, 5), Status::Created),
+        (pay(30, carl, dora, 7), Status::Created),
+        (post_of(31, 30), Status::Created),
+        // The payee can identify the reservation too.
+        (reserve(40, anna, bea, 10), Status::Created),
+        (reserve(40, carl, dora, 20), Status::Created),
+        (Transfer { credit_account_id: dora, ..post_of(41, 40) }, Status::Created),
+    ] {
+        assert_eq!(post(client, event).await, status, "{event:?}");
+    }
+    assert_eq!(bank.send(&Request::Receipts(vec![post_of(23, 20)])).await.unwrap(), [ambiguous.name()]);
+    assert!(bank.send(&chain_post(24, 20)).await.unwrap_err().contains("ambiguous"));
+    let payers = client.lookup_accounts(&[anna, carl]).await.unwrap();
+    let paid: Vec<u128> = payers.iter().flatten().map(|payer| payer.debits_posted.get()).collect();
+    assert_eq!(paid, [100 + 5, 7 + 20]);
+    twins.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reservation_is_posted_while_another_shard_is_down() {
+    let [_, _, carl, dora] = customers();
+    let twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let (client, context) = (&twins.sharded.client, twins.sharded.node.context());
+    assert_eq!(post(client, post_of(11, 10)).await, Status::PendingTransferNotFound);
+    assert_eq!(post(client, reserve(10, carl, dora, 100)).await, Status::Created);
+    let removed = context.router.remove(GroupId(1)).unwrap();
+    assert!(client.lookup_transfers(&[TransferId::new(10)]).await.unwrap()[0].is_some());
+    assert_eq!(post(client, post_of(11, 10)).await, Status::IdAlreadyFailed);
+    assert_eq!(post(client, post_of(12, 10)).await, Status::Created);
+    context.router.add(GroupId(1), removed);
+    twins.stop().await;
+}

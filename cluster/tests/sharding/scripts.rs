@@ -1,0 +1,149 @@
+//! The golden scripts on one shard and on two to four. Every eighth script runs by default, and all of them
+//! with `FEN_SHARDING_SCRIPTS=all`. Any other value selects the scripts whose name contains it.
+//!
+//! A request that several shards reject by design is left out on both sides. `differences.txt` lists the
+//! scripts that still differ, each with the documented exception that explains it.
+
+use super::twins::{Request, Twins};
+use fen_book::deposit::view::DepositView;
+use fen_book::loan::view::LoanView;
+use fen_book::purpose::register::AccountRestrictions;
+use fen_book::receivables::view::ReceivableView;
+use fen_book::{
+    Account, AccountFilter, AccountId, BalanceLine, Command, CreateTransferStatus, Position, QueryFilter,
+    Reply, Timestamp, Transfer, TransferId,
+};
+use fen_script::golden::{self, Blessing};
+use fen_script::{BookSubject, Subject};
+use std::path::Path;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// A book that records its commands, each with the clock after it.
+struct Recorder<'a> {
+    book: BookSubject,
+    requests: &'a mut Vec<(u64, Option<Request>)>,
+}
+
+macro_rules! delegate {
+    ($($name:ident($($argument:ident: $type:ty)?) -> $result:ty;)*) => {
+        $(fn $name(&mut self $(, $argument: $type)?) -> $result { self.book.$name($($argument)?) })*
+    };
+}
+
+impl Subject for Recorder<'_> {
+    fn apply(&mut self, command: &Command<'_>) -> Reply {
+        let request = match command {
+            Command::CreateAccounts(events) => Some(Request::Accounts(events.to_vec())),
+            Command::CreateTransfers(events) => Some(Request::Transfers(events.to_vec())),
+            Command::CreateTransfersWithBalances(events) => Some(Request::Receipts(events.to_vec())),
+            Command::OpenAccounts(events) => Some(Request::Openings(events.to_vec())),
+            Command::SetLimits(events) => Some(Request::Limits(events.to_vec())),
+            Command::EndChains(events) => Some(Request::ChainEnds(events.to_vec())),
+            Command::Loans(body) => Some(Request::Loans(body.to_vec())),
+            Command::Agreements(body) => Some(Request::Agreements(body.to_vec())),
+            Command::Batch(_)
+            | Command::Behave(_)
+            | Command::Caller(_)
+            | Command::Unreadable { .. }
+            | Command::Pulse => None,
+        };
+        let reply = self.book.apply(command);
+        self.requests.push((self.book.clock().get(), request));
+        reply
+    }
+
+    fn tick(&mut self, nanoseconds: u64) {
+        self.book.tick(nanoseconds);
+        self.requests.push((self.book.clock().get(), None));
+    }
+
+    fn clock(&self) -> Timestamp {
+        self.book.clock()
+    }
+
+    delegate! {
+        lookup_accounts(ids: &[AccountId]) -> Vec<Option<Account>>;
+        lookup_transfers(ids: &[TransferId]) -> Vec<Option<Transfer>>;
+        position(id: AccountId) -> Option<Position>;
+        account_transfers(filter: &AccountFilter) -> Vec<Transfer>;
+        account_balances(filter: &AccountFilter) -> Vec<BalanceLine>;
+        query_accounts(filter: &QueryFilter) -> Vec<Account>;
+        query_transfers(filter: &QueryFilter) -> Vec<Transfer>;
+        loan(id: u128) -> Option<LoanView>;
+        spending_rules(account: AccountId) -> Option<AccountRestrictions>;
+        receivable(id: u128) -> Option<ReceivableView>;
+        deposit(account: AccountId) -> Option<DepositView>;
+        loan_discrepancies() -> Vec<String>;
+    }
+}
+
+/// Sends a request to the sharded cluster, and the events that it supports to the single shard.
+async fn send_supported(twins: &mut Twins, mut request: Request) -> Result<(), String> {
+    let mut sharded = twins.sharded.send(&request).await;
+    if sharded.as_ref().is_err_and(|reason| reason.contains("shard") && !reason.contains("unavailable")) {
+        return Ok(());
+    }
+    if let (Request::Transfers(events), Ok(statuses)) = (&mut request, &mut sharded) {
+        let is_supported =
+            |status: &String| CreateTransferStatus::OF_SEVERAL_SHARDS.iter().all(|one| one.name() != status);
+        let mut supported = statuses.iter().map(is_supported);
+        events.retain(|_| supported.next().unwrap());
+        statuses.retain(is_supported);
+        if events.is_empty() {
+            return Ok(());
+        }
+    }
+    twins.follow(&request, sharded).await.map(drop)
+}
+
+/// Returns the first difference that a script shows.
+async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> {
+    let mut requests = Vec::new();
+    let recording = &mut requests;
+    let recorded = golden::script(path, Blessing::Check, move |start| {
+        recording.push((start.get(), None));
+        Box::new(Recorder { book: BookSubject::new(start), requests: recording })
+    });
+    recorded.unwrap();
+    let mut twins = Twins::start(shards, requests[0].0).await;
+    let mut result = Ok(());
+    for (clock, request) in requests {
+        twins.clock.0.store(clock, Ordering::Relaxed);
+        if let Some(request) = request.filter(|_| result.is_ok()) {
+            result = send_supported(&mut twins, request).await;
+        }
+    }
+    if result.is_ok() {
+        result = twins.compare(timeout).await;
+    }
+    twins.stop().await;
+    result
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn golden_scripts_give_the_results_of_one_shard() {
+    let listed = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sharding/differences.txt");
+    let listed = std::fs::read_to_string(listed).unwrap();
+    let selection = std::env::var("FEN_SHARDING_SCRIPTS").ok();
+    let scripts = [golden::all(), golden::loans(), golden::agreements(), golden::deposits()];
+    let mut unexpected = Vec::new();
+    for path in scripts.into_iter().flat_map(Result::unwrap) {
+        // The name determines the sample and the shards, so that adding a script affects no other.
+        let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
+        let hash: u32 = name.bytes().map(u32::from).sum();
+        let is_selected =
+            selection.as_ref().map_or(hash.is_multiple_of(8), |part| part == "all" || name.contains(part));
+        if !is_selected {
+            continue;
+        }
+        let is_listed = listed.lines().any(|line| line.starts_with(&format!("{name}:")));
+        let (shards, timeout) = (2 + hash % 3, Duration::from_secs(if is_listed { 0 } else { 3 }));
+        let result = run(&path, shards, timeout).await;
+        println!("{name} on {shards} shards: {result:?}");
+        if result.is_err() != is_listed {
+            unexpected.push(format!("{name} on {shards} shards: {result:?}"));
+        }
+    }
+    assert!(unexpected.is_empty(), "differences.txt does not match:\n{}", unexpected.join("\n"));
+}

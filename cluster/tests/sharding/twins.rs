@@ -1,0 +1,271 @@
+//! Two single-node clusters that receive the same requests: one with a single shard, one with several.
+
+use crate::test_cluster::{BANK, CNY, addresses, customer, pay};
+use fen_api::{Client, ClientError, ClientOptions, records, statements, wire};
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::home::{Home, SLOTS, home};
+use fen_book::loan::command::LoanCommand;
+use fen_book::{
+    Account, AccountFlags, AccountId, AccountOpening, Amount, ChainEnd, Code, LimitChange, Timestamp,
+    Transfer, TransferFlags, TransferId,
+};
+use fen_cluster::clock::ProposalClock;
+use fen_cluster::{Config, Environment, Node};
+use fen_store::disk::MemoryDisk;
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Noon on 2026-04-30, in nanoseconds.
+const START: u64 = 1_777_550_400_000_000_000;
+
+/// A clock that moves only when the test sets it.
+pub(super) struct ManualClock(pub(super) AtomicU64);
+
+impl ProposalClock for ManualClock {
+    fn now(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    fn may_jump(&self) -> bool {
+        true
+    }
+}
+
+/// Returns the `index`th customer of a shard, in a cluster that was bootstrapped with `shards` shards.
+pub(super) fn customer_on(shard: u32, shards: u32, index: usize) -> AccountId {
+    let is_on_shard = |account: &AccountId| {
+        matches!(home(*account), Home::Slot(slot)
+            if ((u32::from(slot.number()) + 1) * shards - 1) / u32::from(SLOTS) + 1 == shard)
+    };
+    (1..10_000).map(customer).filter(is_on_shard).nth(index).unwrap()
+}
+
+pub(super) fn reserve(id: u128, payer: AccountId, payee: AccountId, amount: u128) -> Transfer {
+    Transfer { flags: TransferFlags::PENDING, ..pay(id, payer, payee, amount) }
+}
+
+/// Builds the post of a whole reservation. It names no account.
+pub(super) fn post_of(id: u128, pending: u128) -> Transfer {
+    Transfer {
+        id: TransferId::new(id),
+        pending_id: TransferId::new(pending),
+        amount: Amount::MAX,
+        flags: TransferFlags::POST_PENDING_TRANSFER,
+        ..Transfer::default()
+    }
+}
+
+pub(super) fn linked(event: Transfer) -> Transfer {
+    Transfer { flags: event.flags.with(TransferFlags::LINKED), ..event }
+}
+
+/// A write request.
+#[derive(Clone, Debug)]
+pub(super) enum Request {
+    Accounts(Vec<Account>),
+    Transfers(Vec<Transfer>),
+    Receipts(Vec<Transfer>),
+    Openings(Vec<AccountOpening>),
+    Limits(Vec<LimitChange>),
+    ChainEnds(Vec<ChainEnd>),
+    Loans(Vec<u8>),
+    Agreements(Vec<u8>),
+    Json(String),
+}
+
+fn names<T, S: ToString>(outcomes: &[T], status: impl Fn(&T) -> S) -> Vec<String> {
+    outcomes.iter().map(|outcome| status(outcome).to_string()).collect()
+}
+
+/// A cluster of one node.
+pub(super) struct Bank {
+    pub(super) client: Client,
+    pub(super) node: Node,
+    _directory: tempfile::TempDir,
+}
+
+impl Bank {
+    async fn start(shards: u32, clock: Arc<ManualClock>) -> Self {
+        let (directory, addresses) = (tempfile::tempdir().unwrap(), addresses());
+        let (peer_address, client_address) = (addresses[0].to_string(), addresses[1].to_string());
+        let config: Config = serde_json::from_value(serde_json::json!({
+            "cluster": "c0ffee", "node": 1, "data": directory.path(), "peer_address": peer_address,
+            "client_address": client_address, "security": {"plaintext": true},
+        }))
+        .unwrap();
+        let machine = Environment::machine(&config).unwrap();
+        let environment = Environment { disk: Arc::new(MemoryDisk::new()), clock, indexes: None, ..machine };
+        let node = Node::start_in(environment, config).await.unwrap();
+        let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
+        let client = Client::new(std::slice::from_ref(&client_address), options).unwrap();
+        client.init(vec![wire::Node { id: 1, peer_address, client_address }], shards).await.unwrap();
+        Self { client, node, _directory: directory }
+    }
+
+    /// Returns the status of each event, or the reason why the request was rejected as a whole.
+    pub(super) async fn send(&self, request: &Request) -> Result<Vec<String>, String> {
+        self.statuses(request).await.map_err(|error| error.to_string())
+    }
+
+    async fn statuses(&self, request: &Request) -> Result<Vec<String>, ClientError> {
+        let client = &self.client;
+        Ok(match request {
+            Request::Accounts(events) => {
+                names(&client.create_accounts(events).await?, |one| one.status.name())
+            }
+            Request::Transfers(events) => {
+                names(&client.create_transfers(events).await?, |one| one.status.name())
+            }
+            Request::Receipts(events) => {
+                names(&client.create_transfers_with_balances(events).await?, |one| one.outcome.status.name())
+            }
+            Request::Openings(events) => {
+                names(&client.open_accounts(events).await?, |one| format!("{:?}", one.status))
+            }
+            Request::Limits(events) => names(&client.set_limits(events).await?, |one| one.status.name()),
+            Request::ChainEnds(events) => {
+                names(&client.end_chains(events).await?, |one| one.outcome.status.name())
+            }
+            Request::Loans(body) => {
+                let command = LoanCommand::decode(body).unwrap();
+                let reply = client.loans(&command).await?;
+                let mut step = reply.day_end.clone();
+                while step.is_some_and(|step| !step.is_done) {
+                    step = client.loans(&command).await?.day_end;
+                }
+                names(&reply.results, |result| result.name.clone())
+            }
+            Request::Agreements(body) => {
+                let command = AgreementCommand::decode(body).unwrap();
+                names(&client.deposits(&command).await?, |one| one.status.name())
+            }
+            Request::Json(line) => {
+                let reply: serde_json::Value = serde_json::from_str(&client.execute(line).await?).unwrap();
+                names(reply["results"].as_array().unwrap(), |one| one["status"].as_str().unwrap().to_owned())
+            }
+        })
+    }
+
+    /// Describes the balances, the statements and the trial balance, without timestamps and the order of lines.
+    async fn state(&self, accounts: &[AccountId]) -> Vec<String> {
+        let mut state = Vec::new();
+        for account in self.client.lookup_accounts(accounts).await.unwrap().into_iter().flatten() {
+            state.push(format!("{:?}", Account { timestamp: Timestamp::ZERO, ..account }));
+            let account_id = records::halves(account.id.get());
+            let request = wire::StatementRequest { account_id, limit: 1_000, ..Default::default() };
+            let query = statements::read_statement_request(&request);
+            let (statement, _next) = self.client.statement(&query, "").await.unwrap().unwrap();
+            let mut lines = names(&statement.lines, |line| {
+                let Transfer { debit_account_id, amount, code, .. } = line.transfer;
+                let side = if debit_account_id == account.id { "debit" } else { "credit" };
+                format!("{}: {side} of {amount}, code {code}, value date {:?}", account.id, line.value_on)
+            });
+            lines.sort();
+            state.extend(lines);
+        }
+        for line in self.client.general_ledger(None).await.unwrap() {
+            let totals =
+                [line.debits, line.credits].map(|total| total.to_string().parse::<u128>().unwrap_or(0));
+            if totals[0] != totals[1] {
+                let net = totals[0].wrapping_sub(totals[1]).cast_signed();
+                state.push(format!("trial balance: ledger {}, code {}: {net}", line.ledger, line.code));
+            }
+        }
+        state
+    }
+}
+
+/// See the module documentation.
+pub(super) struct Twins {
+    pub(super) single: Bank,
+    pub(super) sharded: Bank,
+    pub(super) clock: Arc<ManualClock>,
+    accounts: BTreeSet<AccountId>,
+}
+
+fn difference(single: &impl Debug, sharded: &impl Debug) -> String {
+    format!("one shard: {single:?}, several: {sharded:?}")
+}
+
+impl Twins {
+    pub(super) async fn start(shards: u32, now: u64) -> Self {
+        let clock = Arc::new(ManualClock(AtomicU64::new(now)));
+        let (single, sharded) =
+            tokio::join!(Bank::start(1, clock.clone()), Bank::start(shards, clock.clone()));
+        Self { single, sharded, clock, accounts: BTreeSet::new() }
+    }
+
+    /// Starts clusters with a bank account and customers who have `balance` each and cannot overdraw.
+    pub(super) async fn with_customers(shards: u32, customers: &[AccountId], balance: u128) -> Self {
+        let mut twins = Self::start(shards, START).await;
+        let account =
+            |id, flags| Account { id, ledger: CNY, code: Code::new(2), flags, ..Account::default() };
+        let accounts = customers.iter().map(|id| account(*id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS));
+        let bank = Account { code: Code::new(3), ..account(BANK, AccountFlags::NONE) };
+        twins.send(Request::Accounts(accounts.chain([bank]).collect())).await.unwrap();
+        let funds = (1_000_000..).zip(customers).map(|(id, customer)| pay(id, BANK, *customer, balance));
+        twins.send(Request::Transfers(funds.collect())).await.unwrap();
+        twins
+    }
+
+    /// Sends a request to both clusters. Returns the statuses, or their difference.
+    pub(super) async fn send(&mut self, request: Request) -> Result<Vec<String>, String> {
+        let sharded = self.sharded.send(&request).await;
+        self.follow(&request, sharded).await
+    }
+
+    /// Sends a request to the single shard, and compares the result with that of the sharded cluster.
+    pub(super) async fn follow(
+        &mut self,
+        request: &Request,
+        sharded: Result<Vec<String>, String>,
+    ) -> Result<Vec<String>, String> {
+        if let Request::Accounts(accounts) = request {
+            self.accounts.extend(accounts.iter().map(|account| account.id));
+        } else if let Request::Openings(openings) = request {
+            self.accounts.extend(openings.iter().map(|opening| opening.account.id));
+        }
+        let single = self.single.send(request).await;
+        if single == sharded {
+            return Ok(single.unwrap_or_else(|reason| vec![reason]));
+        }
+        Err(format!("{}, for {request:?}", difference(&single, &sharded)))
+    }
+
+    /// Sends a request and asserts that both clusters return these statuses.
+    pub(super) async fn expect(&mut self, request: Request, statuses: &[&str]) {
+        assert_eq!(self.send(request.clone()).await.unwrap(), statuses, "{request:?}");
+    }
+
+    /// Compares the state of the clusters. The payee's shard learns of an expiry later, so this waits for it.
+    pub(super) async fn compare(&self, timeout: Duration) -> Result<(), String> {
+        let accounts: Vec<AccountId> = self.accounts.iter().copied().collect();
+        let (single, deadline) = (self.single.state(&accounts).await, Instant::now() + timeout);
+        loop {
+            let sharded = self.sharded.state(&accounts).await;
+            let lines = 0..single.len().max(sharded.len());
+            let mut pairs = lines.map(|line| (single.get(line), sharded.get(line)));
+            let Some((single, sharded)) = pairs.find(|(single, sharded)| single != sharded) else {
+                return Ok(());
+            };
+            if Instant::now() >= deadline {
+                return Err(difference(&single, &sharded));
+            }
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    }
+
+    pub(super) async fn stop(self) {
+        tokio::join!(self.single.node.stop(), self.sharded.node.stop());
+    }
+
+    /// Asserts that the clusters have the same state, and stops them.
+    pub(super) async fn finish(self) {
+        self.compare(Duration::from_secs(10)).await.unwrap();
+        self.stop().await;
+    }
+}
