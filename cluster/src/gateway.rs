@@ -58,6 +58,8 @@ mod initiators;
 mod ledger;
 pub(crate) mod listener;
 mod loans;
+mod locate;
+mod location_cache;
 mod merged_statement;
 mod metrics_page;
 mod outcome;
@@ -68,6 +70,7 @@ mod reading_scope;
 mod receivables;
 mod reports;
 mod rest;
+mod routed_reports;
 mod sites;
 mod snapshot_read;
 mod split_authorisation;
@@ -99,6 +102,7 @@ pub(crate) const RETRY_MS: u64 = 20;
 #[derive(Clone)]
 pub struct Gateway {
     context: Arc<NodeContext>,
+    locations: location_cache::LocationCache,
 }
 
 /// The context of one call: its deadline, and which replicas may serve its reads.
@@ -165,7 +169,7 @@ impl Call {
 impl Gateway {
     /// Creates the gateway for the node with this context.
     pub fn new(context: Arc<NodeContext>) -> Self {
-        Self { context }
+        Self { context, locations: location_cache::LocationCache::default() }
     }
 
     /// Returns the context shared by the node's listeners.

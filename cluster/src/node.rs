@@ -230,6 +230,8 @@ impl NodeContext {
         let is_active =
             |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour >= version);
         if self.router.wait_for_directory(is_active, deadline).await {
+            // The shards are independent only after this step. If it fails, the reconciler completes it.
+            drop(tokio::time::timeout_at(deadline, self.router.record_existing_ids()).await);
             return Ok(());
         }
         let reason = "the cluster is bootstrapped, but not all shards have started yet: retry";

@@ -8,6 +8,7 @@
 //! | [`cross_shard_transfer`] | the steps of a cross-shard transfer |
 //! | [`skipped`] | commands that fail an assertion, and how replicas agree to skip them |
 //! | `new_ids` | ids of loans, receivables and decisions that the leader is about to accept |
+//! | `id_records`, `id_entries` | forwarding records for those ids whose home is this shard, and their encoding |
 //! | `reads` | serves queries on the leader or on any replica |
 //! | `slot_ownership` | which customers the shard serves after a split |
 //! | `snapshot`, [`shard_dir`] | ledger copies for backups and new replicas; the ledger's on-disk location |
@@ -15,6 +16,8 @@
 pub mod books;
 pub(crate) mod caller;
 pub mod cross_shard_transfer;
+pub(crate) mod id_entries;
+mod id_records;
 pub mod kind;
 pub mod machine;
 pub(crate) mod membership;

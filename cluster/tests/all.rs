@@ -9,6 +9,8 @@ mod backup;
 mod cluster;
 mod console;
 mod cross_shard;
+mod failure_isolation;
+mod id_homes;
 mod layers;
 mod shard_split;
 mod sharding;

@@ -1,6 +1,7 @@
 //! Deposit products and account agreements. Like loan products, deposit products go through the cluster
 //! directory so that shards added later have them too. Everything else goes to the account's shard.
 
+use super::locate::{locates_by_home, uncontested_runs};
 use super::receivables::is_sale;
 use super::{Call, Gateway, not_bootstrapped};
 use crate::directory::command_content::CommandContent;
@@ -8,7 +9,9 @@ use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
 use crate::peer_request::ShardQuestion;
 use crate::shard::kind;
-use crate::shard::new_ids::{confirmed_receivable, recorded_decision};
+use crate::shard::new_ids::{
+    IdKind, confirmed_receivable, created_by_agreement, created_by_decided_loan, recorded_decision,
+};
 use data_encoding::HEXLOWER;
 use fen_api::wire;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
@@ -17,6 +20,7 @@ use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use fen_book::home::{Home, home};
 use fen_book::loan::order::LoanOrder;
+use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Behaviour, BusinessDate};
 use fen_json::report::Report;
 use fen_raft::GroupId;
@@ -109,10 +113,23 @@ impl Gateway {
         let directory = self.directory_supporting(Behaviour::THIRD, call).await?;
         let operations = self.resolve_holders(&directory, operations, call).await?;
         let content = CommandContent::Agreements(&operations);
-        self.authorize_and_run(content, call, || {
-            self.apply_authorized_agreements(&directory, operations.clone(), call)
-        })
-        .await
+        self.authorize_and_run(content, call, || self.apply_in_runs(&directory, &operations, call)).await
+    }
+
+    async fn apply_in_runs(
+        &self,
+        directory: &Directory,
+        operations: &[AgreementOrder],
+        call: &Call,
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        let is_sharded = directory.shards.len() > 1;
+        let runs =
+            if is_sharded { uncontested_runs(operations, created_by_agreement) } else { vec![operations] };
+        let mut results = Vec::with_capacity(operations.len());
+        for run in runs {
+            results.extend(self.apply_authorized_agreements(directory, run.to_vec(), call).await?);
+        }
+        Ok(results)
     }
 
     async fn apply_authorized_agreements(
@@ -184,14 +201,40 @@ impl Gateway {
             self.apply_agreements(decisions, call).await?;
             return Err(rejection);
         }
-        let rejections = self.duplicate_decisions(&directory, &decisions, call).await?;
-        let loans = self.shards_for(&operations, call).await?.into_iter().zip(loans).collect();
-        let encode = |loans| AgreementCommand::Lend(loans).encode();
-        let results =
-            self.submit_orders(without_rejected(&rejections, loans), kind::AGREEMENTS, encode, call).await;
-        let results = results.map(|results| with_rejections(rejections, results));
+        let results = Box::pin(self.disburse_in_runs(&directory, &loans, call)).await;
         self.settle_allowance(&results, call).await;
         results
+    }
+
+    async fn disburse_in_runs(
+        &self,
+        directory: &Directory,
+        loans: &[DecidedLoan],
+        call: &Call,
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        let is_sharded = directory.shards.len() > 1;
+        let runs = if is_sharded { uncontested_runs(loans, created_by_decided_loan) } else { vec![loans] };
+        let mut results = Vec::with_capacity(loans.len());
+        for run in runs {
+            let decisions: Vec<AgreementOrder> = run.iter().map(DecidedLoan::recorded).collect();
+            let operations: Vec<LoanOrder> = run.iter().map(|loan| loan.order.clone()).collect();
+            let mut rejections = self.duplicate_decisions(directory, &decisions, call).await?;
+            let shards = self.shards_for(&operations, call).await?;
+            for (index, (group, decision)) in shards.iter().zip(decisions).enumerate() {
+                // The loan exists on another customer's shard, which must not store this customer's decision.
+                if !rejections.contains_key(&index)
+                    && shard_of(directory, decision.account_id).is_ok_and(|applicant| applicant != *group)
+                {
+                    self.apply_authorized_agreements(directory, vec![decision], call).await?;
+                    rejections.insert(index, Status::Loan(LoanStatus::LoanHasDifferentAccount));
+                }
+            }
+            let routed = without_rejected(&rejections, shards.into_iter().zip(run.iter().cloned()).collect());
+            let encode = |loans| AgreementCommand::Lend(loans).encode();
+            let applied = self.submit_orders(routed, kind::AGREEMENTS, encode, call).await?;
+            results.extend(with_rejections(rejections, applied));
+        }
+        Ok(results)
     }
 
     /// Rejects decisions whose id exists on a shard other than their customer's. Decision ids are unique
@@ -209,6 +252,18 @@ impl Gateway {
         let (indexes, ids): (Vec<usize>, Vec<u128>) = decided.unzip();
         let mut rejections = Rejections::new();
         if ids.is_empty() || directory.shards.len() < 2 {
+            return Ok(rejections);
+        }
+        if locates_by_home(directory) {
+            let wanted = ids.iter().map(|id| (*id, None)).collect();
+            let shards = self.locate(directory, IdKind::Decision, wanted, &call.leaders_only()).await?;
+            for (position, id) in indexes.into_iter().zip(&ids) {
+                if let Some(holder) = shards.get(id)
+                    && *holder != shard_of(directory, operations[position].account_id)?
+                {
+                    rejections.insert(position, Status::ExistsWithDifferentDecision);
+                }
+            }
             return Ok(rejections);
         }
         let query = ShardQuestion::Report(wire::Command { json: Report::Decisions(ids).line() });

@@ -3,16 +3,18 @@
 use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
+use crate::node::router::gather::{IsCertain, Responses, ShardRead, all_parts};
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, wire};
-use fen_book::clearing::{Step, step_id};
+use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::home::{self, Home};
-use fen_book::{AccountId, Behaviour, Transfer, TransferId};
+use fen_book::{AccountId, Behaviour, EVENTS_MAX, Transfer, TransferId};
 use fen_json::reply::Document;
 use fen_json::report::Report;
 use fen_raft::GroupId;
+use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,22 +40,71 @@ impl Gateway {
         Ok(bytes)
     }
 
+    /// Prepares the same read for each of the shards.
+    fn reads_of<'a>(
+        &'a self,
+        shards: &[GroupId],
+        query: &'a ShardQuestion,
+        call: &'a Call,
+    ) -> Vec<ShardRead<'a>> {
+        let read =
+            |group: &GroupId| -> ShardRead<'a> { (*group, self.read_shard(*group, query, call).boxed()) };
+        shards.iter().map(read).collect()
+    }
+
+    /// Sends the same query to some shards concurrently. An error names each one that is unavailable.
+    pub(super) async fn query_shards(
+        &self,
+        shards: Vec<GroupId>,
+        query: &ShardQuestion,
+        call: &Call,
+    ) -> Result<Responses, ServeError> {
+        let (shards, reads): (Vec<GroupId>, Vec<_>) = self.reads_of(&shards, query, call).into_iter().unzip();
+        let responses = all_parts(join_all(reads).await)?;
+        Ok(shards.into_iter().zip(responses).collect())
+    }
+
     /// Sends the same query to all shards concurrently.
     pub(super) fn query_all<'a>(
         &'a self,
         query: &'a ShardQuestion,
         call: &'a Call,
-    ) -> BoxFuture<'a, Result<Vec<(GroupId, Bytes)>, ServeError>> {
+    ) -> BoxFuture<'a, Result<Responses, ServeError>> {
+        Box::pin(async move { self.query_shards(self.home_shards(u128::MAX)?, query, call).await })
+    }
+
+    /// Queries all shards, but omits unresponsive ones if the other responses make the result certain.
+    pub(super) async fn query_until_certain(
+        &self,
+        query: &ShardQuestion,
+        is_certain: IsCertain<'_>,
+        call: &Call,
+    ) -> Result<Responses, ServeError> {
+        let reads = self.reads_of(&self.home_shards(u128::MAX)?, query, call);
+        self.context.router.gather(reads, is_certain).await
+    }
+
+    /// Queries all shards and omits those that are down, unless all are. For data that every shard has, and for
+    /// details that must not block the view of an account on a healthy shard.
+    pub(super) fn query_reachable<'a>(
+        &'a self,
+        query: &'a ShardQuestion,
+        call: &'a Call,
+    ) -> BoxFuture<'a, Result<Responses, ServeError>> {
         Box::pin(async move {
-            let directory = self.context.router.directory();
-            if !directory.is_initialised() {
-                return Err(not_bootstrapped());
+            let shards = self.home_shards(u128::MAX)?;
+            let mut responses = Responses::new();
+            if shards.len() > 1 {
+                let mut reads = Vec::with_capacity(shards.len());
+                for read in self.reads_of(&shards, query, call) {
+                    reads.push(self.context.router.unless_down(read));
+                }
+                let results = join_all(reads).await;
+                for (group, result) in shards.iter().zip(results) {
+                    responses.extend(result.transpose()?.map(|response| (*group, response)));
+                }
             }
-            let requests = directory.shards.iter().map(|shard| async {
-                let group = GroupId(shard.group);
-                Ok((group, self.read_shard(group, query, call).await?))
-            });
-            join_all(requests).await.into_iter().collect()
+            if responses.is_empty() { self.query_shards(shards, query, call).await } else { Ok(responses) }
         })
     }
 
@@ -72,7 +123,10 @@ impl Gateway {
     }
 
     /// Groups the indexes of the ids by the shards that may hold them.
-    fn indexes_by_shard(&self, ids: &wire::Ids) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
+    pub(super) fn indexes_by_shard(
+        &self,
+        ids: &wire::Ids,
+    ) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
         let directory = self.context.router.directory();
         let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
         for (index, id) in ids.ids.iter().enumerate() {
@@ -105,7 +159,7 @@ impl Gateway {
             let response = self.read_shard(group, &make_query(ids), call).await?;
             Ok((indexes, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
         });
-        join_all(requests).await.into_iter().collect()
+        all_parts(join_all(requests).await)
     }
 
     pub(super) async fn lookup_accounts(
@@ -197,8 +251,17 @@ impl Gateway {
         {
             return Ok(());
         }
+        let mut needs_payers = false;
+        for (account, position) in &open {
+            needs_payers = needs_payers || self.may_have_remote_payer(*account, position, call).await?;
+        }
+        if !needs_payers {
+            return Ok(());
+        }
         let query = ShardQuestion::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
-        for (_group, part) in self.query_all_as::<wire::Positions>(&query, call).await? {
+        for (_group, response) in self.query_reachable(&query, call).await? {
+            let part: wire::Positions =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
                 for reserved in shard_result.pendings {
                     let payer_id = TransferId::new(records::wide(reserved.id));
@@ -210,6 +273,29 @@ impl Gateway {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether a customer of another shard may have reserved an amount for this account.
+    async fn may_have_remote_payer(
+        &self,
+        account: wire::Uint128,
+        position: &wire::Position,
+        call: &Call,
+    ) -> Result<bool, ServeError> {
+        if position.account.is_none_or(|account| records::wide(account.credits_pending) == 0) {
+            return Ok(false);
+        }
+        let shards = self.home_shards(records::wide(Some(account)))?;
+        if shards.len() > 1 || position.pendings.len() > EVENTS_MAX {
+            return Ok(true);
+        }
+        let ids = wire::Ids { ids: position.pendings.iter().filter_map(|pending| pending.id).collect() };
+        let response = self.read_shard(shards[0], &ShardQuestion::Transfers(ids), call).await?;
+        let reservations: wire::Transfers =
+            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        let is_leg =
+            |transfer: wire::Transfer| is_clearing(AccountId::new(records::wide(transfer.debit_account_id)));
+        Ok(reservations.found.iter().any(|found| found.transfer.is_none_or(is_leg)))
     }
 
     pub(super) async fn lookup_transfers(
@@ -247,9 +333,10 @@ impl Gateway {
             return Ok(wire::Transfers { found: found.into_iter().map(message).collect() });
         }
         let mut found = vec![wire::FoundTransfer { transfer: None }; ids.ids.len()];
-        for (_group, part) in
-            self.query_all_as::<wire::Transfers>(&ShardQuestion::Transfers(ids), call).await?
-        {
+        let query = ShardQuestion::Transfers(ids);
+        for (_group, response) in self.query_until_certain(&query, &has_all_transfers, call).await? {
+            let part: wire::Transfers =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             for (merged, shard_result) in found.iter_mut().zip(part.found) {
                 merged.transfer = merged
                     .transfer
@@ -438,6 +525,21 @@ impl Gateway {
             )),
         }
     }
+}
+
+/// Returns whether the responses to a [`ShardQuestion::Transfers`] have the payer's record of every id.
+fn has_all_transfers(responses: &Responses) -> bool {
+    let mut are_found: Vec<bool> = Vec::new();
+    for (_group, response) in responses {
+        let Ok(part) = peer_request::decode_message::<wire::Transfers>(response.clone()) else {
+            return false;
+        };
+        are_found.resize(part.found.len(), false);
+        for (is_found, found) in are_found.iter_mut().zip(part.found) {
+            *is_found |= found.transfer.and_then(cross_shard_transfers::payer_view).is_some();
+        }
+    }
+    !are_found.contains(&false)
 }
 
 /// The maximum number of ids in an audit stream line. The rest are only counted.

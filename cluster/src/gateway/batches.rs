@@ -9,6 +9,7 @@ use crate::node::access::{forbidden, record_rejection};
 use crate::peer_request::{self, PeerRequest, ShardQuestion, TextsRequest};
 use crate::shard::books::parse_rejection;
 use crate::shard::caller::Caller;
+use crate::shard::new_ids::IdKind;
 use fen_access::{Mode, Operation};
 use fen_api::batches::ENTRIES_MAX;
 use fen_api::wire::batches_server::Batches;
@@ -361,7 +362,7 @@ impl Gateway {
         let list = self.list_files(query, call).await?;
         // While a day is being closed, the shards that are still behind determine the business date.
         let mut business_date = None;
-        for (_group, response) in self.query_all(&ShardQuestion::BusinessDate, call).await? {
+        for (_group, response) in self.query_reachable(&ShardQuestion::BusinessDate, call).await? {
             if response.is_empty() {
                 continue;
             }
@@ -385,9 +386,10 @@ impl Gateway {
                 return Ok(found);
             }
         }
-        for (_group, part) in
-            self.query_all_as::<wire::MovedReply>(&ShardQuestion::Moved(query), call).await?
-        {
+        let shards = self.shards_of_object(IdKind::Loan, records::wide(query.loan), call).await?;
+        for (_group, response) in self.query_shards(shards, &ShardQuestion::Moved(query), call).await? {
+            let part: wire::MovedReply =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             if part.account_id.is_some() && part.amounts.len() == found.amounts.len() {
                 found = part;
             }

@@ -325,7 +325,8 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
         let request = ShardQuestion::Details(wire::LoanBatch { command });
-        for (_group, response) in self.query_all(&request, &call.leaders_only()).await? {
+        let shards = self.shards_with_loans(orders, call).await?;
+        for (_group, response) in self.query_shards(shards, &request, &call.leaders_only()).await? {
             let part: Vec<OrderDetails> =
                 serde_json::from_slice(&response).map_err(|_| malformed_response())?;
             for (order, details) in orders.iter().zip(part).filter(|(_, details)| details.ledger != 0) {

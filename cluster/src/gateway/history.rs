@@ -11,7 +11,9 @@ use super::{Call, Gateway, malformed_response, status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum;
 use crate::node::access::forbidden;
+use crate::node::router::gather::all_parts;
 use crate::peer_request::{self, ShardQuestion};
+use crate::shard::new_ids::Owner;
 use fen_access::Operation;
 use fen_api::wire::history_server::History;
 use fen_api::{records, search, wire};
@@ -134,9 +136,10 @@ impl ExportCursor {
 }
 
 impl Gateway {
-    /// Sends each shard its own query.
+    /// Sends each shard its own query, or only the given one.
     async fn query_each_shard(
         &self,
+        only: Option<GroupId>,
         query: impl Fn(u32) -> ShardQuestion,
         call: &Call,
     ) -> Result<Vec<(u32, bytes::Bytes)>, ServeError> {
@@ -144,11 +147,17 @@ impl Gateway {
         if !directory.is_initialised() {
             return Err(super::not_bootstrapped());
         }
-        let queries = directory.shards.iter().map(|shard| {
-            let query = query(shard.group);
-            async move { Ok((shard.group, self.read_shard(GroupId(shard.group), &query, call).await?)) }
-        });
-        join_all(queries).await.into_iter().collect()
+        let mut queries = Vec::new();
+        for shard in &directory.shards {
+            let group = GroupId(shard.group);
+            if only.is_none_or(|only| only == group) {
+                let query = query(group.0);
+                queries.push(async move {
+                    self.read_shard(group, &query, call).await.map(|part| (group.0, part))
+                });
+            }
+        }
+        all_parts(join_all(queries).await)
     }
 
     fn known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
@@ -175,7 +184,7 @@ impl Gateway {
             ShardQuestion::SearchTransfers(wire::TransferSearch { after, ..request.clone() })
         };
         let (mut found, mut errors) = (Vec::new(), Vec::new());
-        for (shard, response) in self.query_each_shard(query_for_shard, call).await? {
+        for (shard, response) in self.query_each_shard(None, query_for_shard, call).await? {
             let part: wire::FoundTransfers =
                 peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             errors.extend(part.faults.iter().map(|error| format!("shard {shard}: {error}")));
@@ -208,7 +217,12 @@ impl Gateway {
         };
         let mut found = Vec::new();
         let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
-        for (shard, response) in self.query_each_shard(query_for_shard, call).await? {
+        let directory = self.context().router.directory();
+        let customer_shard =
+            request.customer.and_then(|customer| directory.shard_of(Owner(customer).slot()?));
+        // The highest customer number is also that of the bank, whose accounts are on every shard.
+        let customer_shard = customer_shard.filter(|_| request.customer != Some(u64::MAX));
+        for (shard, response) in self.query_each_shard(customer_shard, query_for_shard, call).await? {
             let part: wire::AccountsPart =
                 peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             let with_position =
@@ -309,7 +323,7 @@ impl Gateway {
         let mut cursor = if request.after.is_empty() {
             // A request that starts after the last record returns only the end position.
             let mut ends = BTreeMap::new();
-            for (shard, response) in self.query_each_shard(|_| part(u64::MAX, None), call).await? {
+            for (shard, response) in self.query_each_shard(None, |_| part(u64::MAX, None), call).await? {
                 let exported: wire::ExportPart =
                     peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
                 ends.insert(shard, exported.below_record);

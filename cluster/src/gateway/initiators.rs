@@ -4,7 +4,8 @@
 use super::all_shards::{AUDITED_IDS_MAX, describe_accounts};
 use super::{Call, Gateway, malformed_response};
 use crate::error::ServeError;
-use crate::peer_request::ShardQuestion;
+use crate::node::router::gather::Responses;
+use crate::peer_request::{self, ShardQuestion};
 use fen_access::Operation;
 use fen_api::wire;
 use fen_book::EVENTS_MAX;
@@ -21,16 +22,28 @@ fn wire_ids(ids: &[u128]) -> Result<wire::Ids, ServeError> {
 }
 
 impl Gateway {
-    /// Returns the initiators of transfers. For a cross-shard transfer, the payer's shard has the name.
+    /// Returns the initiators of transfers. For a cross-shard transfer, the payer's shard has the name, so it is
+    /// `None` while that shard is down.
     pub(crate) async fn transfer_initiators(
         &self,
         ids: &[u128],
         call: &Call,
     ) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
-        let mut names =
-            self.query_initiators(&ShardQuestion::AskedBy(ids.clone()), ids.ids.len(), call).await?;
+        let responses = self.query_reachable(&ShardQuestion::AskedBy(ids.clone()), call).await?;
+        let is_partial = responses.len() < self.context.router.directory().shards.len();
+        let mut names = merge_initiators(ids.ids.len(), responses)?;
+        if is_partial {
+            // The payee's shard records no name, which must not be reported as an anonymous caller.
+            for name in &mut names {
+                drop(name.take_if(|name| name.is_empty()));
+            }
+        }
         let is_scoped = self.read_scope(Operation::ReadTransfers).is_some();
+        if is_partial {
+            // Looking up the other transfers would wait for the shard that is down.
+            return self.check_named_transfers(&ids, names, call).await;
+        }
         // The audit stream names the customers that the caller learns about, or the first ones of a long
         // page. A statement request is already recorded with its account, so it needs no lookup.
         let lookup_ids = match (is_scoped, Self::has_audit_subject()) {
@@ -46,6 +59,32 @@ impl Gateway {
         Ok(names)
     }
 
+    /// Audits the transfers that have a name, and removes the names of those outside the caller's grants.
+    async fn check_named_transfers(
+        &self,
+        ids: &wire::Ids,
+        mut names: InitiatorNames,
+        call: &Call,
+    ) -> Result<InitiatorNames, ServeError> {
+        let named = ids.ids.iter().zip(&names).filter(|(_, name)| name.is_some());
+        let named = wire::Ids { ids: named.map(|(id, _)| *id).collect() };
+        let query = ShardQuestion::Transfers(named.clone());
+        Self::set_audit_subject(|| super::all_shards::describe_wire_ids("transfer", &named));
+        let Some(scope) = self.read_scope(Operation::ReadTransfers) else { return Ok(names) };
+        let mut are_visible = vec![false; named.ids.len()];
+        for (_group, response) in self.query_reachable(&query, call).await? {
+            let part: wire::Transfers =
+                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            for (is_visible, found) in are_visible.iter_mut().zip(part.found) {
+                *is_visible |= found.transfer.is_some_and(|transfer| scope.allows_transfer(&transfer));
+            }
+        }
+        for (name, is_visible) in names.iter_mut().filter(|name| name.is_some()).zip(are_visible) {
+            drop(name.take_if(|_| !is_visible));
+        }
+        Ok(names)
+    }
+
     /// Returns the principals that opened accounts. For an internal bank account, uses the first part found.
     pub(super) async fn account_initiators(
         &self,
@@ -54,8 +93,9 @@ impl Gateway {
     ) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
         Self::set_audit_subject(|| describe_accounts(&ids));
-        let mut names =
-            self.query_initiators(&ShardQuestion::OpenedBy(ids.clone()), ids.ids.len(), call).await?;
+        let shards = self.indexes_by_shard(&ids)?.into_keys().collect();
+        let responses = self.query_shards(shards, &ShardQuestion::OpenedBy(ids.clone()), call).await?;
+        let mut names = merge_initiators(ids.ids.len(), responses)?;
         if self.read_scope(Operation::ReadAccounts).is_some() {
             let found = self.lookup_accounts(&ids, call).await?.found;
             let hidden = names.iter_mut().zip(found).filter(|(_, found)| found.account.is_none());
@@ -63,22 +103,18 @@ impl Gateway {
         }
         Ok(names)
     }
+}
 
-    async fn query_initiators(
-        &self,
-        query: &ShardQuestion,
-        count: usize,
-        call: &Call,
-    ) -> Result<InitiatorNames, ServeError> {
-        let mut names: InitiatorNames = vec![None; count];
-        for (_group, response) in self.query_all(query, call).await? {
-            let part: InitiatorNames = serde_json::from_slice(&response).map_err(|_| malformed_response())?;
-            for (name, part) in names.iter_mut().zip(part) {
-                if name.as_deref().is_none_or(str::is_empty) && part.is_some() {
-                    *name = part;
-                }
+/// Merges the names that several shards report for the same `count` ids.
+fn merge_initiators(count: usize, responses: Responses) -> Result<InitiatorNames, ServeError> {
+    let mut names: InitiatorNames = vec![None; count];
+    for (_group, response) in responses {
+        let part: InitiatorNames = serde_json::from_slice(&response).map_err(|_| malformed_response())?;
+        for (name, part) in names.iter_mut().zip(part) {
+            if name.as_deref().is_none_or(str::is_empty) && part.is_some() {
+                *name = part;
             }
         }
-        Ok(names)
     }
+    Ok(names)
 }

@@ -47,7 +47,7 @@ service! {
         get_statement(StatementRequest) -> Statement: |gateway, query, call| gateway.statement(query, call);
         get_general_ledger(GeneralLedgerRequest) -> GeneralLedger: |gateway, query, call| gateway.general_ledger(query, call);
         get_portfolio(PortfolioRequest) -> Portfolio: |gateway, _query, call| gateway.portfolio(call), as reports::portfolio_message;
-        get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.day_end_status(call), as reports::day_end_message;
+        get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.reachable_day_end_status(call), as reports::day_end_message;
     }
 
     async fn create_accounts(

@@ -1,14 +1,16 @@
 //! Loans across all shards. Loan commands are routed to the loan's shard. Products and closed days go through
 //! the cluster directory, so that shards added later receive them too.
 
+use super::locate::{Wanted, locates_by_home, uncontested_runs};
 use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
+use crate::node::router::gather::Responses;
 use crate::peer_request::{self, ShardQuestion};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
-use crate::shard::new_ids::opened_loan;
+use crate::shard::new_ids::{IdKind, Owner, created_by_loan_event, opened_loan};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::Operation;
@@ -21,7 +23,7 @@ use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountId, Behaviour, BusinessDate};
+use fen_book::{Behaviour, BusinessDate};
 use fen_json::product_reply::ProductResponse;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -139,12 +141,39 @@ impl Gateway {
         call: &Call,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let content = CommandContent::Orders(&orders);
-        self.authorize_and_run(content, call, || async {
-            let shards = self.shards_for(&orders, call).await?;
-            let orders = shards.into_iter().zip(orders.iter().cloned()).collect();
-            self.submit_orders(orders, kind::LOANS, |orders| LoanCommand::Orders(orders).encode(), call).await
-        })
-        .await
+        self.authorize_and_run(content, call, || self.submit_authorized_loan_events(&orders, call)).await
+    }
+
+    async fn submit_authorized_loan_events(
+        &self,
+        orders: &[LoanOrder],
+        call: &Call,
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        let is_sharded = self.context.router.directory().shards.len() > 1;
+        let runs = if is_sharded { uncontested_runs(orders, created_by_loan_event) } else { vec![orders] };
+        let mut results = Vec::with_capacity(orders.len());
+        for run in runs {
+            let routed = self.shards_for(run, call).await?.into_iter().zip(run.iter().cloned()).collect();
+            let encode = |orders| LoanCommand::Orders(orders).encode();
+            results.extend(self.submit_orders(routed, kind::LOANS, encode, call).await?);
+        }
+        if is_sharded {
+            self.cache_opened_loans(orders, &results);
+        }
+        Ok(results)
+    }
+
+    /// Caches the borrowers of new loans, which saves their first repayment a query.
+    fn cache_opened_loans(&self, orders: &[LoanOrder], results: &[wire::Result]) {
+        let mut cache = self.locations.locked();
+        for (order, result) in orders.iter().zip(results) {
+            // A further draw need not name the borrower.
+            if let Some(loan) = created_by_loan_event(order).filter(|loan| loan.owner != Owner::BANK)
+                && result.name == LoanStatus::Created.name()
+            {
+                cache.insert(loan);
+            }
+        }
     }
 
     /// Returns the shard of each loan event, after ensuring that the cluster supports its terms and has a
@@ -183,46 +212,79 @@ impl Gateway {
         Arc::new(Caller::cluster()).scope(opening).await.map(|_| ())
     }
 
-    /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, or to
-    /// where an earlier command opens the loan. A waiver or reversal goes to the shard of its event.
+    /// Returns the shards that would receive these events.
+    pub(super) async fn shards_with_loans(
+        &self,
+        orders: &[LoanOrder],
+        call: &Call,
+    ) -> Result<Vec<GroupId>, ServeError> {
+        let directory = self.context.router.directory();
+        if !locates_by_home(&directory) {
+            return self.home_shards(u128::MAX);
+        }
+        let shards: BTreeSet<GroupId> = self.shards_of(&directory, orders, call).await?.into_iter().collect();
+        Ok(shards.into_iter().collect())
+    }
+
+    /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to where an
+    /// earlier command opens the loan, or to the id's home. A waiver or reversal without a loan id goes to the
+    /// shard of its event.
     async fn shards_of(
         &self,
         directory: &Directory,
         orders: &[LoanOrder],
         call: &Call,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let first =
-            directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped)?;
-        let ids = |ids: BTreeSet<u128>| wire::Ids {
-            ids: ids.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect(),
+        let call = &call.leaders_only();
+        let account_shard = |order: &LoanOrder| match home::home(order.act.account()?) {
+            Home::Slot(slot) => directory.shard_of(slot),
+            Home::Everywhere | Home::Inherited => None,
         };
-        let leader_call = call.leaders_only();
-        let loan_or_event = |order: &LoanOrder| match order.loan_id {
-            0 => order.act.event(),
-            loan => Some(loan),
+        let with_loan = orders.iter().filter(|order| order.loan_id != 0);
+        // A new loan is on no shard yet, so only its home can decide.
+        let wanted = |order: &LoanOrder| {
+            (order.loan_id, account_shard(order).filter(|_| opened_loan(order).is_none()))
         };
-        let lookup_ids: BTreeSet<u128> = orders.iter().filter_map(loan_or_event).collect();
-        let mut shard_by_id: BTreeMap<u128, GroupId> = BTreeMap::new();
-        for (group, found) in
-            self.query_all_as::<wire::Ids>(&ShardQuestion::LoansHere(ids(lookup_ids)), &leader_call).await?
-        {
-            shard_by_id.extend(found.ids.into_iter().map(|id| (records::wide(Some(id)), group)));
-        }
+        let wanted: Vec<Wanted> = with_loan.map(wanted).collect();
+        let loans = if locates_by_home(directory) {
+            self.locate(directory, IdKind::Loan, wanted, call).await?
+        } else {
+            self.search_loans_and_events(wanted.into_iter().map(|(id, _)| id).collect(), call).await?
+        };
+        let bare_event = |order: &LoanOrder| order.act.event().filter(|_| order.loan_id == 0);
+        let events: BTreeSet<u128> = orders.iter().filter_map(bare_event).collect();
+        let events = self.search_loans_and_events(events, call).await?;
         let mut opened: BTreeMap<u128, GroupId> = BTreeMap::new();
         let route = |order: &LoanOrder| {
-            let loan_shard = loan_or_event(order).and_then(|id| shard_by_id.get(&id).copied());
-            let borrower_shard = || match home::home(order.act.account().unwrap_or(AccountId::ZERO)) {
-                Home::Slot(slot) => directory.shard_of(slot),
-                Home::Everywhere | Home::Inherited => None,
-            };
+            let existing = loans.get(&order.loan_id).or_else(|| events.get(&bare_event(order)?)).copied();
             let opening_shard = || opened.get(&order.loan_id).copied();
-            let group = loan_shard.or_else(borrower_shard).or_else(opening_shard).unwrap_or(first);
+            let fallback = || match opened_loan(order) {
+                Some(_) => directory.shard_of_owner(Owner::BANK),
+                None => directory.home_shard_of(order.loan_id),
+            };
+            let group =
+                existing.or_else(|| account_shard(order)).or_else(opening_shard).unwrap_or_else(fallback);
             if let Some(id) = opened_loan(order) {
                 opened.entry(id).or_insert(group);
             }
             group
         };
         Ok(orders.iter().map(route).collect())
+    }
+
+    /// Searches all shards for loans or loan events, and returns the shard of each one that exists.
+    async fn search_loans_and_events(
+        &self,
+        ids: BTreeSet<u128>,
+        call: &Call,
+    ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
+        if ids.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let query = ShardQuestion::LoansHere(super::execute::ids(ids.iter().copied()));
+        let has_all =
+            |responses: &Responses| shards_by_id(responses).is_ok_and(|found| found.len() == ids.len());
+        shards_by_id(&self.query_until_certain(&query, &has_all, call).await?)
     }
 
     /// Runs one day-end chunk on every shard that has not finished yet.
@@ -306,6 +368,17 @@ impl Gateway {
             }
         }
     }
+}
+
+/// Decodes the responses to a [`ShardQuestion::LoansHere`].
+fn shards_by_id(responses: &Responses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
+    let mut shards = BTreeMap::new();
+    for (group, response) in responses {
+        let found: wire::Ids =
+            peer_request::decode_message(response.clone()).map_err(ServeError::Unavailable)?;
+        shards.extend(found.ids.into_iter().map(|id| (records::wide(Some(id)), *group)));
+    }
+    Ok(shards)
 }
 
 /// Rejects terms that a replica of an older release could not decode and would halt on.

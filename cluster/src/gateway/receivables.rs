@@ -6,14 +6,14 @@
 //! book.
 //!
 //! **Invariant.** Every step is idempotent and may be retried by any gateway: the transfer is created once,
-//! and the book settles a part once. Work that one gateway leaves unfinished is resumed by the next sale or
-//! day-end.
+//! and the book settles a part once. Work that one gateway leaves unfinished is resumed by the next sale on
+//! the same shard or the next day-end.
 
 use super::{Call, Gateway, cross_shard_transfers, malformed_response};
 use crate::command_subjects;
 use crate::directory::{Directory, batch_split};
 use crate::error::ServeError;
-use crate::peer_request::ShardQuestion;
+use crate::peer_request::{self, ShardQuestion};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::confirmed_receivable;
@@ -200,7 +200,8 @@ impl Gateway {
         results: &mut [wire::Result],
         call: &Call,
     ) -> Result<(), ServeError> {
-        let payments = self.pay_for_receivables(call).await?;
+        let shards: BTreeSet<GroupId> = sales.iter().map(|(_, group, _)| *group).collect();
+        let payments = self.pay_for_receivables_on(Some(shards.into_iter().collect()), call).await?;
         let mut unresolved = Vec::new();
         for (index, group, order) in sales {
             let Some(result) = results.get_mut(index) else { continue };
@@ -299,6 +300,15 @@ impl Gateway {
     /// Makes the payments that the shards are waiting for and reports the outcomes to them. Returns the
     /// status of each.
     pub(super) async fn pay_for_receivables(&self, call: &Call) -> Result<Payments, ServeError> {
+        self.pay_for_receivables_on(None, call).await
+    }
+
+    /// Does the same for the given shards, or for all of them.
+    async fn pay_for_receivables_on(
+        &self,
+        only: Option<Vec<GroupId>>,
+        call: &Call,
+    ) -> Result<Payments, ServeError> {
         let mut payments = Payments::new();
         if self.context.router.directory().shards.len() < 2 {
             return Ok(payments);
@@ -306,9 +316,12 @@ impl Gateway {
         let leader_call = call.leaders_only();
         loop {
             let mut count = 0_usize;
+            let shards = only.clone().map_or_else(|| self.home_shards(u128::MAX), Ok)?;
             for (group, due) in
-                self.query_all_as::<wire::Transfers>(&ShardQuestion::ReceivablePayments, &leader_call).await?
+                self.query_shards(shards, &ShardQuestion::ReceivablePayments, &leader_call).await?
             {
+                let due: wire::Transfers =
+                    peer_request::decode_message(due).map_err(ServeError::Unavailable)?;
                 let due = due.found.iter().filter_map(|found| found.transfer.as_ref()).map(records::transfer);
                 let due: Vec<Transfer> = due.collect::<Result<_, _>>().map_err(|_| malformed_response())?;
                 if due.is_empty() {

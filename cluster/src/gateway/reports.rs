@@ -7,6 +7,7 @@ use super::{Call, Gateway, malformed_response};
 use crate::directory::command_content::report_operation;
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuestion};
+use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, reports, wire};
@@ -70,7 +71,7 @@ fn read<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
 }
 
 impl Gateway {
-    /// Runs a report on all shards, filtered by the caller's grants.
+    /// Runs a report, filtered by the caller's grants.
     pub(super) async fn report(
         &self,
         report: &Report,
@@ -93,33 +94,6 @@ impl Gateway {
             }
         }
         report.join(pages).map_err(|_| malformed_response())
-    }
-
-    /// Collects the documents from each shard that can have results. The query is forwarded in the same text
-    /// form that clients use.
-    pub(super) async fn documents(
-        &self,
-        report: &Report,
-        call: &Call,
-    ) -> Result<Vec<Vec<Option<String>>>, ServeError> {
-        let query = if let Report::Loans(ids) = report {
-            // Nodes of the first releases support only this form of the query.
-            ShardQuestion::Loans(super::execute::ids(ids.iter().copied()))
-        } else {
-            ShardQuestion::Report(wire::Command { json: report.line() })
-        };
-        let responses: Vec<Bytes> = if let Some(account) = report.home() {
-            let shards = self.home_shards(account.get())?;
-            let requests = shards.iter().map(|shard| self.read_shard(*shard, &query, call));
-            join_all(requests).await.into_iter().collect::<Result<_, _>>()?
-        } else {
-            self.query_all(&query, call).await?.into_iter().map(|(_group, response)| response).collect()
-        };
-        let part = |response| {
-            let part: wire::LoanDocuments = read(response)?;
-            Ok(part.found.into_iter().map(|found| found.json).collect())
-        };
-        responses.into_iter().map(part).collect()
     }
 
     /// Removes the documents outside the caller's grants, based on the ledger that a document specifies or
@@ -229,8 +203,9 @@ impl Gateway {
                 return Ok(None);
             }
         }
-        for (group, located) in self.query_all_as::<wire::Ids>(&ShardQuestion::LoansHere(ids), call).await? {
-            if !located.ids.is_empty() {
+        let shards = self.shards_of_object(IdKind::Loan, records::wide(request.loan_id), call).await?;
+        for (group, response) in self.query_shards(shards, &ShardQuestion::LoansHere(ids), call).await? {
+            if !read::<wire::Ids>(response)?.ids.is_empty() {
                 return read(self.read_shard(group, &ShardQuestion::LoanStatement(request), call).await?)
                     .map(Some);
             }
@@ -288,14 +263,24 @@ impl Gateway {
 
     /// Returns the day-end status across all shards.
     pub(crate) async fn day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeError> {
-        let mut total: Option<DayEndStatus> = None;
-        for (_group, response) in self.query_all(&ShardQuestion::DayEndStatus, call).await? {
-            let part = reports::day_end(&read(response)?);
-            match &mut total {
-                None => total = Some(part),
-                Some(sum) => reports::include_day_end(sum, &part),
-            }
-        }
-        total.ok_or_else(malformed_response)
+        merge_day_ends(self.query_all(&ShardQuestion::DayEndStatus, call).await?)
     }
+
+    /// Returns the day-end status of the shards that are not down. Clients read the business date from it before
+    /// they show a statement or disburse a loan.
+    pub(super) async fn reachable_day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeError> {
+        merge_day_ends(self.query_reachable(&ShardQuestion::DayEndStatus, call).await?)
+    }
+}
+
+fn merge_day_ends(responses: Vec<(GroupId, Bytes)>) -> Result<DayEndStatus, ServeError> {
+    let mut total: Option<DayEndStatus> = None;
+    for (_group, response) in responses {
+        let part = reports::day_end(&read(response)?);
+        match &mut total {
+            None => total = Some(part),
+            Some(sum) => reports::include_day_end(sum, &part),
+        }
+    }
+    total.ok_or_else(malformed_response)
 }

@@ -109,6 +109,7 @@ impl Round<'_> {
         }
         if self.router.read_only_reason().is_none() {
             self.advance_split().await;
+            self.steps.extend(self.router.record_existing_ids().await);
         }
         self.record_folder_ids().await;
         for node in &self.directory.leaving {

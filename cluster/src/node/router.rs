@@ -3,6 +3,10 @@
 
 mod directory;
 mod directory_leader;
+pub(crate) mod gather;
+mod id_backfill;
+mod id_claims;
+mod id_homes;
 mod peers;
 mod sites;
 mod unique_ids;
@@ -71,6 +75,8 @@ pub struct Router {
     failures: FailureRegistry,
     /// This node's view of the other site.
     sites: Arc<SiteState>,
+    slow_shards: gather::SlowShards,
+    backfill: Arc<tokio::sync::Mutex<id_backfill::Backfill>>,
 }
 
 /// A response and the node that sent it.
@@ -116,6 +122,8 @@ impl Router {
             texts: Arc::default(),
             failures: FailureRegistry::default(),
             sites: Arc::default(),
+            slow_shards: gather::SlowShards::default(),
+            backfill: Arc::default(),
         }
     }
 

@@ -111,6 +111,11 @@ queries! {
     Quick ReceivableIdState(ids: wire::Ids);
     /// The same check for credit decision ids.
     Quick DecisionIdState(ids: wire::Ids);
+    /// This shard's objects and forwarding records for the given ids; see `shard/id_entries.rs`. Since behaviour
+    /// version 6.
+    Quick LocateIds(entries: Bytes);
+    /// One page of the objects that may predate forwarding records. Since behaviour version 6.
+    Quick UnrecordedIds(page: u64);
     /// Returns [`wire::TrialBalance`].
     Whole Totals = 73;
     /// Recomputes the ledger's totals. Returns [`wire::MemberAudit`].

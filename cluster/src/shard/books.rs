@@ -11,6 +11,7 @@ mod admission;
 mod amount_limit;
 pub(crate) mod cut;
 pub(crate) mod grants;
+mod id_homes;
 mod source;
 pub mod split_command;
 mod target;
@@ -25,6 +26,8 @@ pub(crate) use time::ClockSlew;
 use crate::shard::cross_shard_transfer::outcome_board::Milestone;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer};
+use crate::shard::id_entries;
+use crate::shard::id_records::IdRecords;
 use crate::shard::slot_ownership::SlotOwnership;
 use bytes::Bytes;
 use fen_access::ShardGrants;
@@ -64,6 +67,7 @@ pub struct ShardLedger {
     cross_shard_transfers: CrossShardTable,
     /// The slots that this shard serves, if its ledger also holds customers that it does not serve.
     slot_ownership: Option<SlotOwnership>,
+    id_records: IdRecords,
     /// The newest behaviour version that this binary supports; see [`fen_net::Release`].
     behaviour_max: u16,
     pace: ClockSlew,
@@ -100,6 +104,7 @@ impl ShardLedger {
             shard,
             cross_shard_transfers,
             slot_ownership,
+            id_records: IdRecords::default(),
             behaviour_max,
             pace,
             caller,
@@ -247,6 +252,7 @@ impl ShardLedger {
         if let Some(slot_ownership) = &self.slot_ownership {
             hasher.update(slot_ownership.bytes());
         }
+        hasher.update(self.id_records.bytes());
         if self.behaviour() > INITIAL_BEHAVIOUR {
             hasher.update(self.behaviour().to_le_bytes());
             // Time advances even when nothing changes, so a digest that includes it cannot be compared with
@@ -271,14 +277,18 @@ impl ShardLedger {
     pub fn apply(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
         if split_command::kind::is_split_command(number) {
             self.apply_split_command(proposed_time_ns, number, body)?;
+            self.split_id_records(number);
             return Ok(Bytes::new());
         }
         if number == steps::kind::CALLER {
             self.apply_caller(body)?;
             return Ok(Bytes::new());
         }
-        if !self.serves_all_customers(number, body)? {
+        if !self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body) {
             return Ok(Bytes::from_static(WRONG_SHARD));
+        }
+        if id_entries::is_record_command(number) {
+            return self.apply_record_command(number, body);
         }
         self.proposed_time = proposed_time_ns;
         if let Some(rejection) = self.check_access(number, body)? {

@@ -23,6 +23,7 @@ use crate::log_time::LogTime;
 use crate::shard::books::{ClockSlew, ShardLedger};
 use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
 use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
+use crate::shard::id_records::{self, IdRecords};
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::slot_ownership::{self, OwnershipPages};
@@ -400,9 +401,11 @@ pub(crate) fn read_books(
     let (mut ownership_pages, mut grants, mut initiators): (OwnershipPages, OwnershipPages, OwnershipPages) =
         Default::default();
     let mut pace = ClockSlew::default();
+    let mut forwarding_records = IdRecords::default();
     let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
         table::TABLE => cross_shard_table.restore(bytes),
         slot_ownership::TABLE => ownership_pages.push_page(bytes),
+        id_records::TABLE => forwarding_records.restore(bytes),
         GRANTS_TABLE => grants.push_page(bytes),
         INITIATORS_TABLE => initiators.push_page(bytes),
         TIME_TABLE => {
@@ -426,6 +429,7 @@ pub(crate) fn read_books(
     let behaviour = shard.book().behaviour().get();
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
         .with_behaviour(behaviour, behaviour_max)?
+        .with_id_records(forwarding_records)
         .with_pace(pace)
         .with_grants(grants.unwrap_or_default()))
 }
@@ -550,6 +554,7 @@ impl StateMachine for ShardMachine {
             followed::set_followed(&mut page, self.followed);
             extra_pages.push((TIME_PAGE, page));
         }
+        extra_pages.extend(paged(id_records::TABLE, self.books.id_records().pages()));
         self.cuts[1] = Arc::new(self.cut());
         let mut header = frozen.as_bytes().to_vec();
         write_meta(&mut header, &meta);

@@ -1,41 +1,99 @@
 //! The ids of loans, receivables and credit decisions that a shard's leader is about to append to its log.
 //! They must be unique in the cluster, so other shards query them; the protocol is in
-//! `node/router/unique_ids.rs`.
+//! `node/router/id_claims.rs`.
 //!
-//! **Invariant.** An id is announced from before the other shards are queried until its command is applied or
+//! **Invariant.** An id is announced from before any other shard is contacted until its command is applied or
 //! this node loses leadership. Announcements exist only in the leader's memory.
 
-use crate::entry_batch::PackedCommand;
 use crate::shard::kind;
-use fen_book::Book;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::lending::DecidedLoan;
+use fen_book::home::{Home, Slot, home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::receivables::order::ReceivableAction;
+use fen_book::{AccountId, Book};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The kind of entity that an id identifies.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub(crate) enum IdKind {
     Loan,
     Receivable,
     Decision,
 }
 
-/// A new id with its kind.
-pub(crate) type NewId = (IdKind, u128);
+/// The number of the customer that an object belongs to: the borrower, the debtor or the applicant.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Owner(pub(crate) u64);
+
+impl Owner {
+    /// The owner of objects without a customer account, which are on the first shard.
+    pub(crate) const BANK: Self = Self(0);
+
+    pub(crate) fn of(account: AccountId) -> Self {
+        let Home::Slot(_) = home(account) else { return Self::BANK };
+        let id = account.get();
+        Self(u64::try_from(id).or_else(|_| u64::try_from(id >> 64)).expect("half of 128 bits is 64"))
+    }
+
+    /// Returns the customer's slot, or `None` for the bank.
+    pub(crate) fn slot(self) -> Option<Slot> {
+        match home(AccountId::new(u128::from(self.0))) {
+            Home::Slot(slot) => Some(slot),
+            Home::Everywhere | Home::Inherited => None,
+        }
+    }
+
+    /// Returns whether no split can separate the two owners.
+    pub(crate) fn shares_slot(self, other: Self) -> bool {
+        self.slot() == other.slot()
+    }
+}
+
+/// Returns an id's home slot, which is that of an account with the same id. If such an account has no slot, the
+/// lower half of the id determines it. This function must never change.
+pub(crate) fn home_slot(id: u128) -> Slot {
+    let slot_of = |id| Owner::of(AccountId::new(id)).slot();
+    slot_of(id)
+        .or_else(|| slot_of((id & u128::from(u64::MAX)).max(1)))
+        .expect("a short nonzero id has a slot")
+}
+
+/// An id with its kind and the owner of its object.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct OwnedId {
+    pub(crate) kind: IdKind,
+    pub(crate) id: u128,
+    pub(crate) owner: Owner,
+}
 
 impl IdKind {
-    /// Returns whether a book has an entity with this id, or had one until its customer moved to another
+    /// Returns the account of the object with this id, even if its customer has moved to another shard.
+    pub(crate) fn account_in(self, book: &Book, id: u128) -> Option<AccountId> {
+        match self {
+            Self::Loan => book.loans().whose(id, book.accounts()),
+            Self::Receivable => book.receivables().debtor_of(id),
+            Self::Decision => book.decisions().get(id).map(|decision| decision.account_id),
+        }
+    }
+
+    /// Returns whether a book has an object with this id, or had one until its customer moved to another
     /// shard.
     pub(crate) fn exists_in(self, book: &Book, id: u128) -> bool {
+        self.account_in(book, id).is_some()
+    }
+
+    /// Returns the id at a position in a book's table of this kind, or `None` after the last one.
+    pub(crate) fn id_at(self, book: &Book, position: usize) -> Option<u128> {
         match self {
-            Self::Loan => book.loans().whose(id, book.accounts()).is_some(),
-            Self::Receivable => book.receivables().debtor_of(id).is_some(),
-            Self::Decision => book.decisions().get(id).is_some(),
+            Self::Loan => book.loans().id_at(position),
+            Self::Receivable => book.receivables().id_at(position),
+            Self::Decision => book.decisions().id_at(position),
         }
     }
 }
@@ -73,24 +131,36 @@ pub(crate) fn recorded_decision(order: &AgreementOrder) -> Option<u128> {
     Some(decision.id)
 }
 
-/// Returns the ids that a command may create.
-pub(crate) fn created_by(command: &PackedCommand) -> Vec<NewId> {
-    let loan = |order: &LoanOrder| opened_loan(order).map(|id| (IdKind::Loan, id));
-    let from_agreement = |order: &AgreementOrder| {
-        let receivable = confirmed_receivable(order).map(|id| (IdKind::Receivable, id));
-        receivable.or(recorded_decision(order).map(|id| (IdKind::Decision, id)))
-    };
-    let decided_loan = |decided_loan: &DecidedLoan| {
-        loan(&decided_loan.order).into_iter().chain([(IdKind::Decision, decided_loan.decision.id)])
-    };
-    match command.kind {
-        kind::LOANS => match LoanCommand::decode(&command.body) {
-            Ok(LoanCommand::Orders(orders)) => orders.iter().filter_map(loan).collect(),
+/// Returns the loan that an event may create.
+pub(crate) fn created_by_loan_event(order: &LoanOrder) -> Option<OwnedId> {
+    let id = opened_loan(order)?;
+    Some(OwnedId { kind: IdKind::Loan, id, owner: Owner::of(order.act.account()?) })
+}
+
+/// Returns the receivable or decision that an operation may create.
+pub(crate) fn created_by_agreement(order: &AgreementOrder) -> Option<OwnedId> {
+    let receivable = confirmed_receivable(order).map(|id| (IdKind::Receivable, id));
+    let (kind, id) = receivable.or(recorded_decision(order).map(|id| (IdKind::Decision, id)))?;
+    Some(OwnedId { kind, id, owner: Owner::of(order.account_id) })
+}
+
+/// Returns the decision and the loan that a decided loan may create.
+pub(crate) fn created_by_decided_loan(loan: &DecidedLoan) -> Vec<OwnedId> {
+    let decision =
+        OwnedId { kind: IdKind::Decision, id: loan.decision.id, owner: Owner::of(loan.account_id()) };
+    created_by_loan_event(&loan.order).into_iter().chain([decision]).collect()
+}
+
+/// Returns the objects that a command may create.
+pub(crate) fn created_by(command_kind: u16, body: &[u8]) -> Vec<OwnedId> {
+    match command_kind {
+        kind::LOANS => match LoanCommand::decode(body) {
+            Ok(LoanCommand::Orders(orders)) => orders.iter().filter_map(created_by_loan_event).collect(),
             Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) | Err(_) => Vec::new(),
         },
-        kind::AGREEMENTS => match AgreementCommand::decode(&command.body) {
-            Ok(AgreementCommand::Orders(orders)) => orders.iter().filter_map(from_agreement).collect(),
-            Ok(AgreementCommand::Lend(loans)) => loans.iter().flat_map(decided_loan).collect(),
+        kind::AGREEMENTS => match AgreementCommand::decode(body) {
+            Ok(AgreementCommand::Orders(orders)) => orders.iter().filter_map(created_by_agreement).collect(),
+            Ok(AgreementCommand::Lend(loans)) => loans.iter().flat_map(created_by_decided_loan).collect(),
             Ok(AgreementCommand::PutProduct(_)) | Err(_) => Vec::new(),
         },
         _other => Vec::new(),
@@ -99,31 +169,67 @@ pub(crate) fn created_by(command: &PackedCommand) -> Vec<NewId> {
 
 /// The reference-counted ids announced on one shard. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct AnnouncedIds(Arc<Mutex<BTreeMap<NewId, usize>>>);
+pub(crate) struct AnnouncedIds {
+    ids: Arc<Mutex<BTreeMap<OwnedId, usize>>>,
+    /// The number of [`UnrecordedCommand`]s.
+    unrecorded: Arc<AtomicUsize>,
+}
+
+/// A guard for a command that may create objects without forwarding records, because it predates the upgrade.
+pub(crate) struct UnrecordedCommand(Arc<AtomicUsize>);
+
+impl Drop for UnrecordedCommand {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::SeqCst);
+    }
+}
 
 /// A guard that keeps ids announced until it is dropped.
 pub(crate) struct Announcement {
     announced: AnnouncedIds,
-    ids: Vec<NewId>,
+    ids: Vec<OwnedId>,
+    _unrecorded: Option<UnrecordedCommand>,
 }
 
 impl AnnouncedIds {
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<NewId, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<OwnedId, usize>> {
+        self.ids.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn announce(&self, ids: Vec<NewId>) -> Announcement {
+    pub(crate) fn announce(&self, ids: &[OwnedId], unrecorded: Option<UnrecordedCommand>) -> Announcement {
         let mut announced = self.locked();
-        for id in &ids {
+        for id in ids {
             *announced.entry(*id).or_default() += 1;
         }
-        Announcement { announced: self.clone(), ids }
+        Announcement { announced: self.clone(), ids: ids.to_vec(), _unrecorded: unrecorded }
     }
 
-    pub(crate) fn contains_any(&self, id_kind: IdKind, ids: &[u128]) -> bool {
+    /// Returns whether any of the ids is announced, for any owner.
+    pub(crate) fn contains_any(&self, kind: IdKind, ids: &[u128]) -> bool {
         let announced = self.locked();
-        ids.iter().any(|id| announced.contains_key(&(id_kind, *id)))
+        ids.iter().any(|id| announced.range(all_owners(kind, *id)).next().is_some())
     }
+
+    /// Returns whether an id is announced for its owner's slot.
+    pub(crate) fn contains(&self, object: &OwnedId) -> bool {
+        let announced = self.locked();
+        announced
+            .range(all_owners(object.kind, object.id))
+            .any(|(other, _)| other.owner.shares_slot(object.owner))
+    }
+
+    pub(crate) fn unrecorded_command(&self) -> UnrecordedCommand {
+        self.unrecorded.fetch_add(1, Ordering::SeqCst);
+        UnrecordedCommand(self.unrecorded.clone())
+    }
+
+    pub(crate) fn has_unrecorded_commands(&self) -> bool {
+        self.unrecorded.load(Ordering::SeqCst) > 0
+    }
+}
+
+fn all_owners(kind: IdKind, id: u128) -> RangeInclusive<OwnedId> {
+    OwnedId { kind, id, owner: Owner(0) }..=OwnedId { kind, id, owner: Owner(u64::MAX) }
 }
 
 impl Drop for Announcement {

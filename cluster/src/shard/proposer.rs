@@ -15,6 +15,7 @@ use crate::shard::books::{WRONG_SHARD, parse_rejection};
 use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
 use crate::shard::cross_shard_transfer::steps;
+use crate::shard::id_entries;
 use crate::shard::kind;
 use crate::shard::new_ids::{AnnouncedIds, Announcement};
 use crate::shard::reads::AuditCache;
@@ -213,6 +214,11 @@ impl Proposer {
         self.disk.has_waiters()
     }
 
+    /// Returns an error if the disk is full.
+    pub(crate) fn check_disk_space(&self) -> Result<(), ServeError> {
+        if self.is_disk_full() { Err(disk_full_error(self.node)) } else { Ok(()) }
+    }
+
     /// Appends a command to the log and returns the book's result once it is applied.
     pub async fn submit(&self, command: PackedCommand) -> Result<Bytes, ServeError> {
         self.submit_announced(command, None).await
@@ -239,13 +245,13 @@ impl Proposer {
                 command.body.len()
             )));
         }
-        if self.is_disk_full() {
-            return Err(disk_full_error(self.node));
-        }
+        self.check_disk_space()?;
         let kib = u32::try_from(command.body.len() >> 10).unwrap_or(u32::MAX).saturating_add(1);
         let memory_budget =
             self.memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
-        let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind);
+        // A backup that has an object must also have its forwarding record.
+        let is_cross_shard_step =
+            steps::kind::is_from_another_shard(command.kind) || id_entries::is_record_command(command.kind);
         let step = if is_cross_shard_step { Some(self.snapshot_leader.admit_step()?) } else { None };
         let (response, receiver) = oneshot::channel();
         let waiter = Waiter {

@@ -9,6 +9,7 @@ mod chunks;
 mod clearing;
 mod cross_shard_turnover;
 mod cut;
+mod id_homes;
 mod past;
 mod proofs;
 mod reports;
@@ -130,6 +131,8 @@ impl ShardReader<'_> {
             ShardQuestion::LoanIdState(ids) => self.id_state(IdKind::Loan, ids).boxed(),
             ShardQuestion::ReceivableIdState(ids) => self.id_state(IdKind::Receivable, ids).boxed(),
             ShardQuestion::DecisionIdState(ids) => self.id_state(IdKind::Decision, ids).boxed(),
+            ShardQuestion::LocateIds(query) => self.locate_ids(query).boxed(),
+            ShardQuestion::UnrecordedIds(page) => self.unrecorded_ids(page).boxed(),
             ShardQuestion::LoansOf(ids) => self.loans_of(ids).boxed(),
             ShardQuestion::Verdicts(ids) => self.verdicts(ids).boxed(),
             ShardQuestion::Moved(query) => self.moved(query).boxed(),

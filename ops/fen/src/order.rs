@@ -9,8 +9,8 @@ use fen_book::agreement::command::AgreementAction;
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
 use fen_workflows::formatting;
-use fen_workflows::order::short_number;
 pub(crate) use fen_workflows::order::{CommandOutcome, new_id};
+use fen_workflows::order::{numbers_in_slot, short_number};
 use serde::Serialize;
 use serde_json::json;
 
@@ -95,11 +95,25 @@ pub(crate) fn money(ledger: u32, minor: u128) -> String {
     format!("{} {}", print::unsigned_money(ledger, minor), print::currency(ledger))
 }
 
-/// Generates an unused short id for an account or a loan.
+/// Generates an unused short id for an account.
 pub(crate) fn new_number(mut is_taken: impl FnMut(u128) -> Result<bool, Failure>) -> Result<u128, Failure> {
     loop {
         let number = short_number(new_id());
         if !is_taken(number)? {
+            return Ok(number);
+        }
+    }
+}
+
+/// Generates an unused short id for a loan or a receivable, in the slot of its borrower or debtor.
+pub(crate) fn new_number_in_slot(
+    account: u128,
+    mut is_taken: impl FnMut(u128) -> Result<bool, Failure>,
+) -> Result<u128, Failure> {
+    loop {
+        if let Some(number) = numbers_in_slot(AccountId::new(account), new_id()).next()
+            && !is_taken(number)?
+        {
             return Ok(number);
         }
     }

@@ -5,7 +5,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{day, id};
-use crate::order::{account, agree, amount, money, new_id, new_number, next_step, print_outcome};
+use crate::order::{account, agree, amount, money, new_id, new_number_in_slot, next_step, print_outcome};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
@@ -153,7 +153,7 @@ fn confirm(options: &Confirm, json: bool) -> Result<Exit, Failure> {
     let amount = amount(&options.amount, ledger)?;
     let id = match options.id {
         Some(id) => id,
-        None => new_number(|id| Ok(look_up(connection.as_ref(), id)?.is_some()))?,
+        None => new_number_in_slot(*debtor, |id| Ok(look_up(connection.as_ref(), id)?.is_some()))?,
     };
     let act = ReceivableAction::Confirm {
         supplier: AccountId::new(*supplier),

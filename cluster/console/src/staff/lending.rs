@@ -18,7 +18,7 @@ use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::formatting::{balance, id, parse_id};
 use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{loan_event, loan_number_for, short_number};
+use fen_workflows::order::{loan_event, loan_number_in_slot, numbers_in_slot};
 use fen_workflows::{customer, files, first_day, input};
 use maud::{Markup, html};
 
@@ -130,11 +130,11 @@ impl DisbursementRequest {
         let minor = forms::amount(&self.amount, "amount", ledger)?;
         let rate = input::rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
         let action = input::disbursement(self.product, self.account, minor, rate, self.periods);
-        let free_id = loan_number_for(connection, self.event)?;
+        let free_id = loan_number_in_slot(connection, account.id, self.event)?;
         let disburse = |loan: u128| loan_event(connection, self.event, loan, self.on, action.clone());
         let (mut loan, mut outcome) = (free_id, disburse(free_id)?);
         // If the form was submitted before, its loan already exists under one of the ids that were skipped.
-        let mut skipped_ids = short_number(self.event)..free_id;
+        let mut skipped_ids = numbers_in_slot(account.id, self.event).take_while(|number| *number < free_id);
         while outcome.status == "exists_with_different_loan_id"
             && let Some(other) = skipped_ids.next()
         {

@@ -5,6 +5,7 @@ use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::shard::books::split_command::{self, SplitCommand};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, STEP_MAX};
+use crate::shard::id_entries;
 use crate::shard::kind::{self, BodyLayout};
 use fen_access::allowed_sums::SumCommand;
 use fen_access::shard_grants::Update;
@@ -25,6 +26,10 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
         return if has_valid_size { Ok(()) } else { Err(malformed()) };
     }
     let reject = |reason: String| Err(ServeError::Rejected(reason));
+    if id_entries::is_record_command(command.kind) {
+        let is_valid = id_entries::is_valid_command(command.kind, &command.body);
+        return if is_valid { Ok(()) } else { reject("malformed forwarding records".to_owned()) };
+    }
     if command.kind == steps::kind::GRANTS {
         let is_valid =
             command.body.len() <= BODY_MAX && serde_json::from_slice::<Update>(&command.body).is_ok();

@@ -2,6 +2,7 @@
 
 use crate::input;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::home::{Home, home};
 use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::{Account, AccountId, AccountOpening, Amount, LimitChange, Outcome, Transfer};
 use fen_connection::{Connection, ConnectionError};
@@ -168,21 +169,52 @@ pub fn short_number(id: u128) -> u128 {
     (id >> 80) * 100 + (id & u128::from(u32::MAX)) % 100
 }
 
+/// Returns the candidates for the number of a customer's new loan or receivable, derived from an id from
+/// [`new_id`]. They resemble a [`short_number`] and share the account's slot, so that a cluster needs no other
+/// shard to create or find the object.
+pub fn numbers_in_slot(account: AccountId, id: u128) -> impl Iterator<Item = u128> {
+    let slot = home(account);
+    // One number in 4,096 matches, so the random offset selects one of about 256 candidates.
+    let first = short_number(id) + id % (1 << 20);
+    (first..u128::from(u64::MAX))
+        .filter(move |number| !matches!(slot, Home::Slot(_)) || home(AccountId::new(*number)) == slot)
+}
+
+/// Like [`loan_number_for`], but takes the number from [`numbers_in_slot`].
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn loan_number_in_slot(
+    books: &dyn Connection,
+    borrower: AccountId,
+    event: u128,
+) -> Result<u128, ConnectionError> {
+    first_loan_number(books, numbers_in_slot(borrower, event), event)
+}
+
 /// Returns the number for the loan that an event opens, which is always the same for a given event. Numbers
 /// used by other loans are skipped.
 ///
 /// # Errors
 /// Same as [`Connection::read`].
 pub fn loan_number_for(books: &dyn Connection, event: u128) -> Result<u128, ConnectionError> {
-    let mut number = short_number(event);
-    loop {
+    first_loan_number(books, short_number(event)..u128::MAX, event)
+}
+
+/// Returns the first of the numbers that is unused or belongs to the event's own loan.
+fn first_loan_number(
+    books: &dyn Connection,
+    numbers: impl Iterator<Item = u128>,
+    event: u128,
+) -> Result<u128, ConnectionError> {
+    for number in numbers {
         let existing = books.moved(number, vec![event])?;
         let belongs_to_event = existing.amounts.first().is_some_and(Option::is_some);
         if existing.account.is_none() || belongs_to_event {
             return Ok(number);
         }
-        number += 1;
     }
+    Err(ConnectionError::invalid("no loan number is free"))
 }
 
 #[cfg(test)]
@@ -194,5 +226,18 @@ mod tests {
         let id = new_id();
         assert_eq!(short_number(id), short_number(id));
         assert!(short_number(id) < 10_u128.pow(15), "{}", short_number(id));
+    }
+
+    #[test]
+    fn generated_loan_numbers_are_short_and_in_the_borrowers_slot() {
+        let id = new_id();
+        for account in [AccountId::new(7), AccountId::new(9 << 64 | 3)] {
+            let numbers: Vec<u128> = numbers_in_slot(account, id).take(3).collect();
+            assert_eq!(numbers_in_slot(account, id).next(), Some(numbers[0]));
+            for number in numbers {
+                assert_eq!(home(AccountId::new(number)), home(account));
+                assert!(number < 10_u128.pow(15), "{number}");
+            }
+        }
     }
 }

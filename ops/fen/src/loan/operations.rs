@@ -5,7 +5,9 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::i18n;
 use crate::ids::{day, id};
-use crate::order::{account, amount, money, new_id, new_number, next_step, print_outcome, require_success};
+use crate::order::{
+    account, amount, money, new_id, new_number_in_slot, next_step, print_outcome, require_success,
+};
 use crate::print;
 use clap::Args;
 use fen_book::Amount;
@@ -207,7 +209,7 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
     let minor = amount(&arguments.amount, ledger)?;
     let loan = match arguments.loan {
         Some(loan) => loan,
-        None => new_number(|loan| Ok(connection.loan(loan)?.is_some()))?,
+        None => new_number_in_slot(arguments.account, |loan| Ok(connection.loan(loan)?.is_some()))?,
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
     let rate = input::rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;

@@ -167,6 +167,11 @@ impl Decisions {
         self.by_consent.contains_key(&consent)
     }
 
+    /// Returns the id of the decision or withdrawn consent at a position in order of recording.
+    pub fn id_at(&self, position: usize) -> Option<u128> {
+        (position < self.records.len()).then(|| self.records.get(position).id)
+    }
+
     pub(crate) fn find(&self, id: u128) -> Option<&DecisionRecord> {
         self.by_case.get(&id).map(|position| self.records.get(to_usize(*position)))
     }

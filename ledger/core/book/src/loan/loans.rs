@@ -150,6 +150,12 @@ impl Loans {
         self.register.slot_of(id).is_some()
     }
 
+    /// Returns the id of the loan at a position in order of creation, even if it has moved to another shard.
+    pub fn id_at(&self, position: usize) -> Option<LoanId> {
+        let slot = u32::try_from(position).ok().filter(|_| position < self.register.len())?;
+        Some(self.register.record(slot).id)
+    }
+
     /// Returns whether an operation with this id was applied to any of the loans.
     pub fn holds_event(&self, id: EventId) -> bool {
         let event = self.register.events.find(id).map(|event| self.register.events.record(event));

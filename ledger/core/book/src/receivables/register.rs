@@ -82,6 +82,11 @@ impl Receivables {
         self.find(id).map(|index| self.claim(index).debtor)
     }
 
+    /// Returns the id of the claim at a position in order of confirmation, even if another shard serves it.
+    pub fn id_at(&self, position: usize) -> Option<u128> {
+        (position < self.claims.len()).then(|| self.claims.get(position).id)
+    }
+
     pub(crate) fn claim(&self, index: u32) -> &Claim {
         self.claims.get(to_usize(index))
     }

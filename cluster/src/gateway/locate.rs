@@ -1,0 +1,257 @@
+//! Finds the shards of loans, receivables and credit decisions by id, at a cost that does not depend on the
+//! number of shards. Each step is one batched query for each shard involved:
+//!
+//! ```text
+//! 1. this node's cache
+//! 2. the shard of the account that the request names, if any
+//! 3. the id's home shard, which has the object, a forwarding record, or neither
+//! 4. the shard that the record names, because the record may be an orphan
+//! 5. all other shards, only if one of the above does not respond or existing ids have no records yet
+//! ```
+//! The search ends as soon as every id is found or is certain to be unused. An object on a healthy shard is
+//! therefore found while its home shard is down.
+
+use super::{Call, Gateway, malformed_response};
+use crate::directory::Directory;
+use crate::error::ServeError;
+use crate::node::router::gather::all_parts;
+use crate::peer_request::ShardQuestion;
+use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdListing, Presence, Purpose};
+use crate::shard::new_ids::{IdKind, OwnedId, Owner};
+use fen_book::EVENTS_MAX;
+use fen_raft::GroupId;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::time::Instant;
+
+/// An id, and the shard that probably has its object if that is not the id's home.
+pub(super) type Wanted = (u128, Option<GroupId>);
+
+/// The state of a search for several ids.
+struct Search<'a> {
+    directory: &'a Directory,
+    /// The undecided ids, each with the shard that its forwarding record names, once that is known.
+    open: BTreeMap<u128, Option<GroupId>>,
+    found: Vec<OwnedId>,
+    /// The shards that were queried for each id, and those that do not have its object.
+    queried: BTreeSet<(u128, GroupId)>,
+    denied: BTreeSet<(u128, GroupId)>,
+    /// The queries that have not been sent yet.
+    unsent: BTreeMap<GroupId, Vec<u128>>,
+}
+
+impl<'a> Search<'a> {
+    fn new(directory: &'a Directory, wanted: Vec<Wanted>) -> Self {
+        let (open, found, queried, denied, unsent) = Default::default();
+        let mut search = Self { directory, open, found, queried, denied, unsent };
+        for (id, likely) in wanted {
+            search.open.insert(id, None);
+            search.query(id, likely.unwrap_or_else(|| directory.home_shard_of(id)));
+        }
+        search
+    }
+
+    fn query(&mut self, id: u128, group: GroupId) {
+        if self.queried.insert((id, group)) {
+            self.unsent.entry(group).or_default().push(id);
+        }
+    }
+
+    fn query_all_shards(&mut self, id: u128) {
+        let directory = self.directory;
+        for shard in &directory.shards {
+            self.query(id, GroupId(shard.group));
+        }
+    }
+
+    /// Extends the search for all undecided ids to all shards.
+    fn widen(&mut self) {
+        for id in self.open.keys().copied().collect::<Vec<_>>() {
+            self.query_all_shards(id);
+        }
+    }
+
+    fn record(&mut self, group: GroupId, listing: &IdListing) {
+        let is_current = self.directory.agrees_with(group, listing);
+        for entry in &listing.entries {
+            let id = entry.object.id;
+            if !self.open.contains_key(&id) {
+                continue;
+            }
+            if entry.code == Presence::Here {
+                self.open.remove(&id);
+                self.found.push(entry.object);
+            } else if !is_current {
+                self.query_all_shards(id);
+            } else if self.record_denial(group, entry, listing.stage) {
+                self.open.remove(&id);
+            }
+        }
+    }
+
+    /// Records that a shard does not have an object, and plans the next query. Returns whether the id is certain
+    /// to be unused.
+    fn record_denial(&mut self, group: GroupId, entry: &IdEntry<Presence>, stage: BackfillStage) -> bool {
+        let (id, directory) = (entry.object.id, self.directory);
+        self.denied.insert((id, group));
+        let home = directory.home_shard_of(id);
+        if group != home {
+            self.query(id, home);
+        } else if entry.code == Presence::Forwarded {
+            let named = directory.shard_of_owner(entry.object.owner);
+            self.open.insert(id, Some(named));
+            self.query(id, named);
+        } else if stage == BackfillStage::Complete {
+            return true;
+        } else {
+            self.query_all_shards(id);
+        }
+        let has_denied = |group: GroupId| self.denied.contains(&(id, group));
+        self.open.get(&id).copied().flatten().is_some_and(has_denied)
+            || directory.shards.iter().all(|shard| has_denied(GroupId(shard.group)))
+    }
+}
+
+impl Gateway {
+    /// Returns the shard of each object that exists. The cluster must support forwarding records.
+    pub(super) async fn locate(
+        &self,
+        directory: &Directory,
+        kind: IdKind,
+        mut wanted: Vec<Wanted>,
+        call: &Call,
+    ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
+        let mut shards = BTreeMap::new();
+        {
+            let mut cache = self.locations.locked();
+            wanted.retain(|(id, _)| {
+                let owner = cache.get(kind, *id);
+                shards.extend(owner.map(|owner| (*id, directory.shard_of_owner(owner))));
+                owner.is_none()
+            });
+        }
+        if wanted.is_empty() {
+            return Ok(shards);
+        }
+        let found = Box::pin(self.run_search(Search::new(directory, wanted), kind, call)).await?;
+        let mut cache = self.locations.locked();
+        for object in found {
+            cache.insert(object);
+            shards.insert(object.id, directory.shard_of_owner(object.owner));
+        }
+        Ok(shards)
+    }
+
+    async fn run_search(
+        &self,
+        mut search: Search<'_>,
+        kind: IdKind,
+        call: &Call,
+    ) -> Result<Vec<OwnedId>, ServeError> {
+        let slow_shards = self.context.router.slow_shards();
+        let (mut pending, mut errors) = (FuturesUnordered::new(), BTreeMap::new());
+        // The shard of each query in flight, and the end of its grace period.
+        let mut waiting: Vec<(GroupId, Instant)> = Vec::new();
+        let mut is_widened = false;
+        while !search.open.is_empty() {
+            for (group, ids) in std::mem::take(&mut search.unsent) {
+                for chunk in ids.chunks(EVENTS_MAX) {
+                    waiting.push((group, Instant::now() + slow_shards.grace(group)));
+                    pending.push(self.query_presence(group, locate_query(kind, chunk), call));
+                }
+            }
+            let next = match waiting.iter().map(|(_, due)| *due).min().filter(|_| !is_widened) {
+                Some(due) => tokio::time::timeout_at(due, pending.next()).await.ok(),
+                None => Some(pending.next().await),
+            };
+            match next {
+                None => {
+                    is_widened = true;
+                    search.widen();
+                }
+                Some(Some((group, result))) => {
+                    if let Some(index) = waiting.iter().position(|(other, _)| *other == group) {
+                        waiting.remove(index);
+                    }
+                    match result {
+                        Ok(listing) => {
+                            slow_shards.record_response(group);
+                            search.record(group, &listing);
+                        }
+                        Err(error) => {
+                            errors.insert(group, Err::<(), ServeError>(error));
+                            search.widen();
+                        }
+                    }
+                }
+                // Without an error, a split is in progress, and the retry will know the new shard.
+                Some(None) => return all_parts(errors.into_values().collect()).and(Err(ServeError::Busy)),
+            }
+        }
+        for (group, due) in waiting {
+            if due <= Instant::now() {
+                slow_shards.record_slow(group);
+            }
+        }
+        Ok(search.found)
+    }
+
+    async fn query_presence(
+        &self,
+        group: GroupId,
+        query: ShardQuestion,
+        call: &Call,
+    ) -> (GroupId, Result<IdListing, ServeError>) {
+        let response = self.read_shard(group, &query, call).await;
+        (group, response.and_then(|response| IdListing::decode(&response).ok_or_else(malformed_response)))
+    }
+
+    /// Returns the shards that may have an object: its own, or all of them if ids have no home slots yet.
+    pub(super) async fn shards_of_object(
+        &self,
+        kind: IdKind,
+        id: u128,
+        call: &Call,
+    ) -> Result<Vec<GroupId>, ServeError> {
+        let directory = self.context.router.directory();
+        if !locates_by_home(&directory) {
+            return self.home_shards(u128::MAX);
+        }
+        Ok(self.locate(&directory, kind, vec![(id, None)], call).await?.into_values().collect())
+    }
+}
+
+/// Returns whether [`Gateway::locate`] is both possible and necessary.
+pub(super) fn locates_by_home(directory: &Directory) -> bool {
+    directory.shards.len() > 1 && directory.forwards_ids()
+}
+
+fn locate_query(kind: IdKind, ids: &[u128]) -> ShardQuestion {
+    let entry = |id: &u128| IdEntry::new(OwnedId { kind, id: *id, owner: Owner::BANK }, Purpose::Locate);
+    ShardQuestion::LocateIds(id_entries::encode(&ids.iter().map(entry).collect::<Vec<_>>()))
+}
+
+/// Splits operations into consecutive runs in which no id is created for two different slots. A forwarding
+/// record names one slot, and the second attempt must see the outcome of the first, as on a single ledger.
+pub(super) fn uncontested_runs<T, I: IntoIterator<Item = OwnedId>>(
+    operations: &[T],
+    created_by: impl Fn(&T) -> I,
+) -> Vec<&[T]> {
+    let (mut runs, mut start) = (Vec::new(), 0);
+    let mut owners: BTreeMap<(IdKind, u128), Owner> = BTreeMap::new();
+    for (index, operation) in operations.iter().enumerate() {
+        let is_contested = |object: OwnedId| {
+            owners.get(&(object.kind, object.id)).is_some_and(|owner| !owner.shares_slot(object.owner))
+        };
+        if created_by(operation).into_iter().any(is_contested) {
+            runs.push(&operations[start..index]);
+            start = index;
+            owners.clear();
+        }
+        owners
+            .extend(created_by(operation).into_iter().map(|object| ((object.kind, object.id), object.owner)));
+    }
+    runs.push(&operations[start..]);
+    runs
+}

@@ -1,0 +1,50 @@
+//! A bounded cache of the owners of loans, receivables and credit decisions.
+//!
+//! An object never changes its owner, and the cluster directory maps the owner to a shard, so an entry stays
+//! valid through splits. Only objects that exist are cached.
+
+use crate::shard::new_ids::{IdKind, OwnedId, Owner};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The number of entries in each of the two generations. Both together take about 17 MiB.
+const GENERATION_ENTRIES_MAX: usize = 200_000;
+
+/// The id is stored as bytes because the alignment of `u128` would make an entry half as large again.
+type Owners = HashMap<(IdKind, [u8; 16]), Owner>;
+
+/// The cache. When the newer generation is full, the older one is dropped. Cheap to clone.
+#[derive(Clone, Default)]
+pub(super) struct LocationCache(Arc<Mutex<Generations>>);
+
+/// The locked cache.
+#[derive(Default)]
+pub(super) struct Generations {
+    newer: Owners,
+    older: Owners,
+}
+
+impl LocationCache {
+    pub(super) fn locked(&self) -> MutexGuard<'_, Generations> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Generations {
+    pub(super) fn get(&mut self, kind: IdKind, id: u128) -> Option<Owner> {
+        let key = (kind, id.to_le_bytes());
+        if let Some(owner) = self.newer.get(&key) {
+            return Some(*owner);
+        }
+        let owner = *self.older.get(&key)?;
+        self.insert(OwnedId { kind, id, owner });
+        Some(owner)
+    }
+
+    pub(super) fn insert(&mut self, object: OwnedId) {
+        if self.newer.len() >= GENERATION_ENTRIES_MAX {
+            self.older = std::mem::take(&mut self.newer);
+        }
+        self.newer.insert((object.kind, object.id.to_le_bytes()), object.owner);
+    }
+}

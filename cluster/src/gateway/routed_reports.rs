@@ -1,0 +1,142 @@
+//! Sends each report only to the shards that own its subjects.
+
+use super::locate::locates_by_home;
+use super::{Call, Gateway, malformed_response};
+use crate::error::ServeError;
+use crate::node::router::gather::all_parts;
+use crate::peer_request::{self, ShardQuestion};
+use crate::shard::new_ids::IdKind;
+use bytes::Bytes;
+use fen_api::wire;
+use fen_book::AccountId;
+use fen_json::report::Report;
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+
+/// The JSON documents of a report, with `None` for each id that does not exist.
+type Documents = Vec<Option<String>>;
+
+/// Builds a report about some ids.
+type ReportOf = fn(Vec<u128>) -> Report;
+
+/// Returns the query for a report. It is forwarded in the same text form that clients use.
+fn query_of(report: &Report) -> ShardQuestion {
+    if let Report::Loans(ids) = report {
+        // Nodes of the first releases support only this form of the query.
+        ShardQuestion::Loans(super::execute::ids(ids.iter().copied()))
+    } else {
+        ShardQuestion::Report(wire::Command { json: report.line() })
+    }
+}
+
+fn decode(response: Bytes) -> Result<Documents, ServeError> {
+    let part: wire::LoanDocuments =
+        peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+    Ok(part.found.into_iter().map(|found| found.json).collect())
+}
+
+fn accounts(ids: Vec<u128>) -> Vec<AccountId> {
+    ids.into_iter().map(AccountId::new).collect()
+}
+
+impl Gateway {
+    /// Collects a report's documents from the shards that can have results, as lists for [`Report::join`].
+    pub(super) async fn documents(&self, report: &Report, call: &Call) -> Result<Vec<Documents>, ServeError> {
+        let directory = self.context.router.directory();
+        let is_sharded = directory.shards.len() > 1;
+        let responses = match report {
+            Report::Deposits(ids) if is_sharded => {
+                return self.by_account(ids, |ids| Report::Deposits(accounts(ids)), call).await;
+            }
+            Report::Rules(ids) if is_sharded => {
+                return self.by_account(ids, |ids| Report::Rules(accounts(ids)), call).await;
+            }
+            Report::Loans(ids) if locates_by_home(&directory) => {
+                return self.by_id(IdKind::Loan, ids, Report::Loans, call).await;
+            }
+            Report::Decisions(ids) if locates_by_home(&directory) => {
+                return self.by_id(IdKind::Decision, ids, Report::Decisions, call).await;
+            }
+            Report::Receivables(ids) if locates_by_home(&directory) => {
+                return self.by_id(IdKind::Receivable, ids, Report::Receivables, call).await;
+            }
+            Report::AccountLoans(account) => {
+                self.query_shards(self.home_shards(account.get())?, &query_of(report), call).await?
+            }
+            // Every shard has all products.
+            Report::DepositProducts(()) => self.query_reachable(&query_of(report), call).await?,
+            Report::Deposits(_)
+            | Report::Rules(_)
+            | Report::Loans(_)
+            | Report::Decisions(_)
+            | Report::Receivables(_)
+            | Report::Models(())
+            | Report::LoansToWatch(())
+            | Report::ReferredDecisions(())
+            | Report::AccountReceivables(_) => self.query_all(&query_of(report), call).await?,
+        };
+        responses.into_iter().map(|(_group, response)| decode(response)).collect()
+    }
+
+    async fn by_account(
+        &self,
+        accounts: &[AccountId],
+        report_of: ReportOf,
+        call: &Call,
+    ) -> Result<Vec<Documents>, ServeError> {
+        let ids: Vec<u128> = accounts.iter().map(|account| account.get()).collect();
+        let indexes = self.indexes_by_shard(&super::execute::ids(ids.iter().copied()))?;
+        Ok(vec![self.fetch_documents(&ids, indexes, report_of, call).await?])
+    }
+
+    async fn by_id(
+        &self,
+        kind: IdKind,
+        ids: &[u128],
+        report_of: ReportOf,
+        call: &Call,
+    ) -> Result<Vec<Documents>, ServeError> {
+        let directory = self.context.router.directory();
+        let wanted = ids.iter().map(|id| (*id, None)).collect();
+        let shards = self.locate(&directory, kind, wanted, call).await?;
+        let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
+        for (index, id) in ids.iter().enumerate() {
+            if let Some(group) = shards.get(id) {
+                indexes.entry(*group).or_default().push(index);
+            }
+        }
+        let documents = self.fetch_documents(ids, indexes, report_of, call).await?;
+        // An object that exists but is not on its shard is being moved by a split.
+        let has_moved =
+            ids.iter().zip(&documents).any(|(id, found)| found.is_none() && shards.contains_key(id));
+        if has_moved && !call.allows_replica_reads { Err(ServeError::Busy) } else { Ok(vec![documents]) }
+    }
+
+    /// Queries each shard for the ids at its indexes, and returns one result for each id.
+    async fn fetch_documents(
+        &self,
+        ids: &[u128],
+        indexes: BTreeMap<GroupId, Vec<usize>>,
+        report_of: ReportOf,
+        call: &Call,
+    ) -> Result<Documents, ServeError> {
+        let mut reads = Vec::with_capacity(indexes.len());
+        for (group, indexes) in &indexes {
+            let query = query_of(&report_of(indexes.iter().map(|index| ids[*index]).collect()));
+            reads.push(async move { self.read_shard(*group, &query, call).await });
+        }
+        let responses = all_parts(join_all(reads).await)?;
+        let mut documents: Documents = vec![None; ids.len()];
+        for (indexes, response) in indexes.values().zip(responses) {
+            let part = decode(response)?;
+            if part.len() != indexes.len() {
+                return Err(malformed_response());
+            }
+            for (index, document) in indexes.iter().zip(part) {
+                documents[*index] = documents[*index].take().or(document);
+            }
+        }
+        Ok(documents)
+    }
+}

@@ -1,0 +1,174 @@
+//! Queries of several shards that can finish without one of them.
+//!
+//! A shard that fails to respond is remembered for a few seconds, so that most requests during an outage do
+//! not wait for it. It is still queried, and its first response clears the mark.
+
+use super::Router;
+use crate::error::ServeError;
+use crate::peer_request::PeerRequest;
+use bytes::Bytes;
+use fen_net::NodeId;
+use fen_raft::GroupId;
+use futures_util::future::{BoxFuture, join_all};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a query waits for a shard before it tries to do without it.
+const GRACE: Duration = Duration::from_millis(200);
+/// The same for a shard that recently failed to respond.
+const SHORT_GRACE: Duration = Duration::from_millis(10);
+/// How long a failure to respond is remembered.
+const MEMORY: Duration = Duration::from_secs(3);
+/// A shard is considered down if no leader confirms its quorum within this time.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A read of one shard that has not finished.
+pub(crate) type ShardRead<'a> = (GroupId, BoxFuture<'a, Result<Bytes, ServeError>>);
+/// The responses of several shards, ordered by shard.
+pub(crate) type Responses = Vec<(GroupId, Bytes)>;
+/// Decides whether some responses determine a query's result.
+pub(crate) type IsCertain<'a> = &'a (dyn Fn(&Responses) -> bool + Sync);
+
+/// The way in which a shard failed to respond.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Outage {
+    Slow,
+    Down,
+}
+
+/// The shards that recently failed to respond to this node. Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct SlowShards(Arc<Mutex<BTreeMap<(GroupId, Outage), Instant>>>);
+
+impl SlowShards {
+    fn locked(&self) -> MutexGuard<'_, BTreeMap<(GroupId, Outage), Instant>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn has(&self, group: GroupId, failure: Outage) -> bool {
+        self.locked().get(&(group, failure)).is_some_and(|at| at.elapsed() < MEMORY)
+    }
+
+    /// Records a failure. It is not renewed before it expires, so that a shard that has recovered regularly
+    /// gets the full grace period.
+    fn record(&self, group: GroupId, failure: Outage) {
+        if !self.has(group, failure) {
+            self.locked().insert((group, failure), Instant::now());
+        }
+    }
+
+    pub(crate) fn record_slow(&self, group: GroupId) {
+        self.record(group, Outage::Slow);
+    }
+
+    pub(crate) fn record_response(&self, group: GroupId) {
+        self.locked().retain(|(shard, _), _| *shard != group);
+    }
+
+    /// Returns how long to wait for a shard before trying to do without it.
+    pub(crate) fn grace(&self, group: GroupId) -> Duration {
+        if self.has(group, Outage::Slow) || self.has(group, Outage::Down) { SHORT_GRACE } else { GRACE }
+    }
+}
+
+/// Returns all parts of a result, or an error that names every unavailable shard.
+pub(crate) fn all_parts<T>(parts: Vec<Result<T, ServeError>>) -> Result<Vec<T>, ServeError> {
+    let missing: Vec<u32> = parts.iter().filter_map(|part| part.as_ref().err()?.code().shard()).collect();
+    let mut result: Result<Vec<T>, ServeError> = parts.into_iter().collect();
+    if let (Err(ServeError::ShardUnavailable { reason, .. }), [_first, others @ ..]) =
+        (&mut result, &missing[..])
+    {
+        reason.extend(others.iter().map(|shard| format!("; shard {shard} is unavailable too")));
+    }
+    result
+}
+
+impl Router {
+    pub(crate) fn slow_shards(&self) -> &SlowShards {
+        &self.slow_shards
+    }
+
+    /// Runs reads concurrently and returns their responses. Shards that exceed their grace period are omitted
+    /// if the other responses make the result certain.
+    pub(crate) async fn gather(
+        &self,
+        reads: Vec<ShardRead<'_>>,
+        is_certain: IsCertain<'_>,
+    ) -> Result<Responses, ServeError> {
+        let started = Instant::now();
+        let (mut waiting, mut pending) = (Vec::new(), FuturesUnordered::new());
+        for (group, read) in reads {
+            waiting.push(group);
+            pending.push(async move { (group, read.await) });
+        }
+        let (mut responses, mut errors) = (Responses::new(), Vec::new());
+        while let Some(grace) = waiting.iter().map(|group| self.slow_shards.grace(*group)).max() {
+            let next = match tokio::time::timeout_at(started + grace, pending.next()).await {
+                Ok(next) => next,
+                Err(_elapsed) if !responses.is_empty() && is_certain(&responses) => {
+                    for group in waiting {
+                        self.slow_shards.record_slow(group);
+                    }
+                    return Ok(responses);
+                }
+                Err(_elapsed) => pending.next().await,
+            };
+            let Some((group, result)) = next else { break };
+            waiting.retain(|other| *other != group);
+            match result {
+                Ok(response) => {
+                    self.slow_shards.record_response(group);
+                    let position = responses.partition_point(|(other, _)| *other < group);
+                    responses.insert(position, (group, response));
+                }
+                Err(error) if error.is_unavailable() => errors.push(Err::<(), ServeError>(error)),
+                Err(error) => return Err(error),
+            }
+        }
+        if errors.is_empty() || (!responses.is_empty() && is_certain(&responses)) {
+            return Ok(responses);
+        }
+        all_parts(errors).map(|_none| responses)
+    }
+
+    /// Runs a read, or returns `None` if its shard turns out to be down. A shard that is only slow is waited for.
+    pub(crate) async fn unless_down(
+        &self,
+        (group, read): ShardRead<'_>,
+    ) -> Option<Result<Bytes, ServeError>> {
+        let is_down = async {
+            tokio::time::sleep(self.slow_shards.grace(group)).await;
+            while !self.slow_shards.has(group, Outage::Down) && self.has_quorum(group).await {
+                tokio::time::sleep(PROBE_TIMEOUT).await;
+            }
+            self.slow_shards.record(group, Outage::Down);
+        };
+        tokio::select! {
+            biased;
+            result = read => {
+                if result.is_ok() {
+                    self.slow_shards.record_response(group);
+                }
+                Some(result)
+            }
+            () = is_down.boxed() => None,
+        }
+    }
+
+    /// Returns whether a shard has a leader with a quorum. Counting its replicas first is faster if they are down.
+    async fn has_quorum(&self, group: GroupId) -> bool {
+        let directory = self.directory();
+        let holders = directory.shard(group).map_or(&[][..], |shard| &shard.holders);
+        let mut probes = Vec::with_capacity(holders.len());
+        for holder in holders {
+            probes.push(self.hosts_shard(NodeId(*holder), group));
+        }
+        let running = join_all(probes).await.into_iter().filter(|is_running| *is_running).count();
+        running * 2 >= holders.len()
+            && self.request(group, &PeerRequest::ReadIndex, Instant::now() + PROBE_TIMEOUT).await.is_ok()
+    }
+}

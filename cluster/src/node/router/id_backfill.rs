@@ -1,0 +1,123 @@
+//! Writes forwarding records for the objects that were created before the cluster supported them. The
+//! reconciler runs this once every shard has been upgraded, so that new objects get their records anyway.
+//!
+//! ```text
+//! Pending    each shard's objects are listed in pages, and registered on their home shards
+//! Exported   that shard is done; it is not listed again
+//! Complete   all shards are done; the shard stops querying the others, and reports unknown ids as unused
+//! ```
+//! The stage is part of each shard's replicated state and every step is idempotent. After a failover, the next
+//! directory leader repeats at most the shard that was in progress.
+
+use super::Router;
+use crate::directory::Directory;
+use crate::error::ServeError;
+use crate::peer_request::ShardQuestion;
+use crate::shard::id_entries::{ADVANCE_STAGE, BackfillStage, ByteCode, RecordChange};
+use bytes::Bytes;
+use fen_book::Behaviour;
+use fen_raft::GroupId;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The time after which a call stops listing pages, so that the reconciler's other work is not delayed.
+const ROUND_DURATION: Duration = Duration::from_secs(1);
+/// Timeout for one request.
+const STEP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// This node's progress.
+#[derive(Default)]
+pub(super) struct Backfill {
+    is_done: bool,
+    /// The shard being listed, and the number that the next new shard had then. A split invalidates the page.
+    listed: (u32, u32),
+    next_page: u64,
+}
+
+impl Router {
+    /// Advances the backfill. Returns a description of the remaining work, if there is any.
+    pub(crate) async fn record_existing_ids(&self) -> Option<String> {
+        let mut progress = self.backfill.lock().await;
+        let directory = self.directory();
+        if progress.is_done || !directory.forwards_ids() {
+            return None;
+        }
+        let step = "recording the ids of existing loans, receivables and decisions";
+        if directory
+            .shards
+            .iter()
+            .any(|shard| !Behaviour::new(shard.behaviour).forwards_ids_from_home_slots())
+        {
+            return Some(format!("{step}: waiting for all shards to be upgraded"));
+        }
+        match self.backfill_shards(&directory, &mut progress).await {
+            Ok(None) => None,
+            Ok(Some(group)) => Some(format!("shard {}: {step}", group.0)),
+            Err(error) => Some(format!("{step}: {error}")),
+        }
+    }
+
+    /// Returns the shard whose listing is unfinished, if any.
+    async fn backfill_shards(
+        &self,
+        directory: &Directory,
+        progress: &mut Backfill,
+    ) -> Result<Option<GroupId>, ServeError> {
+        let until = Instant::now() + ROUND_DURATION;
+        let mut incomplete = Vec::new();
+        for shard in &directory.shards {
+            let group = GroupId(shard.group);
+            match self.export_ids(directory, group, progress, until).await? {
+                BackfillStage::Pending => return Ok(Some(group)),
+                BackfillStage::Exported => incomplete.push(group),
+                BackfillStage::Complete => {}
+            }
+        }
+        for group in incomplete {
+            self.advance_stage(group, BackfillStage::Complete).await?;
+        }
+        // A shard that is being created may have been copied at an earlier stage.
+        progress.is_done =
+            directory.shard_split.is_none() && self.directory().next_shard() == directory.next_shard();
+        Ok(None)
+    }
+
+    /// Registers a shard's objects until the time is over, and returns its stage.
+    async fn export_ids(
+        &self,
+        directory: &Directory,
+        group: GroupId,
+        progress: &mut Backfill,
+        until: Instant,
+    ) -> Result<BackfillStage, ServeError> {
+        let listed = (group.0, directory.next_shard());
+        loop {
+            let page = if progress.listed == listed { progress.next_page } else { 0 };
+            let query = ShardQuestion::UnrecordedIds(page);
+            let listing = self.query_ids(group, query, Instant::now() + STEP_TIMEOUT).await?;
+            if listing.stage != BackfillStage::Pending {
+                return Ok(listing.stage);
+            }
+            if directory.shard_split.is_some() || !directory.agrees_with(group, &listing) {
+                return Ok(BackfillStage::Pending);
+            }
+            let foreign =
+                listing.entries.iter().filter(|entry| directory.home_shard_of(entry.object.id) != group);
+            let records: Vec<_> = foreign.map(|entry| entry.with_code(RecordChange::Register)).collect();
+            self.change_records(records, Instant::now() + STEP_TIMEOUT).await?;
+            if !listing.has_more {
+                self.advance_stage(group, BackfillStage::Exported).await?;
+                return Ok(BackfillStage::Exported);
+            }
+            (progress.listed, progress.next_page) = (listed, page + 1);
+            if Instant::now() >= until {
+                return Ok(BackfillStage::Pending);
+            }
+        }
+    }
+
+    async fn advance_stage(&self, group: GroupId, stage: BackfillStage) -> Result<(), ServeError> {
+        let body = Bytes::from(vec![stage.number()]);
+        self.submit_as_cluster(group, ADVANCE_STAGE, body, Instant::now() + STEP_TIMEOUT).await.map(drop)
+    }
+}

@@ -1,0 +1,227 @@
+//! Keeps the ids of loans, receivables and credit decisions unique, and findable, through their home shards.
+//! The leader of the shard that creates an object runs these steps for all new ids of a command at once:
+//!
+//! ```text
+//! announce   the leader notes each id and its owner, in memory
+//! claim      the id's home shard writes a forwarding record, unless it has the object or another slot's record
+//! submit     the command is logged; the ids stay announced until it is applied
+//! release    the records of ids that the command did not use are removed
+//! ```
+//! An id whose home is the creating shard itself needs no claim; see `shard/books/id_homes.rs`. If an id is
+//! taken, the command returns `Busy`. On the retry, the gateway finds the object, and its shard returns a status.
+//!
+//! **Orphaned records.** A crash can leave a record without an object. Before a record is replaced or removed,
+//! its owner's leader must confirm that it has neither announced nor created the object. The change then names
+//! the record's generation. A later attempt by that owner claims the id again, which raises the generation, so
+//! either the change has no effect or that claim fails. No step depends on a timeout.
+//!
+//! **Leader changes.** A new leader has no announcements and needs none: its predecessor's proposals are
+//! either applied before it responds or never. Commands not yet proposed are dropped, because a command is
+//! submitted only in the term in which it was announced.
+
+use super::Router;
+use crate::directory::Directory;
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::peer_request::ShardQuestion;
+use crate::shard::books::ShardLedger;
+use crate::shard::id_entries::{self, BackfillStage, IdEntry, Presence, Purpose, RecordChange};
+use crate::shard::new_ids::{self, OwnedId};
+use crate::shard::proposer::Proposer;
+use bytes::Bytes;
+use fen_book::Behaviour;
+use fen_raft::GroupId;
+use futures_util::future::try_join_all;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Time limit for claiming the ids of one command.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit for removing unused records. It delays the response, and a record that remains is harmless.
+const RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The work that a command's new ids require before it is logged.
+struct IdPlan {
+    /// The ids that the shard does not have yet.
+    unused: Vec<OwnedId>,
+    /// Those of them that need a forwarding record.
+    foreign: Vec<OwnedId>,
+    writes_records: bool,
+    /// Whether all other shards must be queried, because existing objects may have no records yet.
+    queries_all_shards: bool,
+    served_slots: u32,
+}
+
+impl IdPlan {
+    fn new(books: &ShardLedger, directory: &Directory, mut unused: Vec<OwnedId>) -> Self {
+        let book = books.shard().book();
+        unused.retain(|object| !object.kind.exists_in(book, object.id));
+        let writes_records = directory.forwards_ids() || book.behaviour().forwards_ids_from_home_slots();
+        let is_local = |object: &OwnedId| {
+            directory.home_shard_of(object.id).0 == books.number() && books.needs_no_claim(object)
+        };
+        let foreign = unused.iter().filter(|object| writes_records && !is_local(object)).copied().collect();
+        let queries_all_shards = !unused.is_empty()
+            && directory.shards.len() > 1
+            && Behaviour::new(directory.behaviour).keeps_ids_unique_across_shards()
+            && books.id_records().stage() != BackfillStage::Complete;
+        Self { unused, foreign, writes_records, queries_all_shards, served_slots: books.served_slot_count() }
+    }
+}
+
+impl Router {
+    /// Appends a command to the log of a shard that this node leads.
+    pub(super) async fn submit_locally(
+        &self,
+        proposer: &Proposer,
+        command: PackedCommand,
+    ) -> Result<Bytes, ServeError> {
+        let created = new_ids::created_by(command.kind, &command.body);
+        if created.is_empty() {
+            return proposer.submit(command).await;
+        }
+        Box::pin(self.submit_creating(proposer, command, created)).await
+    }
+
+    async fn submit_creating(
+        &self,
+        proposer: &Proposer,
+        command: PackedCommand,
+        created: Vec<OwnedId>,
+    ) -> Result<Bytes, ServeError> {
+        proposer.check_disk_space()?;
+        let (group, directory) = (proposer.group(), self.directory());
+        let initial = group.status();
+        if !initial.is_leader {
+            return Err(ServeError::NotLeader(initial.leader));
+        }
+        let unrecorded = (!directory.forwards_ids()).then(|| proposer.announced().unrecorded_command());
+        // A new leader may not have applied an upgrade or a split yet.
+        if initial.applied.is_none_or(|applied| applied.term < initial.term) {
+            group.read_index().await?;
+        }
+        let plan = group.read_local(move |machine| IdPlan::new(machine.books(), &directory, created)).await?;
+        let announcement =
+            proposer.announced().announce(&plan.unused, unrecorded.filter(|_| !plan.writes_records));
+        let mut claims = Vec::new();
+        if plan.queries_all_shards || !plan.foreign.is_empty() {
+            claims = self.reserve_ids(group.id(), &plan).await.map_err(name_other_shard)?;
+            // A split may have moved the home slot of an id that needed no record.
+            if group.read_local(|machine| machine.books().served_slot_count()).await? != plan.served_slots {
+                return Err(ServeError::Busy);
+            }
+        }
+        let status = group.status();
+        if !status.is_leader || status.term != initial.term {
+            return Err(ServeError::NotLeader(status.leader));
+        }
+        let response = proposer.submit_announced(command, Some(announcement)).await;
+        if !claims.is_empty()
+            && !response.as_ref().is_err_and(ServeError::is_unavailable)
+            && let Err(error) = self.release_unused(proposer, claims).await
+        {
+            tracing::debug!(%error, "unused forwarding records remain until their ids are claimed again");
+        }
+        response
+    }
+
+    /// Makes sure that no other shard has or will create the ids. Returns the records that were written.
+    async fn reserve_ids(&self, local: GroupId, plan: &IdPlan) -> Result<Vec<IdEntry<Presence>>, ServeError> {
+        if plan.queries_all_shards {
+            self.wait_until_free(local, &plan.unused).await?;
+        }
+        let deadline = Instant::now() + CLAIM_TIMEOUT;
+        let wanted: BTreeMap<_, _> =
+            plan.foreign.iter().map(|object| ((object.kind, object.id), *object)).collect();
+        let wanted_for =
+            |result: &IdEntry<Presence>| wanted.get(&(result.object.kind, result.object.id)).copied();
+        // A record names one slot, so the gateway never sends one new id for two slots in the same command.
+        let has_two_slots =
+            |object: &OwnedId| !wanted[&(object.kind, object.id)].owner.shares_slot(object.owner);
+        if plan.foreign.iter().any(has_two_slots) {
+            return Err(ServeError::Busy);
+        }
+        let is_claimed = |result: &IdEntry<Presence>| {
+            result.code == Presence::Forwarded
+                && wanted_for(result).is_some_and(|object| object.owner.shares_slot(result.object.owner))
+        };
+        let claims: Vec<_> =
+            wanted.values().map(|object| IdEntry::new(*object, RecordChange::Claim)).collect();
+        let results = self.change_records(claims, deadline).await?;
+        let (mut claimed, contested): (Vec<_>, Vec<_>) = results.into_iter().partition(is_claimed);
+        if contested.is_empty() {
+            return Ok(claimed);
+        }
+        if contested.iter().any(|result| result.code != Presence::Forwarded) {
+            return Err(ServeError::Busy);
+        }
+        self.require_orphaned(&contested, deadline).await?;
+        let replace = |record: &IdEntry<Presence>| {
+            Some(IdEntry {
+                object: wanted_for(record)?,
+                generation: record.generation,
+                code: RecordChange::Claim,
+            })
+        };
+        let replacements: Vec<_> = contested.iter().filter_map(replace).collect();
+        claimed.extend(self.change_records(replacements, deadline).await?);
+        if claimed.iter().all(is_claimed) { Ok(claimed) } else { Err(ServeError::Busy) }
+    }
+
+    /// Returns `Busy` unless the owners' leaders confirm that they have neither created nor announced the
+    /// objects of these records.
+    async fn require_orphaned(
+        &self,
+        records: &[IdEntry<Presence>],
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
+        let directory = self.directory();
+        let mut by_shard: BTreeMap<GroupId, Vec<IdEntry<Purpose>>> = BTreeMap::new();
+        for record in records {
+            let probes = by_shard.entry(directory.shard_of_owner(record.object.owner)).or_default();
+            probes.push(record.with_code(Purpose::Probe));
+        }
+        let mut queries = Vec::with_capacity(by_shard.len());
+        for (group, probes) in &by_shard {
+            queries.push(self.query_ids(
+                *group,
+                ShardQuestion::LocateIds(id_entries::encode(probes)),
+                deadline,
+            ));
+        }
+        let listings = try_join_all(queries).await?;
+        let is_unused =
+            |entry: &IdEntry<Presence>| matches!(entry.code, Presence::Absent | Presence::Forwarded);
+        let are_orphaned = by_shard.keys().zip(&listings).all(|(group, listing)| {
+            directory.agrees_with(*group, listing) && listing.entries.iter().all(is_unused)
+        });
+        if are_orphaned { Ok(()) } else { Err(ServeError::Busy) }
+    }
+
+    /// Removes the records of ids whose creation was rejected.
+    async fn release_unused(
+        &self,
+        proposer: &Proposer,
+        mut claims: Vec<IdEntry<Presence>>,
+    ) -> Result<(), ServeError> {
+        let unused = proposer.group().read_local(move |machine| {
+            claims.retain(|claim| !claim.object.kind.exists_in(machine.shard().book(), claim.object.id));
+            claims
+        });
+        let unused = unused.await?;
+        let deadline = Instant::now() + RELEASE_TIMEOUT;
+        self.require_orphaned(&unused, deadline).await?;
+        let releases: Vec<_> = unused.iter().map(|claim| claim.with_code(RecordChange::Release)).collect();
+        self.change_records(releases, deadline).await.map(drop)
+    }
+}
+
+/// Keeps the number of an unavailable shard in the message, because a response to a peer has no field for it.
+fn name_other_shard(error: ServeError) -> ServeError {
+    if error.is_unavailable() {
+        ServeError::Unavailable(format!("cannot claim a new id: {error}"))
+    } else {
+        error
+    }
+}

@@ -1,0 +1,97 @@
+//! Requests to the home shards of ids and to the shards of their owners.
+
+use super::Router;
+use crate::directory::Directory;
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::shard::caller::Caller;
+use crate::shard::id_entries::{self, CHANGE_RECORDS, IdEntry, IdListing, Presence, RecordChange};
+use crate::shard::new_ids::{Owner, home_slot};
+use bytes::Bytes;
+use fen_book::Behaviour;
+use fen_raft::GroupId;
+use futures_util::future::try_join_all;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+impl Directory {
+    /// Returns whether all nodes support forwarding records.
+    pub(crate) fn forwards_ids(&self) -> bool {
+        Behaviour::new(self.behaviour).forwards_ids_from_home_slots()
+    }
+
+    /// Returns the shard that serves an owner's objects. The cluster must be initialised.
+    pub(crate) fn shard_of_owner(&self, owner: Owner) -> GroupId {
+        owner.slot().and_then(|slot| self.shard_of(slot)).unwrap_or(GroupId(1))
+    }
+
+    /// Returns the shard that serves an id's home slot. The cluster must be initialised.
+    pub(crate) fn home_shard_of(&self, id: u128) -> GroupId {
+        self.shard_of(home_slot(id)).unwrap_or(GroupId(1))
+    }
+
+    /// Returns whether a shard served the slots that this directory assigns to it when it produced a listing.
+    /// Otherwise a split is in progress, and an id that the listing lacks may be on the new shard.
+    pub(crate) fn agrees_with(&self, group: GroupId, listing: &IdListing) -> bool {
+        listing.slots == 0 || listing.slots == self.slot_count(group)
+    }
+}
+
+fn malformed_response() -> ServeError {
+    ServeError::Unavailable("malformed response from a shard".to_owned())
+}
+
+impl Router {
+    /// Applies changes on their home shards, with one command for each shard. Returns the resulting presence
+    /// of each id, in any order.
+    pub(super) async fn change_records(
+        &self,
+        changes: Vec<IdEntry<RecordChange>>,
+        deadline: Instant,
+    ) -> Result<Vec<IdEntry<Presence>>, ServeError> {
+        let directory = self.directory();
+        let mut by_home: BTreeMap<GroupId, Vec<IdEntry<RecordChange>>> = BTreeMap::new();
+        for change in changes {
+            by_home.entry(directory.home_shard_of(change.object.id)).or_default().push(change);
+        }
+        let mut commands = Vec::with_capacity(by_home.len());
+        for (home, changes) in by_home {
+            commands.push(self.submit_as_cluster(
+                home,
+                CHANGE_RECORDS,
+                id_entries::encode(&changes),
+                deadline,
+            ));
+        }
+        let mut results = Vec::new();
+        for response in try_join_all(commands).await? {
+            results.extend(id_entries::decode::<Presence>(&response).ok_or_else(malformed_response)?);
+        }
+        Ok(results)
+    }
+
+    /// Submits a command that is not recorded under the current caller's name.
+    pub(super) async fn submit_as_cluster(
+        &self,
+        group: GroupId,
+        kind: u16,
+        body: Bytes,
+        deadline: Instant,
+    ) -> Result<Bytes, ServeError> {
+        let request = PeerRequest::Submit(PackedCommand { kind, body });
+        Ok(Arc::new(Caller::cluster()).scope(self.request(group, &request, deadline)).await?.bytes)
+    }
+
+    /// Sends a query about ids to a shard's leader.
+    pub(super) async fn query_ids(
+        &self,
+        group: GroupId,
+        query: ShardQuestion,
+        deadline: Instant,
+    ) -> Result<IdListing, ServeError> {
+        let response = self.request(group, &PeerRequest::Read(query), deadline).await?;
+        IdListing::decode(&response.bytes).ok_or_else(malformed_response)
+    }
+}

@@ -1,0 +1,151 @@
+//! A shard as the home of ids: it applies changes to forwarding records, reports where an id's object is, and
+//! keeps the records correct through a split.
+//!
+//! **Invariant.** An object on its id's home shard needs no record. The log therefore orders its creation
+//! against claims from other shards: a claim fails if the object exists, and a creation must be retried if
+//! another slot has claimed the id.
+
+use super::{ShardLedger, WRONG_SHARD, invalid_entry, split_command};
+use crate::shard::id_entries::{
+    self, ADVANCE_STAGE, BackfillStage, ByteCode, IdEntry, IdListing, Presence, RecordChange,
+};
+use crate::shard::id_records::IdRecords;
+use crate::shard::new_ids::{self, IdKind, OwnedId, Owner, home_slot};
+use bytes::Bytes;
+use std::io;
+use zerocopy::IntoBytes;
+
+/// The number of objects of each kind in one page of [`ShardLedger::list_objects`].
+const OBJECTS_PER_PAGE: usize = 2_048;
+
+impl ShardLedger {
+    pub(crate) fn id_records(&self) -> &IdRecords {
+        &self.id_records
+    }
+
+    #[must_use]
+    pub(crate) fn with_id_records(self, id_records: IdRecords) -> Self {
+        Self { id_records, ..self }
+    }
+
+    /// Returns whether this shard may change the record of an id, given that the cluster directory names it as
+    /// the id's home.
+    fn accepts_home_writes(&self, id: u128) -> bool {
+        self.slot_ownership().is_none_or(|ownership| ownership.accepts_writes_in_slot(home_slot(id)))
+    }
+
+    /// Returns whether this shard, as the id's home, can create the object without claiming the id first.
+    pub(crate) fn needs_no_claim(&self, object: &OwnedId) -> bool {
+        self.accepts_home_writes(object.id) && !self.id_records.conflicts_with(object)
+    }
+
+    /// Returns the number of slots that this shard serves, or zero if it was never split.
+    pub(crate) fn served_slot_count(&self) -> u32 {
+        let served = self.slot_ownership().map_or(&[][..], |ownership| ownership.served.as_bytes());
+        served.iter().map(|byte| byte.count_ones()).sum()
+    }
+
+    /// Returns the object if this shard serves it.
+    fn served_object(&self, kind: IdKind, id: u128) -> Option<OwnedId> {
+        let book = self.shard.book();
+        let account = kind.account_in(book, id).filter(|account| book.accounts().serves(*account))?;
+        let owner = Owner::of(account);
+        // A split copies the bank's own objects, but only the first shard serves them.
+        (owner != Owner::BANK || self.number == 1).then_some(OwnedId { kind, id, owner })
+    }
+
+    /// Returns this shard's knowledge of an id.
+    pub(crate) fn presence(&self, asked: OwnedId) -> IdEntry<Presence> {
+        if let Some(object) = self.served_object(asked.kind, asked.id) {
+            return IdEntry::new(object, Presence::Here);
+        }
+        let record = self.id_records.get(asked.kind, asked.id);
+        record.map_or(IdEntry::new(asked, Presence::Absent), |record| record.with_code(Presence::Forwarded))
+    }
+
+    /// Wraps entries as the response to a query.
+    pub(crate) fn listing(&self, entries: Vec<IdEntry<Presence>>) -> IdListing {
+        IdListing {
+            stage: self.id_records.stage(),
+            has_more: false,
+            slots: self.served_slot_count(),
+            entries,
+        }
+    }
+
+    /// Returns one page of the objects that this shard serves.
+    pub(crate) fn list_objects(&self, page: usize) -> IdListing {
+        let start = page.saturating_mul(OBJECTS_PER_PAGE);
+        let end = start.saturating_add(OBJECTS_PER_PAGE);
+        let entries = self.objects(start, end).map(|object| IdEntry::new(object, Presence::Here));
+        let has_more = IdKind::ALL.iter().any(|kind| kind.id_at(self.shard.book(), end).is_some());
+        IdListing { has_more, ..self.listing(entries.collect()) }
+    }
+
+    /// Iterates over the served objects of all kinds in a range of positions.
+    fn objects(&self, start: usize, end: usize) -> impl Iterator<Item = OwnedId> {
+        IdKind::ALL.iter().copied().flat_map(move |kind| {
+            let ids = (start..end).map_while(move |position| kind.id_at(self.shard.book(), position));
+            ids.filter_map(move |id| self.served_object(kind, id))
+        })
+    }
+
+    pub(super) fn apply_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {
+        if number == ADVANCE_STAGE {
+            let stage = body.first().copied().and_then(BackfillStage::from_number);
+            self.id_records.advance_to(stage.ok_or_else(|| invalid_entry("unknown stage"))?);
+            return Ok(Bytes::new());
+        }
+        let changes = id_entries::decode::<RecordChange>(body);
+        let changes = changes.ok_or_else(|| invalid_entry("malformed forwarding record"))?;
+        if !changes.iter().all(|change| self.accepts_home_writes(change.object.id)) {
+            return Ok(Bytes::from_static(WRONG_SHARD));
+        }
+        let mut results = Vec::with_capacity(changes.len());
+        for change in &changes {
+            if self.served_object(change.object.kind, change.object.id).is_none() {
+                self.id_records.apply(change);
+            }
+            results.push(self.presence(change.object));
+        }
+        Ok(id_entries::encode(&results))
+    }
+
+    /// Returns whether a command may create its objects now. It may not if another slot has claimed one of the
+    /// ids since the leader checked, or if an id's home slot is moving to another shard.
+    pub(super) fn admits_new_ids(&self, number: u16, body: &[u8]) -> bool {
+        let book = self.shard.book();
+        let leaving = self.slot_ownership().and_then(|ownership| ownership.leaving.as_ref());
+        let leaving = leaving.filter(|_| book.behaviour().forwards_ids_from_home_slots());
+        if self.id_records.is_empty() && leaving.is_none() {
+            return true;
+        }
+        new_ids::created_by(number, body).iter().all(|object| {
+            let is_moving = leaving.is_some_and(|leaving| leaving.slots.has(home_slot(object.id)));
+            !(is_moving || self.id_records.conflicts_with(object)) || object.kind.exists_in(book, object.id)
+        })
+    }
+
+    /// Updates the records after a split command: adds them for the objects that the split separates from their
+    /// home slots, and drops those of slots that another shard now serves.
+    pub(super) fn split_id_records(&mut self, number: u16) {
+        let Some(ownership) = self.slot_ownership().filter(|ownership| ownership.shard == self.number) else {
+            return;
+        };
+        let served = ownership.served;
+        let is_release = number == split_command::kind::RELEASE
+            && self.shard.book().behaviour().forwards_ids_from_home_slots();
+        if let Some(moving) = ownership.leaving.as_ref().filter(|_| is_release).map(|leaving| leaving.slots) {
+            let is_separated = |object: &OwnedId| {
+                let home = home_slot(object.id);
+                served.has(home)
+                    && moving.has(home) != object.owner.slot().is_some_and(|slot| moving.has(slot))
+            };
+            let separated: Vec<OwnedId> = self.objects(0, usize::MAX).filter(is_separated).collect();
+            for object in separated {
+                self.id_records.apply(&IdEntry::new(object, RecordChange::Register));
+            }
+        }
+        self.id_records.retain(&served);
+    }
+}

@@ -1,0 +1,198 @@
+//! The encoding of ids and their owners in log commands, queries and checkpoints. Each is a list of entries:
+//!
+//! ```text
+//! id u128 | owner u64 | generation u64 | kind u8 | code u8        34 bytes, little-endian
+//! ```
+//! The meaning of the code depends on the list. A code's number is its position in [`ByteCode::ALL`], so new codes
+//! go at the end.
+
+use crate::shard::new_ids::{IdKind, OwnedId, Owner};
+use bytes::{Buf, BufMut, Bytes};
+
+/// The command kind that changes forwarding records. The body has [`RecordChange`] entries, and the response has the
+/// resulting [`Presence`] of each.
+pub(crate) const CHANGE_RECORDS: u16 = 330;
+/// The command kind that advances a shard's [`BackfillStage`]. The body is one byte, and the response is empty.
+pub(crate) const ADVANCE_STAGE: u16 = 331;
+
+/// The size of an encoded entry.
+pub(crate) const ENTRY_BYTES: usize = 34;
+
+/// A value that is encoded as one byte.
+pub(crate) trait ByteCode: Copy + PartialEq + 'static {
+    /// All values, in the order of their numbers.
+    const ALL: &'static [Self];
+
+    fn number(self) -> u8 {
+        (0..=u8::MAX).zip(Self::ALL).find(|(_, code)| **code == self).map_or(u8::MAX, |(number, _)| number)
+    }
+
+    fn from_number(number: u8) -> Option<Self> {
+        Self::ALL.get(usize::from(number)).copied()
+    }
+}
+
+impl ByteCode for () {
+    const ALL: &'static [Self] = &[()];
+}
+
+impl ByteCode for IdKind {
+    const ALL: &'static [Self] = &[Self::Loan, Self::Receivable, Self::Decision];
+}
+
+/// A change to a forwarding record.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum RecordChange {
+    /// Writes the record unless it names another slot and its generation differs from the entry's.
+    Claim,
+    /// Removes the record if it has the entry's generation.
+    Release,
+    /// Writes the record of an object that is known to exist.
+    Register,
+}
+
+impl ByteCode for RecordChange {
+    const ALL: &'static [Self] = &[Self::Claim, Self::Release, Self::Register];
+}
+
+/// The purpose of a query about an id.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Purpose {
+    /// Finds the object or its forwarding record. The entry's owner is ignored.
+    Locate,
+    /// Also checks whether the leader is about to create the object for the entry's owner.
+    Probe,
+}
+
+impl ByteCode for Purpose {
+    const ALL: &'static [Self] = &[Self::Locate, Self::Probe];
+}
+
+/// A shard's knowledge of an id.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Presence {
+    /// The shard has neither the object nor a forwarding record.
+    Absent,
+    /// The shard has a forwarding record, with the entry's owner and generation.
+    Forwarded,
+    /// The shard serves the object, which belongs to the entry's owner.
+    Here,
+    /// The leader is about to create the object.
+    Announced,
+}
+
+impl ByteCode for Presence {
+    const ALL: &'static [Self] = &[Self::Absent, Self::Forwarded, Self::Here, Self::Announced];
+}
+
+/// A shard's progress in recording the ids that predate forwarding records.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum BackfillStage {
+    /// Some of this shard's objects may have no record.
+    #[default]
+    Pending,
+    /// This shard's objects have their records.
+    Exported,
+    /// The objects of all shards have their records, so an id without one is unused.
+    Complete,
+}
+
+impl ByteCode for BackfillStage {
+    const ALL: &'static [Self] = &[Self::Pending, Self::Exported, Self::Complete];
+}
+
+/// One entry of a list. See the module documentation.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct IdEntry<C> {
+    pub(crate) object: OwnedId,
+    /// The generation of a forwarding record, or zero.
+    pub(crate) generation: u64,
+    pub(crate) code: C,
+}
+
+impl<C: ByteCode> IdEntry<C> {
+    /// Creates an entry without a generation.
+    pub(crate) fn new(object: OwnedId, code: C) -> Self {
+        Self { object, generation: 0, code }
+    }
+
+    /// Returns the same entry with another code.
+    pub(crate) fn with_code<D>(self, code: D) -> IdEntry<D> {
+        IdEntry { object: self.object, generation: self.generation, code }
+    }
+
+    pub(crate) fn put(&self, bytes: &mut Vec<u8>) {
+        bytes.put_u128_le(self.object.id);
+        bytes.put_u64_le(self.object.owner.0);
+        bytes.put_u64_le(self.generation);
+        bytes.put_slice(&[self.object.kind.number(), self.code.number()]);
+    }
+
+    fn read(mut bytes: &[u8]) -> Option<Self> {
+        if bytes.len() != ENTRY_BYTES {
+            return None;
+        }
+        let (id, owner, generation) = (bytes.get_u128_le(), Owner(bytes.get_u64_le()), bytes.get_u64_le());
+        let (kind, code) = (IdKind::from_number(bytes.get_u8())?, C::from_number(bytes.get_u8())?);
+        Some(Self { object: OwnedId { kind, id, owner }, generation, code })
+    }
+}
+
+/// Encodes a list of entries.
+pub(crate) fn encode<C: ByteCode>(entries: &[IdEntry<C>]) -> Bytes {
+    let mut bytes = Vec::with_capacity(entries.len() * ENTRY_BYTES);
+    for entry in entries {
+        entry.put(&mut bytes);
+    }
+    Bytes::from(bytes)
+}
+
+/// Decodes a list of entries, or returns `None` if it is malformed.
+pub(crate) fn decode<C: ByteCode>(bytes: &[u8]) -> Option<Vec<IdEntry<C>>> {
+    bytes.chunks(ENTRY_BYTES).map(IdEntry::read).collect()
+}
+
+/// Returns whether a command kind is one of the above.
+pub(crate) fn is_record_command(number: u16) -> bool {
+    matches!(number, CHANGE_RECORDS | ADVANCE_STAGE)
+}
+
+/// Returns whether every replica can decode the body of such a command.
+pub(crate) fn is_valid_command(number: u16, body: &[u8]) -> bool {
+    if number == CHANGE_RECORDS {
+        body.len() <= fen_book::EVENTS_MAX * ENTRY_BYTES && decode::<RecordChange>(body).is_some()
+    } else {
+        matches!(body, [stage] if BackfillStage::from_number(*stage).is_some())
+    }
+}
+
+/// A shard's response to a query about ids.
+#[derive(Debug)]
+pub(crate) struct IdListing {
+    pub(crate) stage: BackfillStage,
+    /// Whether a listing of all objects has another page.
+    pub(crate) has_more: bool,
+    /// The number of slots that the shard serves, or zero if it was never split.
+    pub(crate) slots: u32,
+    pub(crate) entries: Vec<IdEntry<Presence>>,
+}
+
+impl IdListing {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut bytes = vec![self.stage.number(), u8::from(self.has_more)];
+        bytes.put_u32_le(self.slots);
+        bytes.put_slice(&encode(&self.entries));
+        Bytes::from(bytes)
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let ([stage, has_more], rest) = bytes.split_first_chunk::<2>()?;
+        let (slots, entries) = rest.split_first_chunk::<4>()?;
+        Some(Self {
+            stage: BackfillStage::from_number(*stage)?,
+            has_more: *has_more != 0,
+            slots: u32::from_le_bytes(*slots),
+            entries: decode(entries)?,
+        })
+    }
+}

@@ -1,0 +1,224 @@
+//! With one shard down, every operation and report whose data is on a healthy shard succeeds, and every other
+//! one fails and names the shard. The requests come from the tables of write operations and of reports, so a new
+//! row is covered without a change here.
+
+use crate::test_cluster::{PRODUCT, TestCluster, execute_status};
+use fen_book::AccountId;
+use fen_book::home::{Home, home};
+use fen_book::operations::{RoutingKey, WriteOperation};
+use fen_json::report::{Report, ReportParameters, ReportSubject};
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+const LOST: u32 = 1;
+const HEALTHY: u32 = 2;
+/// The timeout of a request that must succeed, and of one that cannot.
+const LONG: Duration = Duration::from_secs(20);
+const SHORT: Duration = Duration::from_millis(500);
+
+/// Returns the short ids, from `first`, whose home slot is on a shard.
+pub(crate) fn ids_on(cluster: &TestCluster, shard: u32, first: u128) -> impl Iterator<Item = u128> + use<> {
+    let directory = cluster.nodes.iter().flatten().next().unwrap().context().router.directory();
+    (first..u128::MAX).filter(move |id| {
+        matches!(home(AccountId::new(*id)), Home::Slot(slot) if directory.shard_of(slot) == Some(GroupId(shard)))
+    })
+}
+
+/// Stops two of a shard's three replicas, and leaves their nodes running.
+pub(crate) async fn stop_shard(cluster: &TestCluster, shard: u32) {
+    // A change of the cluster directory would restart the replicas. Identifying the nodes is the last one.
+    for node in cluster.nodes.iter().flatten() {
+        let is_settled = |directory: &fen_cluster::directory::Directory| {
+            directory.nodes.keys().all(|node| directory.is_identified(fen_net::NodeId(*node)))
+        };
+        let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
+        assert!(node.context().router.wait_for_directory(is_settled, deadline).await);
+    }
+    for node in cluster.nodes.iter().flatten().take(2) {
+        node.context().router.remove(GroupId(shard)).unwrap().group().stop().await;
+    }
+}
+
+/// Sends a command to one node, without retries. Returns its first result, or the shard that is unavailable.
+pub(crate) async fn send(
+    cluster: &TestCluster,
+    node: usize,
+    command: &Value,
+    timeout: Duration,
+) -> Result<Value, u32> {
+    let (address, body) = (cluster.configs[node].client_address, command.to_string());
+    let request = format!(
+        "POST /v1/commands HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\nfen-timeout-ms: {}\r\n\
+         content-length: {}\r\n\r\n{body}",
+        timeout.as_millis(),
+        body.len()
+    );
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    stream.write_all(request.as_bytes()).await.unwrap();
+    let mut response = String::new();
+    let read = tokio::time::timeout(timeout + Duration::from_secs(8), stream.read_to_string(&mut response));
+    read.await.unwrap_or_else(|_| panic!("{command} exceeded its timeout")).unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
+    if head.starts_with("HTTP/1.1 200") {
+        return Ok(serde_json::from_str::<Value>(body).unwrap()["results"][0].take());
+    }
+    assert!(head.contains("fen-error-code: shard_unavailable"), "{command}: {response}");
+    Err(head.lines().find_map(|line| line.strip_prefix("fen-shard: ")).unwrap().parse().unwrap())
+}
+
+/// A customer with the objects that the examples in the operation table refer to.
+struct Customer {
+    number: u128,
+    loan: u128,
+    receivable: u128,
+    decision: u128,
+}
+
+impl Customer {
+    /// Creates a customer with three accounts, a credit line, a receivable and a decision. Their ids have their
+    /// home on the shard that will be lost.
+    async fn create(cluster: &TestCluster, shard: u32, first_id: u128) -> Self {
+        let number = ids_on(cluster, shard, first_id).next().unwrap();
+        let id = ids_on(cluster, LOST, first_id + 50).next().unwrap();
+        let customer = Self { number, loan: id, receivable: id, decision: id };
+        cluster.open(&[1, 2, 3].map(|account| AccountId::new(customer.account(account)))).await;
+        for operation in
+            [WriteOperation::OpenLine, WriteOperation::ConfirmReceivable, WriteOperation::RecordDecision]
+        {
+            let command = customer.example(operation).to_string();
+            assert_eq!(execute_status(&cluster.client, &command).await, "created", "{command}");
+        }
+        customer
+    }
+
+    fn account(&self, account: u128) -> u128 {
+        self.number << 64 | account
+    }
+
+    /// Returns an operation's example with this customer's ids.
+    fn example(&self, operation: WriteOperation) -> Value {
+        let mut example: Value = serde_json::from_str(operation.spec().example).unwrap();
+        let is_sweep = operation == WriteOperation::SetSweep;
+        for (field, value) in example.as_object_mut().unwrap() {
+            let Some(number) = value.as_u64().map(u128::from) else { continue };
+            let id = match (field.as_str(), number) {
+                ("loan_id", _) => self.loan,
+                ("id" | "receivable_id", 200) => self.receivable,
+                ("id", 300) => self.decision,
+                ("id" | "event_id" | "consent", _) => self.number * 1_000 + number,
+                ("to", _) if is_sweep => self.account(number),
+                (field, _) if field.ends_with("account_id") => self.account(number),
+                _other => continue,
+            };
+            *value = json!(id.to_string());
+        }
+        example
+    }
+
+    /// Returns a request for each report, and whether the report covers all shards.
+    fn reports(&self) -> Vec<(Value, bool)> {
+        let mut requests = Vec::new();
+        for route in Report::ROUTES {
+            let mut request = match route.form {
+                ReportParameters::Nothing => json!({"op": route.op}),
+                ReportParameters::Account => {
+                    json!({"op": route.op, "account_id": self.account(1).to_string()})
+                }
+                ReportParameters::Ids => json!({"op": route.op, "ids": []}),
+            };
+            let report = Report::from_line(&request.to_string()).unwrap();
+            let id = match report.subject() {
+                ReportSubject::Loan => self.loan,
+                ReportSubject::Receivable => self.receivable,
+                ReportSubject::Decision => self.decision,
+                ReportSubject::Account | ReportSubject::Model | ReportSubject::Product => self.account(1),
+            };
+            if route.form == ReportParameters::Ids {
+                request["ids"] = json!([id.to_string()]);
+            }
+            let is_local = route.form == ReportParameters::Ids || report.home().is_some();
+            // Any shard can list the products, so that report depends on no customer.
+            if report.subject() != ReportSubject::Product {
+                requests.push((request, !is_local));
+            }
+        }
+        let account = self.account(1).to_string();
+        for op in ["lookup_accounts", "lookup_positions"] {
+            requests.push((json!({"op": op, "ids": [account]}), false));
+        }
+        requests
+    }
+
+    /// Runs the reports and operations that concern only this customer. Returns the outcome of each. The nodes
+    /// take turns, so that each also has to find the objects without its cache.
+    async fn run_local_requests(&self, cluster: &TestCluster) -> Vec<String> {
+        let mut outcomes = Vec::new();
+        let operations = WriteOperation::ALL.iter().filter(|operation| !is_bank_wide(**operation));
+        let mut requests: Vec<Value> = operations.map(|operation| self.example(*operation)).collect();
+        requests.extend(
+            self.reports().into_iter().filter(|(_, is_global)| !is_global).map(|(request, _)| request),
+        );
+        for (index, request) in requests.iter().enumerate() {
+            let result = send(cluster, index % 3, request, LONG).await;
+            let result = result.unwrap_or_else(|shard| panic!("{request} needs shard {shard}"));
+            outcomes.push(format!("{}: {} (found: {})", request["op"], result["status"], !result.is_null()));
+        }
+        outcomes
+    }
+}
+
+fn is_bank_wide(operation: WriteOperation) -> bool {
+    operation.spec().routing == RoutingKey::AllShards
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_requests_that_need_a_lost_shard_fail() {
+    let cluster = TestCluster::bootstrap(3, None).await;
+    let deposit_product =
+        r#"{"op":"put_deposit_product","id":2,"ledger":156,"annual_rate":"1","posting":{"every":"year"}}"#;
+    let first_day = r#"{"op":"day_end","through":"2026-03-01"}"#;
+    for command in [PRODUCT.replace(r#""id":"7""#, r#""id":"1""#).as_str(), deposit_product, first_day] {
+        assert_eq!(execute_status(&cluster.client, command).await, "created", "{command}");
+    }
+    let control = Customer::create(&cluster, HEALTHY, 100).await;
+    let unaffected = Customer::create(&cluster, HEALTHY, 200).await;
+    let affected = Customer::create(&cluster, LOST, 300).await;
+    let expected = control.run_local_requests(&cluster).await;
+    let created = expected.iter().filter(|outcome| outcome.contains("created")).count();
+    assert!(created * 2 > WriteOperation::ALL.len(), "most examples must take effect: {expected:#?}");
+
+    stop_shard(&cluster, LOST).await;
+    assert_eq!(unaffected.run_local_requests(&cluster).await, expected);
+    let products = send(&cluster, 0, &json!({"op": "lookup_deposit_products"}), LONG).await;
+    assert_eq!(products.unwrap()["product_id"], "2");
+
+    // A new id needs only its home shard and its owner's.
+    for (home_shard, outcome) in
+        [(HEALTHY, Ok(json!("created"))), (3, Ok(json!("created"))), (LOST, Err(LOST))]
+    {
+        let loan = ids_on(&cluster, home_shard, 1_000).next().unwrap();
+        let mut line = Customer { loan, ..unaffected }.example(WriteOperation::OpenLine);
+        line["id"] = json!(loan.to_string());
+        let timeout = if outcome.is_ok() { LONG } else { SHORT };
+        assert_eq!(
+            send(&cluster, 1, &line, timeout).await.map(|mut result| result["status"].take()),
+            outcome
+        );
+    }
+
+    let mut failing: Vec<Value> =
+        WriteOperation::ALL.iter().map(|operation| affected.example(*operation)).collect();
+    failing.extend(affected.reports().into_iter().map(|(request, _)| request));
+    failing.extend(
+        unaffected.reports().into_iter().filter(|(_, is_global)| *is_global).map(|(request, _)| request),
+    );
+    // A timeout this short could also expire on a healthy shard, but the lost one is always named first.
+    let outcomes = join_all(failing.iter().map(|request| send(&cluster, 2, request, SHORT))).await;
+    for (request, outcome) in failing.iter().zip(outcomes) {
+        assert_eq!(outcome, Err(LOST), "{request}");
+    }
+}

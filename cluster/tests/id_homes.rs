@@ -1,0 +1,185 @@
+//! Forwarding records keep ids unique and findable through crashes, shard splits and the upgrade that
+//! introduces them.
+
+use crate::failure_isolation::{ids_on, send, stop_shard};
+use crate::test_cluster::{PRODUCT, TestCluster, execute_status};
+use bytes::{BufMut, Bytes};
+use fen_api::wire;
+use fen_book::AccountId;
+use fen_cluster::Limits;
+use fen_cluster::entry_batch::PackedCommand;
+use fen_cluster::peer_request::PeerRequest;
+use fen_net::Release;
+use fen_raft::GroupId;
+use serde_json::{Value, json};
+use std::time::Duration;
+use tokio::time::Instant;
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+const CUSTOMERS: u128 = 24;
+
+fn disbursement(event: u128, loan: u128, borrower: u128) -> Value {
+    json!({"id": event.to_string(), "loan_id": loan.to_string(), "product_id": "7",
+        "account_id": borrower.to_string(), "amount": "5000", "effective_on": "2026-01-05"})
+}
+
+/// Returns the operations that create a loan, a receivable and a decision with this id for a customer.
+fn creations(id: u128, customer: u128) -> [(&'static str, Value); 3] {
+    let (account, hash) = (customer.to_string(), "5a".repeat(32));
+    let receivable = json!({"id": id.to_string(), "debtor_account_id": account,
+        "supplier_account_id": (CUSTOMERS + 1).to_string(), "amount": "900", "due_on": "2026-06-30"});
+    let decision = json!({"id": id.to_string(), "account_id": account, "decision": "refuse", "scale": "points",
+        "score": "440", "ledger": 156, "model": hash, "policy": hash, "features": hash, "hash": hash});
+    let loan = disbursement(id * 1_000 + customer, id, customer);
+    [("disburse", loan), ("confirm_receivable", receivable), ("record_decision", decision)]
+}
+
+async fn statuses(cluster: &TestCluster, op: &str, events: Vec<Value>) -> Vec<String> {
+    let reply = cluster.client.execute(&json!({"op": op, "events": events}).to_string()).await.unwrap();
+    let reply: Value = serde_json::from_str(&reply).unwrap();
+    let results = reply["results"].as_array().unwrap().iter();
+    results.map(|result| result["status"].as_str().unwrap().to_owned()).collect()
+}
+
+async fn open_bank(cluster: &TestCluster) {
+    cluster.open(&(1..=CUSTOMERS + 1).map(AccountId::new).collect::<Vec<_>>()).await;
+    assert_eq!(execute_status(&cluster.client, PRODUCT).await, "created");
+}
+
+/// Tries to create objects with the ids from 101, the first for customer `1 + shift`. Returns all statuses.
+async fn create_objects(cluster: &TestCluster, shift: u128) -> Vec<String> {
+    let mut all = Vec::new();
+    for kind in 0..3 {
+        let creation = |index| creations(101 + index, 1 + (index + shift) % CUSTOMERS)[kind].clone();
+        let events = (0..CUSTOMERS).map(|index| creation(index).1).collect();
+        all.extend(statuses(cluster, creation(0).0, events).await);
+    }
+    all
+}
+
+/// Checks that every node finds each object, and that no other customer can take its id.
+async fn assert_findable_and_unique(cluster: &TestCluster) {
+    let ids: Vec<String> = (101..101 + CUSTOMERS).map(|id| id.to_string()).collect();
+    for config in &cluster.configs {
+        let address = [config.client_address.to_string()];
+        let client = fen_api::Client::new(&address, fen_api::ClientOptions::default()).unwrap();
+        for (op, field) in [
+            ("lookup_loans", "account_id"),
+            ("lookup_receivables", "debtor_account_id"),
+            ("lookup_decisions", "account_id"),
+        ] {
+            let reply = client.execute(&json!({"op": op, "ids": ids}).to_string()).await.unwrap();
+            let reply: Value = serde_json::from_str(&reply).unwrap();
+            for (index, customer) in (1..=CUSTOMERS).enumerate() {
+                assert_eq!(reply["results"][index][field], customer.to_string(), "{op} {}", ids[index]);
+            }
+        }
+    }
+    let retried = create_objects(cluster, 1).await;
+    assert!(retried.iter().all(|status| status.contains("different")), "{retried:?}");
+}
+
+async fn wait_for_reconciler(cluster: &TestCluster, shards: usize) {
+    let deadline = Instant::now() + Duration::from_mins(1);
+    for node in cluster.nodes.iter().flatten() {
+        let is_done = |directory: &fen_cluster::directory::Directory| {
+            directory.shards.len() == shards
+                && directory.shard_split.is_none()
+                && directory.shards.iter().all(|shard| shard.behaviour == Release::CURRENT.behaviour)
+        };
+        assert!(node.context().router.wait_for_directory(is_done, deadline).await);
+    }
+    while !cluster.client.plan().await.is_ok_and(|steps| steps.is_empty()) {
+        assert!(Instant::now() < deadline, "the reconciler does not finish");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+/// Writes the record that a leader leaves behind if it crashes between claiming a loan id and using it. The
+/// bytes are those of the log format.
+async fn plant_orphan(cluster: &TestCluster, home: u32, loan: u128, owner: u128) {
+    let mut body = Vec::new();
+    body.put_u128_le(loan);
+    body.put_u64_le(u64::try_from(owner).unwrap());
+    body.put_slice(&[0; 10]);
+    let request = PeerRequest::Submit(PackedCommand { kind: 330, body: Bytes::from(body) });
+    let context = cluster.nodes[0].as_ref().unwrap().context();
+    let response = context.router.request(GroupId(home), &request, Instant::now() + TIMEOUT).await.unwrap();
+    assert_eq!(response.bytes.last(), Some(&1), "the home shard has a forwarding record");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unused_records_do_not_block_an_id() {
+    let cluster = TestCluster::bootstrap(3, None).await;
+    open_bank(&cluster).await;
+    let [first, second, third] = [1, 2, 3].map(|shard| ids_on(&cluster, shard, 1).next().unwrap());
+    let mut loans = ids_on(&cluster, 3, 100);
+    // The new borrower is on the id's home shard, on the orphan's shard, and on neither.
+    for borrower in [third, ids_on(&cluster, 1, first + 1).next().unwrap(), second] {
+        let loan = loans.next().unwrap();
+        plant_orphan(&cluster, 3, loan, first).await;
+        let lookup = json!({"op": "lookup_loans", "ids": [loan.to_string()]});
+        assert_eq!(send(&cluster, 0, &lookup, TIMEOUT).await, Ok(Value::Null));
+        let attempts =
+            vec![disbursement(loan * 10, loan, borrower), disbursement(loan * 10 + 1, loan, first)];
+        assert_eq!(statuses(&cluster, "disburse", attempts).await, ["created", "loan_has_different_account"]);
+        for node in 0..3 {
+            assert_eq!(
+                send(&cluster, node, &lookup, TIMEOUT).await.unwrap()["account_id"],
+                borrower.to_string()
+            );
+        }
+    }
+
+    // A rejected creation removes its record, so the id does not depend on that shard afterwards.
+    let loan = loans.next().unwrap();
+    let mut invalid = disbursement(1, loan, first);
+    invalid["product_id"] = json!("8");
+    assert_eq!(statuses(&cluster, "disburse", vec![invalid]).await, ["product_not_found"]);
+    stop_shard(&cluster, 1).await;
+    assert_eq!(statuses(&cluster, "disburse", vec![disbursement(2, loan, second)]).await, ["created"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_are_written_by_the_upgrade_and_follow_a_split() {
+    let mut cluster =
+        TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |_configs| {}).await;
+    restart_all(&mut cluster, Release { behaviour: 5, ..Release::CURRENT }).await;
+    let nodes = cluster.configs.iter().map(|config| wire::Node {
+        id: config.node,
+        peer_address: config.peer_address.to_string(),
+        client_address: config.client_address.to_string(),
+    });
+    cluster.client.init(nodes.collect(), 2).await.unwrap();
+    open_bank(&cluster).await;
+    let created = create_objects(&cluster, 0).await;
+    assert!(created.iter().all(|status| status == "created"), "{created:?}");
+
+    restart_all(&mut cluster, Release::CURRENT).await;
+    let deadline = Instant::now() + TIMEOUT;
+    while let Err(error) = cluster.client.upgrade(None).await {
+        assert!(Instant::now() < deadline, "{error}");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    wait_for_reconciler(&cluster, 2).await;
+    // The new shard starts from a checkpoint of its parent. No node has cached an object's location yet.
+    cluster.client.add_shard(3, vec![1, 2, 3], 1).await.unwrap();
+    wait_for_reconciler(&cluster, 3).await;
+    assert_findable_and_unique(&cluster).await;
+
+    // The records are complete, so the home shard alone knows that an id is unused.
+    stop_shard(&cluster, 2).await;
+    for home in [1, 3] {
+        let unused = ids_on(&cluster, home, 1_000).next().unwrap();
+        let lookup = json!({"op": "lookup_loans", "ids": [unused.to_string()]});
+        assert_eq!(send(&cluster, 0, &lookup, TIMEOUT).await, Ok(Value::Null));
+    }
+}
+
+async fn restart_all(cluster: &mut TestCluster, release: Release) {
+    for index in 0..3 {
+        cluster.stop(index).await;
+        cluster.releases[index] = release;
+        cluster.start(index).await;
+    }
+}
