@@ -11,7 +11,7 @@
 //! | [`backup`], `log_archive` | backup and restore; continuous archiving of all logs |
 //! | `standby` | replicates another site's log archive, performs failover, and fences the old primary |
 //! | `payer_texts` | remittance text from payment files, stored on every node until it is erased |
-//! | `customers` | customer records, stored on every node |
+//! | `customers` | customer records: their keys, and the requests to their shards |
 //! | `consoles` | console logins and audit streams, shared between nodes |
 //! | `last_hour`, `payment_latency` | records the last hour's metrics for the console |
 //! | `clocks`, `log_notices`, `health`, `certificate_renewal` | monitors clocks, peers, groups and certificates |
@@ -60,9 +60,9 @@ use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest};
 use crate::shard::membership::status_message;
 use access::NodeAccess;
+use customers::NodeCustomers;
 use fen_api::wire;
 use fen_console::Logins;
-use fen_customers::CustomerStore;
 use fen_net::NodeId;
 use fen_raft::{GroupId, Members, Peer};
 use health::Health;
@@ -93,8 +93,8 @@ pub struct NodeContext {
     pub(crate) logins: Arc<Logins>,
     /// The console's URL, once the listener is running.
     pub(crate) console: OnceLock<String>,
-    /// Customer names, addresses and contact details.
-    pub(crate) customers: Arc<CustomerStore>,
+    /// The keys and indexes of customer records.
+    pub(crate) customers: NodeCustomers,
     /// The directory for payment files that are submitted in the console.
     pub(crate) files: PathBuf,
     /// Notified when an operator requests a restart.

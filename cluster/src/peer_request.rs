@@ -55,8 +55,8 @@ pub enum PeerRequest {
     /// A JSON request between the consoles of two nodes, served by the receiving node; see
     /// `node/consoles.rs`. Earlier releases reject it.
     Console(Bytes),
-    /// A request about a node's customer file, served by the receiving node; see `node/customers.rs`. Earlier
-    /// releases reject it.
+    /// A request about customer records, for a shard's leader or, if it is addressed to the directory group, for
+    /// the receiving node; see `node/customers.rs`. Earlier releases reject it.
     Customers(Bytes),
     /// Checks that the node hosts the shard, whether or not it is the leader. The response is empty.
     HostsShard,

@@ -32,7 +32,6 @@ use crate::node::{
 use crate::shard::proposer::Proposer;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::{ShardMachine, read_meta, shard_dir};
-use fen_customers::CustomerStore;
 use fen_lookup::Lookup;
 use fen_net::{
     ClusterId, Credentials, Links, Listener, ListenerHandle, NodeId, PeerVersions, Release, Security,
@@ -168,7 +167,7 @@ impl Node {
             access,
             logins: Arc::default(),
             console: OnceLock::new(),
-            customers: Arc::new(CustomerStore::new(builder.config.data.join("customers"), node.0)),
+            customers: customers::NodeCustomers::new(&builder.config, &builder.environment),
             files: builder.config.data.join("batches"),
             restart: tokio::sync::Notify::new(),
             config_file: OnceLock::new(),
@@ -581,7 +580,7 @@ async fn run_periodic_tasks(
     };
     let sampling = async {
         if let Some(context) = sampled_context {
-            tokio::join!(last_hour::sample_loop(context.clone()), customers::catch_up(context));
+            tokio::join!(last_hour::sample_loop(context.clone()), customers::run(context));
         }
     };
     let (texts, log_notice_task) = (catch_up::run(router.clone()), log_notices::watch(router.clone()));

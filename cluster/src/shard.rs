@@ -6,6 +6,7 @@
 //! | [`machine`] | applies log entries to the ledger, seals history, writes checkpoints |
 //! | [`books`] | accounts, transfers, history and in-flight cross-shard transfers |
 //! | [`cross_shard_transfer`] | the steps of a cross-shard transfer |
+//! | `customer_records` | names, addresses and payment texts, as ciphertext |
 //! | [`skipped`] | commands that fail an assertion, and how replicas agree to skip them |
 //! | `new_ids` | ids of loans, receivables and decisions that the leader is about to accept |
 //! | `id_records`, `id_entries` | forwarding records for those ids whose home is this shard, and their encoding |
@@ -16,6 +17,7 @@
 pub mod books;
 pub(crate) mod caller;
 pub mod cross_shard_transfer;
+pub(crate) mod customer_records;
 pub(crate) mod id_entries;
 mod id_records;
 pub mod kind;

@@ -9,6 +9,7 @@ mod backup;
 mod cluster;
 mod console;
 mod cross_shard;
+mod customers;
 mod failure_isolation;
 mod id_homes;
 mod layers;

@@ -2,15 +2,52 @@
 
 use crate::network::Network;
 use fen_connection::ConnectionError;
-use fen_customers::{CustomerFile, CustomerReply, CustomerRequest};
+use fen_customers::{
+    ClusterRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage, export_bucket,
+};
 use serde_json::{Value, json};
 
-impl CustomerFile for Network {
-    fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
-        let malformed = |error: serde_json::Error| ConnectionError::Unreachable(error.to_string());
+/// Export cursors from this value on count the buckets of a node of release 0.3.0, which has no paged export.
+const BUCKET_CURSORS: usize = 1 << 24;
+
+#[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
+fn malformed(error: serde_json::Error) -> ConnectionError {
+    ConnectionError::Unreachable(error.to_string())
+}
+
+impl Network {
+    fn request_customers(&self, request: &Value) -> Result<Value, ConnectionError> {
         let command = json!({ "customers": request }).to_string();
         let reply = self.block_on(crate::with_code(self.client().access(&command)))?;
         let mut reply: Value = serde_json::from_str(&reply).map_err(malformed)?;
-        serde_json::from_value(reply["customers"].take()).map_err(malformed)
+        Ok(reply["customers"].take())
+    }
+}
+
+impl CustomerFile for Network {
+    fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+        serde_json::from_value(self.request_customers(&json!(request))?).map_err(malformed)
+    }
+
+    fn search(&self, text: &str, limit: usize) -> Result<CustomerMatches, ConnectionError> {
+        let response =
+            self.request_customers(&json!(ClusterRequest::Search { text: text.to_owned(), limit }));
+        if matches!(response, Err(ConnectionError::Rejected(_))) {
+            // A node of release 0.3.0 does not know the request, and holds all customers.
+            let file: &dyn CustomerFile = self;
+            return Ok(CustomerMatches { found: file.find(text, limit)?, missing_shards: Vec::new() });
+        }
+        serde_json::from_value(response?).map_err(malformed)
+    }
+
+    fn export(&self, cursor: usize) -> Result<EntryPage, ConnectionError> {
+        if cursor < BUCKET_CURSORS {
+            let response = self.request_customers(&json!(ClusterRequest::Export(cursor)));
+            if cursor > 0 || !matches!(response, Err(ConnectionError::Rejected(_))) {
+                return serde_json::from_value(response?).map_err(malformed);
+            }
+        }
+        let page = export_bucket(self, cursor.saturating_sub(BUCKET_CURSORS))?;
+        Ok(EntryPage { next: page.next.map(|bucket| bucket + BUCKET_CURSORS), ..page })
     }
 }

@@ -278,10 +278,8 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::BatchList, ServeError> {
         let visibility = self.file_visibility()?;
-        Self::set_audit_subject(|| match query.message_id.as_str() {
-            "" => "payment files".to_owned(),
-            message_id => format!("payment file '{message_id}'"),
-        });
+        // The console's search box sends its text as a message id, and that text may be a customer's name.
+        Self::set_audit_subject(|| "payment files".to_owned());
         let limit = if query.limit == 0 { ENTRIES_MAX } else { query.limit.min(ENTRIES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let mut list = wire::BatchList::default();

@@ -1,20 +1,20 @@
 //! Client access to the customer file: name lookups, searches, changes and erasure.
 //!
-//! Requests are served by this node, which holds the entire file. A caller restricted to some ledgers sees
+//! This file authorises requests; `node/customers.rs` routes them. A caller restricted to some ledgers sees
 //! only customers with an account in them.
 
 use super::all_shards::describe_ids;
 use super::reading_scope::ReadingScope;
 use super::{Call, Gateway};
-use crate::clock::ProposalClock as _;
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuestion};
 use fen_access::Operation;
 use fen_access::request::AccessReply;
 use fen_api::wire;
-use fen_customers::{CustomerReply, CustomerRequest, EntryKind};
+use fen_customers::{ClusterRequest, CustomerReply, CustomerRequest};
 use futures_util::future::try_join_all;
-use serde_json::Value;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 use std::collections::{HashMap, HashSet};
 
 /// Maximum number of a customer's accounts to scan for one that the caller may see.
@@ -42,6 +42,9 @@ fn subject(request: &CustomerRequest) -> String {
 impl Gateway {
     /// Queries or changes the customer file, using the JSON format of `fen-customers`.
     pub(super) async fn customers(&self, json: Value, call: &Call) -> Result<AccessReply, ServeError> {
+        if let Ok(request) = ClusterRequest::deserialize(&json) {
+            return self.search_or_export(request, call).await.map(AccessReply::Customers);
+        }
         let request: CustomerRequest =
             serde_json::from_value(json).map_err(|error| ServeError::Rejected(error.to_string()))?;
         if let Some(error) = request.validation_error() {
@@ -68,14 +71,37 @@ impl Gateway {
             | CustomerRequest::Find { .. }
             | CustomerRequest::Read(_)
             | CustomerRequest::Copy(_) => {
-                let json = request.clone();
-                let unfiltered = self.context.with_customer_store(move |store| store.query(&json)).await?;
+                let unfiltered =
+                    self.context.execute_customer_request(request.clone(), call.deadline).await?;
                 self.filter_visible(&request, unfiltered, call).await?
             }
         };
         let reply =
             serde_json::to_value(&reply).map_err(|error| ServeError::Unavailable(error.to_string()))?;
         Ok(AccessReply::Customers(reply))
+    }
+
+    async fn search_or_export(&self, request: ClusterRequest, call: &Call) -> Result<Value, ServeError> {
+        match request {
+            ClusterRequest::Search { text, limit } => {
+                self.authorize_current(Operation::ReadNames)?;
+                let request = CustomerRequest::Find { text: text.clone(), limit };
+                Self::set_audit_subject(|| subject(&request));
+                let mut results = self.context.search_customers(text, limit, call.deadline).await?;
+                let unfiltered = CustomerReply::Found(std::mem::take(&mut results.found));
+                if let CustomerReply::Found(visible) = self.filter_visible(&request, unfiltered, call).await?
+                {
+                    results.found = visible;
+                }
+                Ok(json!(results))
+            }
+            ClusterRequest::Export(cursor) => {
+                self.authorize_current(Operation::BackUp)?;
+                Self::set_audit_subject(|| subject(&CustomerRequest::Copy(cursor)));
+                let page = self.context.export_customers(cursor, call.deadline).await?;
+                Ok(json!(page))
+            }
+        }
     }
 
     async fn change_customers(
@@ -96,24 +122,25 @@ impl Gateway {
                 | CustomerRequest::Read(_)
                 | CustomerRequest::Copy(_) => Vec::new(),
             };
-            let lookup_ids = customer_ids.clone();
-            let entries = self
-                .context
-                .with_customer_store(move |store| store.sealed(EntryKind::Customer, &lookup_ids))
-                .await?;
+            let lookup = CustomerRequest::Names(customer_ids.clone());
+            let CustomerReply::Names(names) =
+                self.context.execute_customer_request(lookup, call.deadline).await?
+            else {
+                return Err(super::malformed_response());
+            };
+            let named = customer_ids.iter().zip(names).filter_map(|(customer, name)| name.map(|_| *customer));
+            let named: HashSet<u64> = named.collect();
             let accounts = self.account_visibility(&customer_ids, &scope, call).await?;
             // A customer with neither an account nor an entry is new, and any caller may create them.
             let is_in_scope = |customer: &u64| match accounts.get(customer) {
                 Some(is_visible) => *is_visible,
-                None => entries.iter().all(|entries| entries.number != *customer),
+                None => !named.contains(customer),
             };
             if let Some(hidden) = customer_ids.iter().find(|customer| !is_in_scope(customer)) {
                 return Err(scope.out_of_scope(&format!("customer {hidden}")));
             }
         }
-        let now = self.context.router.clocks().now() / 1_000;
-        let customers = self.context.with_customer_store(move |store| store.prepare(&request, now)).await?;
-        Ok(CustomerReply::Done { missing: self.context.broadcast_customers(customers).await? })
+        self.context.execute_customer_request(request, call.deadline).await
     }
 
     /// Filters a reply down to what the caller may see.

@@ -1,247 +1,189 @@
-//! Replicates the customer file to every node. Changes are broadcast, and each node periodically compares its
-//! copy with its peers', bucket by bucket.
+//! Customer records in a cluster: names, addresses, contact details and payment texts.
 //!
-//! Names never appear in a ledger log or snapshot. The format of the data is defined by `fen-customers`.
+//! From behaviour version 6, a record belongs to the shard of its customer's slot. The shard's log orders its
+//! ciphertext (`shard/customer_records.rs`). Its key stays outside the log, so that it can be destroyed.
 //!
-//! **Invariants.** A change takes effect once this node has stored it. A node that was down or is new
-//! receives it within one sync round. No payment depends on it.
+//! ```text
+//! change   the leader reads and decrypts the record, applies the changed fields and encrypts the result;
+//!          it stores a new key on a quorum, then proposes the ciphertext with the version that it read
+//! erase    the leader proposes a tombstone; each replica that applies it overwrites the key
+//! read     the leader confirms its leadership, then decrypts the record
+//! ```
+//! | module | purpose |
+//! |---|---|
+//! | `routing`, `protocol` | sends a client's request to the shards that it concerns |
+//! | `queries`, `name_search`, `changes` | serve those requests on a shard's leader |
+//! | `key_ring`, `key_exchange` | this node's keys; storing and fetching keys on other nodes |
+//! | `key_upkeep` | makes this node's keys match its replicas' records |
+//! | `key_archive` | the copy of the live keys from which a standby or a restored cluster obtains them |
+//! | `local_file`, `migration` | the per-node file of earlier behaviour versions, and its import into the logs |
+//!
+//! **Invariants.** A key is on a quorum before the first record that uses it is proposed. A replica destroys a
+//! key only when its own records show that the key can never be used again. No payment depends on any of this.
+
+mod changes;
+pub(crate) mod key_archive;
+mod key_exchange;
+mod key_ring;
+mod key_upkeep;
+mod local_file;
+mod migration;
+mod name_search;
+mod protocol;
+mod queries;
+mod routing;
 
 use super::NodeContext;
 use super::router::Router;
+use crate::config::Config;
+use crate::directory::Directory;
+use crate::environment::Environment;
 use crate::error::ServeError;
-use crate::peer_request::PeerRequest;
-use bytes::{Buf, BufMut, Bytes, BytesMut};
-use fen_customers::{BUCKETS, CustomerStore, EntryKind, SealedEntry};
-use fen_net::NodeId;
-use futures_util::future::join_all;
+use crate::shard::books::CustomerView;
+use bytes::Bytes;
+use fen_book::Behaviour;
+use fen_raft::GroupId;
+use fen_store::disk::Disk;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use key_ring::KeyRing;
+use local_file::LocalFile;
+use name_search::ShardIndex;
+use std::collections::HashMap;
 use std::io;
-use std::sync::Arc;
-use std::time::Duration;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::Notify;
 
-/// Interval between sync rounds.
-const SYNC_INTERVAL: Duration = Duration::from_mins(1);
-/// Delay before the first sync round after a node starts.
-const FIRST_SYNC_DELAY: Duration = Duration::from_secs(5);
-/// Approximate size of a chunk of customer entries sent to a peer.
-const CHUNK_BYTES: usize = 256 << 10;
-/// Maximum number of customers per read request.
-const READ_BATCH_MAX: usize = 500;
+/// The directory of the keys, within a node's data directory.
+const KEYS_DIR: &str = "customer-keys";
 
-/// A request to a peer about its customer file.
-#[derive(Clone, PartialEq, Debug)]
-enum CustomerSyncRequest {
-    /// Stores the entries that are newer than the receiver's. The response is empty.
-    Put(Bytes),
-    /// Returns a digest for each bucket, as a little-endian `u64`.
-    Digests,
-    /// Returns the customers of a bucket, each with its version, as two little-endian `u64`.
-    Versions(u32),
-    /// Returns these entries of one kind, in the encoding of [`SealedEntry`].
-    Read(EntryKind, Vec<u64>),
+/// A node's state for customer records, apart from the records themselves.
+pub(crate) struct NodeCustomers {
+    keys_dir: PathBuf,
+    /// Loaded on first use, and again after an error.
+    keys: Arc<Mutex<Option<KeyRing>>>,
+    /// Wakes the key upkeep.
+    keys_changed: Notify,
+    local_file: Arc<LocalFile>,
+    /// This site's log archive, if it has one.
+    archive: Option<Arc<dyn Disk>>,
+    shards: Mutex<HashMap<GroupId, Arc<LeaderState>>>,
 }
 
-impl CustomerSyncRequest {
-    fn encode(&self) -> Bytes {
-        let mut bytes = BytesMut::new();
-        match self {
-            Self::Put(customers) => {
-                bytes.put_u8(1);
-                bytes.put_slice(customers);
-            }
-            Self::Digests => bytes.put_u8(2),
-            Self::Versions(bucket) => {
-                bytes.put_u8(3);
-                bytes.put_u32_le(*bucket);
-            }
-            Self::Read(kind, customers) => {
-                bytes.put_slice(&[4, *kind as u8]);
-                for customer in customers {
-                    bytes.put_u64_le(*customer);
-                }
-            }
-        }
-        bytes.freeze()
-    }
+/// The state of a shard's leader that can be rebuilt from the records.
+#[derive(Default)]
+struct LeaderState {
+    /// Held from reading a record until its change is applied. It only avoids conflicts; the log detects them.
+    changing: tokio::sync::Mutex<()>,
+    index: tokio::sync::Mutex<ShardIndex>,
+}
 
-    fn decode(mut bytes: Bytes) -> Option<Self> {
-        match bytes.try_get_u8().ok()? {
-            1 => Some(Self::Put(bytes)),
-            2 => Some(Self::Digests),
-            3 => bytes.try_get_u32_le().ok().map(Self::Versions),
-            4 => Some(Self::Read(EntryKind::from_byte(bytes.try_get_u8().ok()?)?, decode_u64s(&bytes))),
-            _unknown => None,
+impl NodeCustomers {
+    pub(crate) fn new(config: &Config, environment: &Environment) -> Self {
+        Self {
+            keys_dir: config.data.join(KEYS_DIR),
+            keys: Arc::default(),
+            keys_changed: Notify::new(),
+            local_file: Arc::new(LocalFile::new(config.data.join("customers"), config.node)),
+            archive: environment.archive.clone(),
+            shards: Mutex::default(),
         }
     }
-}
 
-fn decode_u64s(bytes: &[u8]) -> Vec<u64> {
-    bytes.chunks_exact(8).filter_map(|part| Some(u64::from_le_bytes(part.try_into().ok()?))).collect()
-}
-
-fn encode_u64s(values: impl IntoIterator<Item = u64>) -> Bytes {
-    let mut bytes = BytesMut::new();
-    values.into_iter().for_each(|number| bytes.put_u64_le(number));
-    bytes.freeze()
-}
-
-/// Encodes customers into chunks small enough for a peer to accept.
-fn chunks(customers: &[SealedEntry]) -> Vec<Bytes> {
-    let (mut chunks, mut chunk) = (Vec::new(), Vec::new());
-    for customer in customers {
-        customer.encode(&mut chunk);
-        if chunk.len() >= CHUNK_BYTES {
-            chunks.push(Bytes::from(std::mem::take(&mut chunk)));
-        }
+    fn leader_state(&self, group: GroupId) -> Arc<LeaderState> {
+        self.shards.lock().unwrap_or_else(PoisonError::into_inner).entry(group).or_default().clone()
     }
-    if !chunk.is_empty() {
-        chunks.push(chunk.into());
+
+    /// Accesses this node's keys on a blocking thread.
+    async fn with_keys<T: Send + 'static>(
+        &self,
+        operation: impl FnOnce(&mut KeyRing) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, ServeError> {
+        let (keys, dir) = (self.keys.clone(), self.keys_dir.clone());
+        run_blocking(move || {
+            let mut loaded = keys.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut ring = loaded.take().map_or_else(|| KeyRing::load(&dir), Ok)?;
+            let result = operation(&mut ring)?;
+            *loaded = Some(ring);
+            Ok(result)
+        })
+        .await
     }
-    chunks
 }
 
-fn handle_request(store: &CustomerStore, request: &CustomerSyncRequest) -> io::Result<Bytes> {
-    Ok(match request {
-        CustomerSyncRequest::Put(customers) => {
-            store.put(SealedEntry::decode_all(customers)?)?;
-            Bytes::new()
-        }
-        CustomerSyncRequest::Digests => encode_u64s(store.digests()?),
-        CustomerSyncRequest::Versions(bucket) => {
-            let versions = store.versions(usize::try_from(*bucket).unwrap_or(BUCKETS))?;
-            encode_u64s(versions.into_iter().flat_map(|(customer, version)| [customer, version]))
-        }
-        CustomerSyncRequest::Read(kind, customers) => {
-            let mut bytes = Vec::new();
-            store.sealed(*kind, customers)?.iter().for_each(|customer| customer.encode(&mut bytes));
-            bytes.into()
+fn logs_records(directory: &Directory) -> bool {
+    Behaviour::new(directory.behaviour).logs_customer_records()
+}
+
+async fn run_blocking<T: Send + 'static>(
+    operation: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, ServeError> {
+    let result = tokio::task::spawn_blocking(operation).await;
+    result.map_err(io::Error::other).flatten().map_err(|error| {
+        let kind = error.kind();
+        if kind == io::ErrorKind::InvalidInput {
+            ServeError::Rejected(error.to_string())
+        } else if kind == io::ErrorKind::StorageFull {
+            ServeError::DiskFull(error.to_string())
+        } else {
+            ServeError::Unavailable(format!("customer file: {kind}: {error}"))
         }
     })
 }
 
-fn fault(error: &io::Error) -> ServeError {
-    let kind = error.kind();
-    if kind == io::ErrorKind::InvalidInput {
-        ServeError::Rejected(error.to_string())
-    } else if kind == io::ErrorKind::StorageFull {
-        ServeError::DiskFull(error.to_string())
-    } else {
-        ServeError::Unavailable(format!("customer file: {kind}: {error}"))
-    }
-}
-
 impl NodeContext {
-    /// Accesses this node's customer file on a blocking thread.
-    pub(crate) async fn with_customer_store<T: Send + 'static>(
-        &self,
-        operation: impl FnOnce(&CustomerStore) -> io::Result<T> + Send + 'static,
-    ) -> Result<T, ServeError> {
-        let store = self.customers.clone();
-        let result = tokio::task::spawn_blocking(move || operation(&store)).await;
-        result.map_err(io::Error::other).flatten().map_err(|error| fault(&error))
+    /// Performs a linearizable read of a shard's records. Fails unless this node is the shard's leader.
+    async fn leader_view(&self, group: GroupId) -> Result<CustomerView, ServeError> {
+        let proposer = self.router.proposer(group).ok_or(ServeError::NotLeader(None))?;
+        Ok(proposer.group().read(|machine| machine.books().customer_view()).await?)
     }
 
-    /// Stores customers on this node and all others. Returns the nodes that have not yet received them.
-    pub(crate) async fn broadcast_customers(
-        &self,
-        customers: Vec<SealedEntry>,
-    ) -> Result<Vec<String>, ServeError> {
-        let chunks = chunks(&customers);
-        self.with_customer_store(move |store| store.put(customers)).await?;
-        let directory = self.router.directory();
-        let others = directory.nodes.iter().filter(|(node, _)| **node != self.node.0);
-        let sends = others.map(|(node, entry)| {
-            let (peer, chunks) = ((NodeId(*node), entry.peer_address.as_str()), &chunks);
-            async move {
-                for chunk in chunks {
-                    if let Err(error) =
-                        self.router.exchange(peer, &CustomerSyncRequest::Put(chunk.clone())).await
-                    {
-                        return Some(format!("{}: {error}", peer.0));
-                    }
-                }
-                None
-            }
-        });
-        Ok(join_all(sends).await.into_iter().flatten().collect())
+    /// Returns the records of this node's replica of a shard, which may be stale.
+    async fn replica_view(&self, group: GroupId) -> Result<CustomerView, ServeError> {
+        let proposer = self.router.proposer(group).ok_or(ServeError::NotLeader(None))?;
+        Ok(proposer.group().read_local(|machine| machine.books().customer_view()).await?)
+    }
+
+    /// Rejects changes on a standby or a fenced site.
+    fn check_site_is_writable(&self) -> Result<(), ServeError> {
+        match self.router.read_only_reason() {
+            Some(reason) if self.router.directory().is_taking_over() => Err(ServeError::Unavailable(reason)),
+            Some(reason) => Err(ServeError::Forbidden(reason)),
+            None => Ok(()),
+        }
     }
 }
 
 impl Router {
-    /// Serves a peer's request.
-    pub(crate) async fn serve_customers(&self, encoded: Bytes) -> Result<Bytes, ServeError> {
-        let request = CustomerSyncRequest::decode(encoded);
-        let request =
-            request.ok_or_else(|| ServeError::Rejected("unknown customer file request".to_owned()))?;
-        let context = self.recent().context();
-        let context =
-            context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
-        context.with_customer_store(move |store| handle_request(store, &request)).await
-    }
-
-    async fn exchange(
+    /// Serves a peer's request. One that is addressed to the directory group concerns this node's files, and any
+    /// other is for the shard's leader.
+    pub(crate) fn serve_customers(
         &self,
-        (node, address): (NodeId, &str),
-        request: &CustomerSyncRequest,
-    ) -> Result<Bytes, ServeError> {
-        let encoded = self.encode_request(&PeerRequest::Customers(request.encode()));
-        self.request_directory_node(node, address, encoded).await
-    }
-}
-
-/// Periodically fetches the entries that peers have and this node lacks, until the node stops.
-pub(crate) async fn catch_up(context: Arc<NodeContext>) {
-    // Preload the names, which the first search would otherwise wait for.
-    let _read = context.with_customer_store(CustomerStore::load_names).await;
-    let mut delay = FIRST_SYNC_DELAY;
-    loop {
-        tokio::time::sleep(delay).await;
-        delay = SYNC_INTERVAL;
-        let directory = context.router.directory();
-        for (node, entry) in directory.nodes.iter().filter(|(node, _)| **node != context.node.0) {
-            if let Err(error) = sync_with_peer(&context, (NodeId(*node), &entry.peer_address)).await {
-                tracing::debug!(peer = node, fault = %error, "customer file sync with a peer failed; will retry");
+        group: GroupId,
+        request: Bytes,
+    ) -> BoxFuture<'static, Result<Bytes, ServeError>> {
+        let context = self.recent().context();
+        async move {
+            let context =
+                context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
+            if group != GroupId::DIRECTORY {
+                context.serve_as_leader(group, protocol::decode(&request)?).await
+            } else if request.first() == Some(&protocol::TAG) {
+                context.serve_key_request(protocol::decode(&request)?).await
+            } else {
+                context.serve_local_file(request).await
             }
         }
+        .boxed()
     }
 }
 
-/// Fetches newer entries from one peer.
-async fn sync_with_peer(context: &NodeContext, peer: (NodeId, &str)) -> Result<(), ServeError> {
-    let remote = decode_u64s(&context.router.exchange(peer, &CustomerSyncRequest::Digests).await?);
-    let local = context.with_customer_store(CustomerStore::digests).await?;
-    let differing = remote.iter().zip(&local).enumerate().filter(|(_, (remote, local))| remote != local);
-    for bucket in differing.map(|(bucket, _)| bucket) {
-        let request = CustomerSyncRequest::Versions(u32::try_from(bucket).unwrap_or(u32::MAX));
-        let remote = decode_u64s(&context.router.exchange(peer, &request).await?);
-        let local: std::collections::HashMap<u64, u64> =
-            context.with_customer_store(move |store| store.versions(bucket)).await?.into_iter().collect();
-        let kind = CustomerStore::kind_of(bucket);
-        let is_newer = |pair: &&[u64]| local.get(&pair[0]).is_none_or(|known| *known < pair[1]);
-        let newer: Vec<u64> = remote.chunks_exact(2).filter(is_newer).map(|pair| pair[0]).collect();
-        for batch in newer.chunks(READ_BATCH_MAX) {
-            let customers =
-                context.router.exchange(peer, &CustomerSyncRequest::Read(kind, batch.to_vec())).await?;
-            context.with_customer_store(move |store| store.put(SealedEntry::decode_all(&customers)?)).await?;
-        }
-    }
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sync_requests_round_trip() {
-        for request in [
-            CustomerSyncRequest::Put(Bytes::from_static(b"abc")),
-            CustomerSyncRequest::Digests,
-            CustomerSyncRequest::Versions(7),
-            CustomerSyncRequest::Read(EntryKind::Payment, vec![1, u64::MAX]),
-        ] {
-            assert_eq!(CustomerSyncRequest::decode(request.encode()), Some(request));
-        }
-        assert_eq!(CustomerSyncRequest::decode(Bytes::from_static(&[9])), None);
-        assert_eq!(CustomerSyncRequest::decode(Bytes::new()), None);
-    }
+/// Maintains this node's keys and its local file until the node stops.
+pub(crate) async fn run(context: Arc<NodeContext>) {
+    tokio::join!(
+        key_upkeep::run(&context).boxed(),
+        local_file::synchronise(&context).boxed(),
+        migration::run(&context).boxed()
+    );
 }

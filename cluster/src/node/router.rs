@@ -536,6 +536,12 @@ impl Router {
         if let PeerRequest::Submit(command) = request {
             return self.submit_locally(&proposer, command).await;
         }
+        if let PeerRequest::Customers(request) = request {
+            return self.serve_customers(group, request).await;
+        }
+        if let PeerRequest::Membership(peer_request::MembershipRequest::SetVoters(voters)) = &request {
+            self.check_customer_keys(group, voters.ids.clone()).await?;
+        }
         if let PeerRequest::FollowerRead(read) = request {
             self.catch_up(group, &proposer).await?;
             return proposer.serve(PeerRequest::StaleRead(read)).await;

@@ -9,6 +9,7 @@
 
 mod admission;
 mod amount_limit;
+mod customers;
 pub(crate) mod cut;
 pub(crate) mod grants;
 mod id_homes;
@@ -20,12 +21,14 @@ mod tests;
 mod time;
 
 pub use admission::WRONG_SHARD;
+pub(crate) use customers::CustomerView;
 pub use grants::parse_rejection;
 pub(crate) use time::ClockSlew;
 
 use crate::shard::cross_shard_transfer::outcome_board::Milestone;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer};
+use crate::shard::customer_records::{self, CustomerRecords};
 use crate::shard::id_entries;
 use crate::shard::id_records::IdRecords;
 use crate::shard::slot_ownership::SlotOwnership;
@@ -65,6 +68,7 @@ pub struct ShardLedger {
     number: u32,
     shard: Shard,
     cross_shard_transfers: CrossShardTable,
+    customer_records: CustomerRecords,
     /// The slots that this shard serves, if its ledger also holds customers that it does not serve.
     slot_ownership: Option<SlotOwnership>,
     id_records: IdRecords,
@@ -103,6 +107,7 @@ impl ShardLedger {
             number,
             shard,
             cross_shard_transfers,
+            customer_records: CustomerRecords::default(),
             slot_ownership,
             id_records: IdRecords::default(),
             behaviour_max,
@@ -249,6 +254,7 @@ impl ShardLedger {
         for transfer in self.cross_shard_transfers.iter() {
             hasher.update(transfer.as_bytes());
         }
+        hasher.update(self.customer_records.encode());
         if let Some(slot_ownership) = &self.slot_ownership {
             hasher.update(slot_ownership.bytes());
         }
@@ -278,7 +284,11 @@ impl ShardLedger {
         if split_command::kind::is_split_command(number) {
             self.apply_split_command(proposed_time_ns, number, body)?;
             self.split_id_records(number);
+            self.drop_unserved_customer_records();
             return Ok(Bytes::new());
+        }
+        if number == customer_records::KIND {
+            return self.apply_customer_command(body);
         }
         if number == steps::kind::CALLER {
             self.apply_caller(body)?;

@@ -23,6 +23,7 @@ use crate::log_time::LogTime;
 use crate::shard::books::{ClockSlew, ShardLedger};
 use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
 use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
+use crate::shard::customer_records::{self, RecordPages};
 use crate::shard::id_records::{self, IdRecords};
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
@@ -402,8 +403,10 @@ pub(crate) fn read_books(
         Default::default();
     let mut pace = ClockSlew::default();
     let mut forwarding_records = IdRecords::default();
+    let mut record_pages = RecordPages::default();
     let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
         table::TABLE => cross_shard_table.restore(bytes),
+        customer_records::TABLE => record_pages.push_page(bytes),
         slot_ownership::TABLE => ownership_pages.push_page(bytes),
         id_records::TABLE => forwarding_records.restore(bytes),
         GRANTS_TABLE => grants.push_page(bytes),
@@ -428,6 +431,7 @@ pub(crate) fn read_books(
     cross_shard_table.restore_initiators(initiators.unwrap_or_default());
     let behaviour = shard.book().behaviour().get();
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
+        .with_customer_records(record_pages.decode().map_err(io::Error::other)?)
         .with_behaviour(behaviour, behaviour_max)?
         .with_id_records(forwarding_records)
         .with_pace(pace)
@@ -561,7 +565,8 @@ impl StateMachine for ShardMachine {
         if let Some(backup_request) = &mut self.backup_request {
             backup_request.on_checkpoint_started(meta.position);
         }
-        self.checkpoint_writer.begin((&frozen, pages), header, extra_pages, meta)?;
+        let customers = self.books.customer_view().records;
+        self.checkpoint_writer.begin((&frozen, pages), header, (extra_pages, customers), meta)?;
         Ok(Checkpoint::InProgress)
     }
 

@@ -13,7 +13,7 @@ use fen_access::role::Permission;
 use fen_book::batches::BatchEntry;
 use fen_book::{Account, AccountId, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::{DetailField, FoundCustomer};
+use fen_customers::{CustomerMatches, DetailField, FoundCustomer};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Direction, Period, TransferSearch};
 use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
@@ -113,8 +113,10 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     } else {
         session.query(move |connection| find(connection, &search_text, may_see_files)).await?
     };
-    let customers = if cursor.is_none() { by_name(&session, &text).await } else { Vec::new() };
-    if let ([only], true) = (&customers[..], found.is_empty()) {
+    let CustomerMatches { found: customers, missing_shards } =
+        if cursor.is_none() { by_name(&session, &text).await } else { CustomerMatches::default() };
+    let shards = missing_shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
+    if let ([only], true) = (&customers[..], found.is_empty() && shards.is_empty()) {
         return Ok(Redirect::to(&format!("/console/customers/{}", only.customer)).into_response());
     }
     if let Some(only) = found.single_result_url().filter(|_| customers.is_empty()) {
@@ -129,6 +131,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     let is_empty = found.is_empty() && customers.is_empty() && text_matches.payments.is_empty();
     let search_form = if is_empty { Some(start(&session).await) } else { None };
     let body = html! {
+        @if !shards.is_empty() { p { (fill!(strings.search_is_incomplete, shards)) } }
         @if is_empty { p { (strings.no_results) } }
         @if !customers.is_empty() { h2 { (session.messages().people.found) } (customers_table(&session, &customers)) }
         (results(&session, &found))
@@ -146,9 +149,9 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
 }
 
 /// Finds customers by words in their name or by number. Returns none if the customer file does not respond.
-async fn by_name(session: &Session, text: &str) -> Vec<FoundCustomer> {
+async fn by_name(session: &Session, text: &str) -> CustomerMatches {
     let text = text.to_owned();
-    let found = session.query_customers(move |file| file.find(&text, CUSTOMERS_MAX)).await;
+    let found = session.query_customers(move |file| file.search(&text, CUSTOMERS_MAX)).await;
     found.ok().flatten().unwrap_or_default()
 }
 

@@ -12,6 +12,7 @@ use super::point_in_time::{self, ArchivedLogs, RestorePoint};
 use super::{BackupDirectory, BackupError, Manifest, Progress, ProgressCallback, file_error, peers};
 use crate::config::Config;
 use crate::directory::{DirectoryBackup, NodeEntry, Standby};
+use crate::node::customers::key_archive::ArchiveSource;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::FailedCommand;
 use crate::shard::snapshot::Contents;
@@ -155,6 +156,12 @@ fn restore_all(
     }
     for config in &selected {
         job.restore_node(config, &directory, &contents)?;
+        if let Some(target) = target {
+            // The node may run in another working directory.
+            let archive = std::path::absolute(&target.archive).map_err(file_error(&target.archive))?;
+            let source = ArchiveSource { archive, cluster: manifest.cluster.clone() };
+            source.write_to_node(&config.data).map_err(file_error(&config.data))?;
+        }
     }
     Ok(Restored {
         backup,

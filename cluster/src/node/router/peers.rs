@@ -165,9 +165,7 @@ impl ForwardHandler for Router {
                 Ok(PeerRequest::Console(peer_request)) => {
                     Box::pin(router.serve_peer_console_request(&peer_request)).await
                 }
-                Ok(PeerRequest::Customers(peer_request)) => {
-                    Box::pin(router.serve_customers(peer_request)).await
-                }
+                Ok(PeerRequest::Customers(peer_request)) => router.serve_customers(group, peer_request).await,
                 Ok(PeerRequest::OnBehalfOf(caller_context, peer_request)) => {
                     match reauthorise(&router.directory(), &caller_context, &peer_request) {
                         Ok(()) => {

@@ -5,6 +5,7 @@
 //! stops the state machine. If blocking is not allowed (a simulation has one thread), all pages are collected
 //! first and then written at once.
 
+use crate::shard::customer_records::CustomerRecords;
 use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, unbounded};
 use fen_book::snapshot::TablePage;
 use fen_ledger::checkpoint::{self, CheckpointWork};
@@ -33,6 +34,8 @@ struct Job {
     header: Vec<u8>,
     chunk: u32,
     extra_pages: Vec<(PageId, Vec<u8>)>,
+    /// Encoded by the writer, because they can be large.
+    customers: CustomerRecords,
     work: Receiver<CheckpointWork>,
     done: Sender<io::Result<Arc<Generation>>>,
 }
@@ -74,7 +77,8 @@ impl CheckpointWriter {
         sealed: Receiver<u32>,
         disk_space: DiskSpace,
     ) -> io::Result<Self> {
-        let work = move |job: Job| {
+        let work = move |mut job: Job| {
+            job.extra_pages.extend(job.customers.pages());
             let request =
                 checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.extra_pages };
             let written =
@@ -99,13 +103,13 @@ impl CheckpointWriter {
         &mut self,
         (frozen, pages): (&CheckpointHeader, Vec<TablePage>),
         header: Vec<u8>,
-        extra_pages: Vec<(PageId, Vec<u8>)>,
+        (extra_pages, customers): (Vec<(PageId, Vec<u8>)>, CustomerRecords),
         meta: SnapshotMark,
     ) -> io::Result<()> {
         let (page_sender, work) = if self.may_block { bounded(STEPS_MAX) } else { unbounded() };
         let (done_sender, done) = bounded(1);
         let chunk = frozen.book.chunk;
-        let job = Job { header, chunk, extra_pages, work, done: done_sender };
+        let job = Job { header, chunk, extra_pages, customers, work, done: done_sender };
         let job = if self.may_block {
             self.writer.send(job)?;
             None

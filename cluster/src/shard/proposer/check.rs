@@ -5,6 +5,7 @@ use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::shard::books::split_command::{self, SplitCommand};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, STEP_MAX};
+use crate::shard::customer_records::{self, RecordsCommand};
 use crate::shard::id_entries;
 use crate::shard::kind::{self, BodyLayout};
 use fen_access::allowed_sums::SumCommand;
@@ -39,6 +40,11 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
         let is_valid =
             command.body.len() <= BODY_MAX && serde_json::from_slice::<SumCommand>(&command.body).is_ok();
         return if is_valid { Ok(()) } else { reject("malformed daily total command".to_owned()) };
+    }
+    if command.kind == customer_records::KIND {
+        let is_valid =
+            command.body.len() <= BODY_BYTES_MAX && RecordsCommand::decode(&command.body).is_some();
+        return if is_valid { Ok(()) } else { reject("malformed customer command".to_owned()) };
     }
     if command.kind == steps::kind::BEHAVE {
         return if command.body.len() == 2 {

@@ -9,9 +9,9 @@
 //! customers-2026-12-22T07-00-00Z.records, ....keys    "FEN CUSTOMERS 1\n", then customers without keys, or keys without content
 //! ```
 
-use crate::request::{CustomerFile, CustomerReply, CustomerRequest};
+use crate::request::CustomerFile;
 use crate::sealed::{EntryKind, HEADER_BYTES, SealedEntry};
-use crate::store::{BUCKETS, CustomerStore};
+use crate::store::CustomerStore;
 use data_encoding::BASE64;
 use fen_connection::ConnectionError;
 pub use fen_encryption::Keys;
@@ -93,32 +93,32 @@ pub fn back_up(
     let [records, keys] = [(&dirs.records, ".records"), (&dirs.keys, ".keys")]
         .map(|(dir, extension)| dir.join(name(extension)));
     let mut summary = CustomerBackupSummary::default();
-    {
-        let mut records = PendingBackup::create(&records, None).map_err(path_error(&records))?;
-        let mut keys =
-            PendingBackup::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
-        for bucket in 0..BUCKETS {
-            let CustomerReply::Copied(text) = file.execute(CustomerRequest::Copy(bucket))? else {
-                return Err(ConnectionError::Unreachable(
-                    "unexpected response from the customer file".to_owned(),
-                ));
-            };
-            let bytes = BASE64
-                .decode(text.as_bytes())
-                .map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
-            let entries = SealedEntry::decode_all(&bytes).map_err(path_error(&dirs.records))?;
-            for customer in entries.into_iter().filter(|customer| !customer.is_erased()) {
-                let key = SealedEntry { content: Vec::new(), ..customer.clone() };
-                keys.write(&key).map_err(path_error(&dirs.keys))?;
-                records
-                    .write(&SealedEntry { key: [0; 32], ..customer })
-                    .map_err(path_error(&dirs.records))?;
-                summary.customers += u64::from(key.kind == EntryKind::Customer);
-            }
-        }
-        records.finish().map_err(path_error(&dirs.records))?;
-        keys.finish().map_err(path_error(&dirs.keys))?;
+    for dir in [&dirs.records, &dirs.keys] {
+        remove_abandoned_drafts(dir).map_err(path_error(dir))?;
     }
+    let mut record_backup = PendingBackup::create(&records, None).map_err(path_error(&records))?;
+    // Keys are written last, so that a backup that is killed while it waits for a cluster leaves none behind.
+    let (mut key_entries, mut cursor) = (Vec::new(), Some(0));
+    while let Some(current) = cursor {
+        let page = file.export(current)?;
+        let bytes = BASE64
+            .decode(page.entries.as_bytes())
+            .map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
+        let entries = SealedEntry::decode_all(&bytes).map_err(path_error(&dirs.records))?;
+        for customer in entries.into_iter().filter(|customer| !customer.is_erased()) {
+            summary.customers += u64::from(customer.kind == EntryKind::Customer);
+            key_entries.push(SealedEntry { content: Vec::new(), ..customer.clone() });
+            record_backup
+                .write(&SealedEntry { key: [0; 32], ..customer })
+                .map_err(path_error(&dirs.records))?;
+        }
+        cursor = page.next;
+    }
+    let mut key_backup =
+        PendingBackup::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
+    key_entries.iter().try_for_each(|key| key_backup.write(key)).map_err(path_error(&dirs.keys))?;
+    record_backup.finish().map_err(path_error(&dirs.records))?;
+    key_backup.finish().map_err(path_error(&dirs.keys))?;
     let cutoff = now - SignedDuration::from_hours(24 * i64::from(days));
     for (time, path) in list_backups(&dirs.keys, ".keys").map_err(path_error(&dirs.keys))? {
         if time < cutoff {
@@ -165,9 +165,31 @@ pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, Connectio
     Ok(restored)
 }
 
+/// Deletes the drafts of backups that were killed. A running backup holds a lock on its drafts.
+fn remove_abandoned_drafts(dir: &Path) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    for (_, path) in list_backups(dir, ".draft")? {
+        if !matches!(File::open(&path)?.try_lock(), Err(fs::TryLockError::WouldBlock)) {
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
+}
+
+/// The temporary name of a backup file. Dropping it deletes the file, unless it has been renamed.
+struct DraftPath(PathBuf);
+
+impl Drop for DraftPath {
+    fn drop(&mut self) {
+        // If this fails, the next backup deletes the file.
+        let _ignored = fs::remove_file(&self.0);
+    }
+}
+
 /// A backup file being written. It is renamed to its final name once it is complete.
 struct PendingBackup {
     path: PathBuf,
+    draft: DraftPath,
     writer: BackupWriter,
     bytes: Vec<u8>,
 }
@@ -179,15 +201,18 @@ enum BackupWriter {
 
 impl PendingBackup {
     fn create(path: &Path, keys: Option<Arc<Keys>>) -> io::Result<Self> {
-        fs::create_dir_all(path.parent().unwrap_or(Path::new(".")))?;
-        let file = BufWriter::new(File::create(path.with_extension("draft"))?);
+        let file = File::create_new(path.with_extension("draft"))?;
+        let draft = DraftPath(path.with_extension("draft"));
+        // Some network file systems have no locks.
+        let _locked = file.try_lock();
+        let file = BufWriter::new(file);
         let writer = match keys {
             Some(keys) => BackupWriter::Encrypted(EncryptedWriter::new(file, keys)?),
             None => BackupWriter::Plain(file),
         };
-        let mut draft = Self { path: path.to_owned(), writer, bytes: MAGIC.to_vec() };
-        draft.write_buffer()?;
-        Ok(draft)
+        let mut backup = Self { path: path.to_owned(), draft, writer, bytes: MAGIC.to_vec() };
+        backup.write_buffer()?;
+        Ok(backup)
     }
 
     fn write_buffer(&mut self) -> io::Result<()> {
@@ -210,7 +235,7 @@ impl PendingBackup {
             BackupWriter::Encrypted(writer) => writer.finish()?,
         };
         file.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
-        fs::rename(self.path.with_extension("draft"), &self.path)?;
+        fs::rename(&self.draft.0, &self.path)?;
         File::open(self.path.parent().unwrap_or(Path::new(".")))?.sync_all()
     }
 }
@@ -247,13 +272,35 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
     use super::*;
-    use crate::{CustomerDetails, DetailField};
+    use crate::{CustomerDetails, CustomerReply, CustomerRequest, DetailField};
 
     fn names(store: &CustomerStore) -> Vec<Option<String>> {
         let CustomerReply::Names(names) = store.query(&CustomerRequest::Names(vec![1, 2, 3])).unwrap() else {
             panic!("expected a Names reply")
         };
         names
+    }
+
+    #[test]
+    fn failed_backup_leaves_no_draft_and_removes_abandoned_ones() {
+        struct Unreachable;
+        impl CustomerFile for Unreachable {
+            fn execute(&self, _request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+                Err(ConnectionError::Unreachable("down".to_owned()))
+            }
+        }
+        let dir = tempfile::tempdir().unwrap();
+        let dirs = BackupDirs {
+            records: dir.path().join("records"),
+            keys: dir.path().join("keys"),
+            encryption_keys: None,
+        };
+        fs::create_dir(&dirs.keys).unwrap();
+        fs::write(dirs.keys.join("customers-2020-01-01T00-00-00Z.draft"), "keys").unwrap();
+        assert!(back_up(&Unreachable, &dirs, 30).is_err());
+        for dir in [&dirs.records, &dirs.keys] {
+            assert_eq!(fs::read_dir(dir).unwrap().count(), 0);
+        }
     }
 
     #[test]

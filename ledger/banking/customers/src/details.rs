@@ -89,12 +89,12 @@ impl CustomerDetails {
     }
 
     /// Merges a later update into this one. Values in `later` take precedence.
-    pub(crate) fn merge(&mut self, later: &Self) {
+    pub fn merge(&mut self, later: &Self) {
         self.0.extend(later.0.clone());
     }
 
     /// Applies the update `changes`.
-    pub(crate) fn apply(&mut self, changes: &Self) {
+    pub fn apply(&mut self, changes: &Self) {
         for (name, text) in &changes.0 {
             if text.is_empty() {
                 self.0.remove(name);

@@ -1,9 +1,10 @@
 //! The customer file, stored alongside the ledger: names, addresses, identity numbers, contact details and
 //! notes.
 //!
-//! The ledger identifies customers by number only. Personal data never enters its append-only log. It is
-//! stored here instead, encrypted with a separate key for each customer. Destroying the key erases the
-//! customer, even from copies of the encrypted data.
+//! The ledger identifies customers by number only. Personal data is encrypted with a separate key for each
+//! customer, and the keys never enter an append-only log. Destroying the key erases the customer, even from
+//! copies of the encrypted data. A standalone ledger stores the records in a [`CustomerStore`]; a cluster
+//! replicates their ciphertext in its shards.
 //!
 //! | module | contents |
 //! |---|---|
@@ -11,7 +12,7 @@
 //! | `sealed` | the same data encrypted with the customer's key, as stored on disk and sent between nodes |
 //! | `entries`, `entry_table` | the on-disk storage, with keys separate from records |
 //! | `store` | the customer file of one ledger or node: customers, and the purposes of manual payments |
-//! | `names`, `bigram_filter` | the name index, in memory only |
+//! | `names`, `bigram_filter`, `search` | the name index, in memory only |
 //! | `request` | the requests, which are the same for a local directory and a cluster |
 //! | `import` | CSV import of customers |
 //! | `backup` | backups, with keys stored separately and retained for a configured period |
@@ -28,10 +29,15 @@ mod import;
 mod names;
 mod request;
 mod sealed;
+mod search;
 mod store;
 
 pub use details::{CustomerDetails, DetailField};
 pub use import::{CustomerImport, ImportedRow};
-pub use request::{CustomerFile, CustomerReply, CustomerRequest, FoundCustomer, text_key};
-pub use sealed::{EntryKind, SealedEntry};
-pub use store::{BUCKETS, CustomerStore};
+pub use request::{
+    ClusterRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage, FoundCustomer,
+    export_bucket, text_key,
+};
+pub use sealed::{BUCKETS, EntryKey, EntryKind, SealedEntry};
+pub use search::SearchIndex;
+pub use store::{CustomerStore, purpose};

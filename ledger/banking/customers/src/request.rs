@@ -1,6 +1,7 @@
 //! Requests to the customer file. They are the same for a local directory and for a cluster.
 
 use crate::details::CustomerDetails;
+use crate::sealed::BUCKETS;
 use fen_connection::ConnectionError;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -79,6 +80,40 @@ pub enum CustomerReply {
     Copied(String),
 }
 
+/// The requests that only a cluster serves, in the same JSON format as a [`CustomerRequest`].
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[doc(hidden)]
+pub enum ClusterRequest {
+    /// See [`CustomerFile::search`].
+    Search {
+        /// The search text, as entered by the user.
+        text: String,
+        /// The maximum number of results.
+        limit: usize,
+    },
+    /// See [`CustomerFile::export`].
+    Export(usize),
+}
+
+/// The result of a search that may be incomplete.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct CustomerMatches {
+    /// The matching customers.
+    pub found: Vec<FoundCustomer>,
+    /// The shards that did not respond. Their customers were not searched.
+    pub missing_shards: Vec<u32>,
+}
+
+/// One page of all entries. It has no `Debug` implementation, because it contains keys.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct EntryPage {
+    /// Entries in the format of [`SealedEntry::encode`](crate::SealedEntry::encode), in base64.
+    pub entries: String,
+    /// The cursor of the next page, unless this is the last.
+    pub next: Option<usize>,
+}
+
 impl CustomerRequest {
     /// Validates the request as a whole. Returns an error message if it is invalid.
     pub fn validation_error(&self) -> Option<String> {
@@ -99,6 +134,41 @@ pub trait CustomerFile: Send + Sync {
     /// # Errors
     /// Returns an error if the request is rejected or cannot be served.
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError>;
+
+    /// Searches for customers like [`CustomerRequest::Find`], but succeeds while some shards are unavailable.
+    ///
+    /// # Errors
+    /// See [`CustomerFile::execute`].
+    fn search(&self, text: &str, limit: usize) -> Result<CustomerMatches, ConnectionError> {
+        let CustomerReply::Found(found) =
+            self.execute(CustomerRequest::Find { text: text.to_owned(), limit })?
+        else {
+            return Err(response_mismatch());
+        };
+        Ok(CustomerMatches { found, missing_shards: Vec::new() })
+    }
+
+    /// Returns one page of all entries with their keys, for a backup. The first cursor is 0.
+    ///
+    /// # Errors
+    /// See [`CustomerFile::execute`].
+    fn export(&self, cursor: usize) -> Result<EntryPage, ConnectionError> {
+        export_bucket(self, cursor)
+    }
+}
+
+/// Exports a single bucket as a page whose cursor is the next bucket.
+///
+/// # Errors
+/// See [`CustomerFile::execute`].
+pub fn export_bucket(
+    file: &(impl CustomerFile + ?Sized),
+    bucket: usize,
+) -> Result<EntryPage, ConnectionError> {
+    let CustomerReply::Copied(entries) = file.execute(CustomerRequest::Copy(bucket))? else {
+        return Err(response_mismatch());
+    };
+    Ok(EntryPage { entries, next: bucket.checked_add(1).filter(|next| *next < BUCKETS) })
 }
 
 fn response_mismatch() -> ConnectionError {

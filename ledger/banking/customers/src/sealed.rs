@@ -13,7 +13,11 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use std::io;
 
 /// An entry's encryption key.
-pub(crate) type EntryKey = [u8; 32];
+pub type EntryKey = [u8; 32];
+
+/// The number of buckets into which entries are partitioned: the first half for customers, the second for
+/// payments. Nodes compare their data bucket by bucket.
+pub const BUCKETS: usize = 8_192;
 
 /// The size of the header that precedes the content.
 pub(crate) const HEADER_BYTES: usize = 53;
@@ -72,7 +76,7 @@ fn cipher(key: &EntryKey) -> io::Result<LessSafeKey> {
 
 impl SealedEntry {
     /// Encrypts details under the given key, or under a new one.
-    pub(crate) fn seal(
+    pub fn seal(
         (kind, number): (EntryKind, u64),
         version: u64,
         key: Option<EntryKey>,
@@ -96,6 +100,26 @@ impl SealedEntry {
         Ok(Self { kind, number, version, key, content })
     }
 
+    /// Combines a key and a ciphertext that were stored separately.
+    pub fn from_parts(
+        (kind, number): (EntryKind, u64),
+        version: u64,
+        key: EntryKey,
+        content: Vec<u8>,
+    ) -> Self {
+        Self { kind, number, version, key, content }
+    }
+
+    /// Returns the key.
+    pub fn key(&self) -> EntryKey {
+        self.key
+    }
+
+    /// Returns the ciphertext.
+    pub fn content(&self) -> &[u8] {
+        &self.content
+    }
+
     /// Creates the tombstone of an erased entry.
     pub(crate) fn erased((kind, number): (EntryKind, u64), version: u64) -> Self {
         Self { kind, number, version, key: [0; 32], content: Vec::new() }
@@ -107,7 +131,7 @@ impl SealedEntry {
     }
 
     /// Decrypts the entry.
-    pub(crate) fn open(mut self) -> io::Result<CustomerDetails> {
+    pub fn open(mut self) -> io::Result<CustomerDetails> {
         if self.is_erased() {
             return Ok(CustomerDetails::default());
         }

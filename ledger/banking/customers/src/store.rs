@@ -8,7 +8,8 @@ use crate::details::{CustomerDetails, DetailField};
 use crate::entries::EntryStore;
 use crate::entry_table;
 use crate::request::{CustomerFile, CustomerReply, CustomerRequest, FoundCustomer};
-use crate::sealed::{EntryKind, SealedEntry};
+use crate::sealed::{BUCKETS, EntryKind, SealedEntry};
+use crate::search::RESULTS_MAX;
 use data_encoding::BASE64;
 use fen_connection::ConnectionError;
 use std::collections::BTreeMap;
@@ -16,11 +17,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// The number of buckets into which entries are partitioned. Nodes compare their data bucket by bucket.
-pub const BUCKETS: usize = 2 * entry_table::BUCKETS;
-
-/// The maximum number of customers that a search returns.
-const RESULTS_MAX: usize = 200;
+const _: () = assert!(BUCKETS == 2 * entry_table::BUCKETS, "each kind has half of the buckets");
 
 /// The local storage of the customer file. See the module documentation.
 pub struct CustomerStore {
@@ -33,7 +30,7 @@ fn invalid_input(reason: String) -> io::Error {
 }
 
 /// Builds the entry for a payment's purpose and payer.
-fn purpose(payer: u64, text: &str) -> CustomerDetails {
+pub fn purpose(payer: u64, text: &str) -> CustomerDetails {
     CustomerDetails::default().with(DetailField::Name, &payer.to_string()).with(DetailField::OtherName, text)
 }
 
@@ -168,7 +165,11 @@ impl CustomerStore {
         self.store_for(kind).encrypted_entries(numbers)
     }
 
-    fn bucket(&self, bucket: usize) -> io::Result<Vec<SealedEntry>> {
+    /// Returns the entries of a bucket, including tombstones.
+    ///
+    /// # Errors
+    /// Returns an error if the files cannot be read.
+    pub fn bucket(&self, bucket: usize) -> io::Result<Vec<SealedEntry>> {
         let numbers: Vec<u64> = self.versions(bucket)?.into_iter().map(|(number, _)| number).collect();
         self.sealed(Self::kind_of(bucket), &numbers)
     }

@@ -215,6 +215,9 @@ pub(super) fn restore(options: &Restore, json: bool) -> Result<(), Failure> {
     let restored = restored.map_err(backup_error)?;
     let until = target.map(|target| RestorePoint::format_time(target.nanoseconds));
     bar.finish_and_clear();
+    if until.is_none() && !json {
+        eprintln!("fen: a backup has no keys to customers' names: restore them with fen customer restore");
+    }
     print_stdout(&if json {
         let (backup, from) = (restored.backup, restored.from_cluster);
         format!(

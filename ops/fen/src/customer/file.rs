@@ -8,7 +8,9 @@ use crate::ids::id;
 use crate::print::{self, Column};
 use clap::Args;
 use fen_customers::backup::{BackupDirs, KEY_RETENTION_DAYS, Keys, back_up, restore as put_back};
-use fen_customers::{CustomerDetails, CustomerFile, CustomerImport, CustomerStore, DetailField};
+use fen_customers::{
+    CustomerDetails, CustomerFile, CustomerImport, CustomerMatches, CustomerStore, DetailField,
+};
 use fen_tabular::TextEncoding;
 use fen_workflows::customer::{self, Unsettled};
 use serde_json::json;
@@ -79,12 +81,17 @@ pub(super) struct Find {
 /// Runs the [`Find`] command.
 pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
-    let found = open_customer_file(&options.books)?.find(&options.text.join(" "), options.limit)?;
+    let CustomerMatches { found, missing_shards } =
+        open_customer_file(&options.books)?.search(&options.text.join(" "), options.limit)?;
     if json {
         let matches = found
             .iter()
             .map(|found| json!({"customer": found.customer.to_string(), "details": found.details}));
-        print_stdout(&(json!({ "customers": matches.collect::<Vec<_>>() }).to_string() + "\n"))?;
+        let mut output = json!({ "customers": matches.collect::<Vec<_>>() });
+        if !missing_shards.is_empty() {
+            output["missing_shards"] = json!(missing_shards);
+        }
+        print_stdout(&(output.to_string() + "\n"))?;
     } else if !found.is_empty() {
         let fields = [DetailField::Name, DetailField::OtherName, DetailField::Identity, DetailField::Phone];
         let columns = [
@@ -101,7 +108,10 @@ pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
         });
         print_stdout(&print::table(&columns, rows))?;
     }
-    if found.is_empty() {
+    if !missing_shards.is_empty() {
+        let shards = missing_shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
+        Err(Failure::unreachable(translate!("cli-customer-search-is-incomplete", shards = shards)))
+    } else if found.is_empty() {
         Err(Failure::rejected(text!("cli-customer-no-customer-matches")))
     } else {
         Ok(Exit::Done)

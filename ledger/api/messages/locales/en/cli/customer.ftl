@@ -40,6 +40,7 @@ cli-customer-count-customer = { $count } customer
 cli-customer-name-customer = name
 cli-customer-nothing-was-erased = nothing was erased
 cli-customer-settle-it-first = settle it first: a customer with funds or debts must remain identifiable
+cli-customer-search-is-incomplete = the search is incomplete, because these shards are unavailable: { $shards }
 cli-customer-no-customer-matches = no customer matches
 cli-customer-telephone = telephone
 cli-customer-identity = identity

@@ -17,6 +17,7 @@ console-staff-calculator = Schedule calculator
 console-staff-search-help = Enter any part of a name, identity number or telephone number; a customer, account, loan or transfer number, a reference, or the message id of a payment file; or text from a payer: a name, an IBAN or a purpose.
 console-staff-search-for = Search for
 console-staff-results-for = Search: { $text }
+console-staff-search-is-incomplete = The search is incomplete, because these shards are unavailable: { $shards }
 console-staff-no-results = No results.
 console-staff-references = Payments with this reference
 console-staff-remittance = Remittance information

@@ -40,6 +40,7 @@ cli-customer-count-customer = { $count } 位客户
 cli-customer-name-customer = 姓名
 cli-customer-nothing-was-erased = 没有删除任何资料
 cli-customer-settle-it-first = 请先结清：仍有余额或欠款的客户必须保留姓名
+cli-customer-search-is-incomplete = 搜索结果不完整，以下分片不可用：{ $shards }
 cli-customer-no-customer-matches = 没有找到此姓名的客户
 cli-customer-telephone = 电话
 cli-customer-identity = 证件号码

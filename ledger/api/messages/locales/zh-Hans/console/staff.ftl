@@ -17,6 +17,7 @@ console-staff-calculator = 还款计划计算器
 console-staff-search-help = 输入姓名的任意部分、证件号码或电话；或客户号、账号、贷款号或转账号、参考号、付款文件的报文编号；或付款人写的文字：姓名、IBAN、用途。
 console-staff-search-for = 搜索内容
 console-staff-results-for = 搜索：{ $text }
+console-staff-search-is-incomplete = 搜索结果不完整，以下分片不可用：{ $shards }
 console-staff-no-results = 没有找到。
 console-staff-references = 带此参考号的付款
 console-staff-remittance = 付款人附言

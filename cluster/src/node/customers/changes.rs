@@ -1,0 +1,186 @@
+//! Changes and erases customer records on a shard's leader.
+//!
+//! The leader applies only the fields that a request names to the current record, and proposes the result on the
+//! condition that the record has not changed since. Concurrent changes of different fields are therefore both
+//! kept, and a change that races with an erasure cannot bring back the other fields.
+
+use super::key_ring::{StoredKey, entry_id};
+use super::protocol;
+use crate::clock::ProposalClock as _;
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::node::NodeContext;
+use crate::peer_request::PeerRequest;
+use crate::shard::books::CustomerView;
+use crate::shard::customer_records::{
+    CONFLICT, CustomerRecords, KIND, RecordId, RecordWrite, RecordsCommand, StoredRecord,
+};
+use bytes::Bytes;
+use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, SealedEntry, purpose};
+use fen_raft::GroupId;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Timeout for committing a command.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Writes, and the keys that must be on a quorum before they are proposed.
+#[derive(Default)]
+pub(super) struct WritePlan {
+    pub(super) command: RecordsCommand,
+    pub(super) keys: Vec<StoredKey>,
+}
+
+impl WritePlan {
+    /// Replaces a record with an entry that has a later version.
+    pub(super) fn put(&mut self, records: &CustomerRecords, id: RecordId, entry: &SealedEntry) {
+        let key = StoredKey { record: id, version: entry.version, key: entry.key() };
+        let same_key = records.live(id).filter(|current| current.key_id == key.id());
+        if same_key.is_none() {
+            self.keys.push(key);
+        }
+        let record = StoredRecord {
+            version: entry.version,
+            key_version: same_key.map_or(entry.version, |current| current.key_version),
+            erased_version: records.get(id).map_or(0, |current| current.erased_version),
+            key_id: key.id(),
+            content: Bytes::copy_from_slice(entry.content()),
+        };
+        self.command.writes.push(RecordWrite { id, expected_version: records.version(id), record });
+    }
+
+    /// Erases a customer, with at least this version.
+    pub(super) fn erase(&mut self, records: &CustomerRecords, customer: u64, version_min: u64) {
+        let latest = records.of_customer(customer).map(|(_, record)| record.version).max().unwrap_or(0);
+        let (id, version) = (RecordId::details(customer), version_min.max(latest.saturating_add(1)));
+        let record = StoredRecord::tombstone(version);
+        self.command.writes.push(RecordWrite { id, expected_version: records.version(id), record });
+    }
+}
+
+pub(super) fn missing_name(customer: u64) -> ServeError {
+    ServeError::Rejected(format!("name: customer {customer} has no name"))
+}
+
+impl NodeContext {
+    pub(super) async fn change_records(
+        self: &Arc<Self>,
+        group: GroupId,
+        id: u128,
+        request: &CustomerRequest,
+    ) -> Result<CustomerReply, ServeError> {
+        let state = self.customers.leader_state(group);
+        let changing = state.changing.lock().await;
+        let view = self.leader_view(group).await?;
+        if !view.records.has_applied(id) {
+            let mut plan = match request {
+                CustomerRequest::Change(changes) => {
+                    let changes = changes
+                        .iter()
+                        .map(|(customer, fields)| (RecordId::details(*customer), fields.clone()));
+                    let changes = changes.collect();
+                    self.plan_changes(group, &view, changes).await?
+                }
+                CustomerRequest::Explain { payment, payer, text } => {
+                    let id = RecordId { customer: *payer, payment: Some(*payment) };
+                    self.plan_changes(group, &view, vec![(id, purpose(*payer, text))]).await?
+                }
+                CustomerRequest::Erase(customer) => self.plan_erasure(&view, *customer)?,
+                CustomerRequest::Names(_)
+                | CustomerRequest::Purposes(_)
+                | CustomerRequest::Find { .. }
+                | CustomerRequest::Read(_)
+                | CustomerRequest::Copy(_) => return Err(protocol::malformed()),
+            };
+            plan.command.id = id;
+            self.commit_records(group, plan).await?;
+        }
+        drop(changing);
+        let CustomerRequest::Erase(customer) = request else {
+            return Ok(CustomerReply::Done { missing: Vec::new() });
+        };
+        let records = self.replica_view(group).await?.records;
+        let version = records.get(RecordId::details(*customer)).map_or(0, |record| record.erased_version);
+        Ok(CustomerReply::Done { missing: self.destroy_keys(group, *customer, version).await })
+    }
+
+    /// Returns the current time as a version, in the scale of the local files and their backups.
+    fn version_now(&self) -> u64 {
+        (self.router.clocks().now() / 1_000) << 8
+    }
+
+    fn plan_erasure(&self, view: &CustomerView, customer: u64) -> Result<WritePlan, ServeError> {
+        let id = RecordId::details(customer);
+        if !view.serves(id.slot()) {
+            return Err(ServeError::Busy);
+        }
+        if view.records.live(id).is_none() {
+            return Err(ServeError::Rejected(format!(
+                "customer {customer} has no entry in the customer file"
+            )));
+        }
+        let mut plan = WritePlan::default();
+        plan.erase(&view.records, customer, self.version_now());
+        Ok(plan)
+    }
+
+    /// Plans changes to distinct records.
+    async fn plan_changes(
+        &self,
+        group: GroupId,
+        view: &CustomerView,
+        changes: Vec<(RecordId, CustomerDetails)>,
+    ) -> Result<WritePlan, ServeError> {
+        let (records, ids): (_, Vec<RecordId>) = (&view.records, changes.iter().map(|(id, _)| *id).collect());
+        if !ids.iter().all(|id| view.serves(id.slot())) {
+            return Err(ServeError::Busy);
+        }
+        let mut entries = self.sealed_entries(group, records, &ids).await?;
+        let (mut plan, failed) =
+            (WritePlan::default(), |error: std::io::Error| ServeError::Unavailable(error.to_string()));
+        for (id, fields) in changes {
+            let existing = entries.remove(&id);
+            if existing.is_none() && id.payment.is_none() && records.live(id).is_some() {
+                return Err(ServeError::Rejected(format!(
+                    "the key of customer {} was not restored: run fen customer restore, or erase the customer and \
+                     enter the details again",
+                    id.customer
+                )));
+            }
+            let key = existing.as_ref().map(SealedEntry::key);
+            let current = existing.map(SealedEntry::open).transpose().map_err(failed)?;
+            let mut details = current.clone().unwrap_or_default();
+            details.apply(&fields);
+            if details.get(DetailField::Name).is_empty() {
+                return Err(missing_name(id.customer));
+            }
+            if current.as_ref() != Some(&details) {
+                // A payment text must be later than any erasure of its payer, or its key would be destroyed.
+                let latest = records.version(id).max(records.version(RecordId::details(id.customer)));
+                let version = self.version_now().max(latest.saturating_add(1));
+                plan.put(
+                    records,
+                    id,
+                    &SealedEntry::seal(entry_id(id), version, key, &details).map_err(failed)?,
+                );
+            }
+        }
+        Ok(plan)
+    }
+
+    /// Stores a plan's keys on a quorum, then commits its command. A conflict is reported as `Busy`.
+    pub(super) async fn commit_records(
+        self: &Arc<Self>,
+        group: GroupId,
+        plan: WritePlan,
+    ) -> Result<(), ServeError> {
+        self.replicate_keys(group, &plan.keys).await?;
+        if plan.command.writes.is_empty() && !plan.command.completes_migration {
+            return Ok(());
+        }
+        let request = PeerRequest::Submit(PackedCommand { kind: KIND, body: plan.command.encode() });
+        let response = self.router.request(group, &request, Instant::now() + COMMIT_TIMEOUT).await?;
+        if response.bytes == CONFLICT { Err(ServeError::Busy) } else { Ok(()) }
+    }
+}

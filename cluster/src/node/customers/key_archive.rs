@@ -1,0 +1,134 @@
+//! The copy of the live customer keys next to the log archive. A standby, and a cluster that was restored to a
+//! point in time, obtain their keys from it.
+//!
+//! ```text
+//! <archive>/<cluster>/customer-keys/<shard>/<0 to 63>   key rows as in `key_ring.rs`, partitioned by slot
+//! <data>/customer-keys/source                           the archive and cluster that this cluster continues
+//! ```
+//! **Invariants.** Unlike the archived logs, these files have no history: an erasure rewrites the file without
+//! the key. File names are fixed, so a copy that only adds and replaces files loses the key as well. A leader that
+//! lacks a live key leaves it in the file.
+
+use super::KEYS_DIR;
+use super::key_ring::{KeyRef, ROW_BYTES, StoredKey};
+use crate::node::log_archive;
+use fen_book::home::Slot;
+use fen_raft::GroupId;
+use fen_store::disk::{Disk, RealDisk};
+use fen_store::log_archive::put;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The number of files per shard.
+pub(super) const FILES: u16 = 64;
+const SOURCE_FILE: &str = "source";
+
+/// Returns the number of the file that has a slot's keys.
+pub(super) fn file_of(slot: Slot) -> u16 {
+    slot.number() % FILES
+}
+
+/// The archive of the cluster that this one was restored from or follows.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ArchiveSource {
+    pub(crate) archive: PathBuf,
+    /// The cluster's id, in hex.
+    pub(crate) cluster: String,
+}
+
+impl ArchiveSource {
+    fn read(keys_dir: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(keys_dir.join(SOURCE_FILE)).ok()?).ok()
+    }
+
+    /// Records the source in a node's data directory.
+    pub(crate) fn write_to_node(&self, data: &Path) -> io::Result<()> {
+        self.write(&data.join(KEYS_DIR))
+    }
+
+    pub(super) fn write(&self, keys_dir: &Path) -> io::Result<()> {
+        if Self::read(keys_dir).as_ref() == Some(self) {
+            return Ok(());
+        }
+        DirBuilder::new().recursive(true).mode(0o700).create(keys_dir)?;
+        let mut file = File::create(keys_dir.join(SOURCE_FILE))?;
+        file.write_all(&serde_json::to_vec(self)?)?;
+        file.sync_all()?;
+        File::open(keys_dir)?.sync_all()
+    }
+}
+
+fn decode_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
+    bytes.chunks(ROW_BYTES).filter_map(StoredKey::decode)
+}
+
+/// Returns those of the keys that this node's source has. An unreadable source has none.
+pub(super) fn read_from_source(keys_dir: &Path, wanted: &BTreeSet<KeyRef>) -> Vec<StoredKey> {
+    let Some(source) = ArchiveSource::read(keys_dir) else { return Vec::new() };
+    let Ok(cluster) = u128::from_str_radix(&source.cluster, 16) else { return Vec::new() };
+    let (disk, root) =
+        (RealDisk::shared(&source.archive), Path::new(&format!("{cluster:032x}")).join(KEYS_DIR));
+    let files: BTreeSet<u16> = wanted.iter().map(|key| file_of(key.record.slot())).collect();
+    let mut found = Vec::new();
+    for shard in log_archive::list(&disk, &root).unwrap_or_default() {
+        for file in &files {
+            let bytes = log_archive::read_file(&disk, &root.join(&shard).join(file.to_string()));
+            let bytes = bytes.ok().flatten().unwrap_or_default();
+            found.extend(decode_rows(&bytes).filter(|key| wanted.contains(&key.reference())));
+        }
+    }
+    found
+}
+
+/// One shard's key files in this site's archive.
+pub(super) struct ArchivedKeys {
+    disk: Arc<dyn Disk>,
+    dir: PathBuf,
+    node: u64,
+}
+
+impl ArchivedKeys {
+    /// Fails if the archive has no directory for the cluster, because then it is not mounted.
+    pub(super) fn open(disk: Arc<dyn Disk>, cluster: &str, group: GroupId, node: u64) -> io::Result<Self> {
+        if log_archive::list(&*disk, Path::new(cluster)).map_err(io::Error::other)?.is_empty() {
+            return Err(io::Error::other("the archive has no logs of this cluster"));
+        }
+        let dir = Path::new(cluster).join(KEYS_DIR).join(group.0.to_string());
+        disk.create_dir(&dir)?;
+        Ok(Self { disk, dir, node })
+    }
+
+    /// Removes the temporary files of interrupted writes, which may contain keys.
+    pub(super) fn remove_drafts(&self) -> io::Result<()> {
+        for name in self.disk.list(&self.dir)? {
+            if name.starts_with("draft") {
+                self.disk.remove(&self.dir.join(name))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds keys to a file, and removes those that are no longer needed.
+    pub(super) fn update(
+        &self,
+        file: u16,
+        keys: Vec<StoredKey>,
+        is_needed: impl Fn(&StoredKey) -> bool,
+    ) -> io::Result<()> {
+        let path = self.dir.join(file.to_string());
+        let before =
+            log_archive::read_file(&*self.disk, &path).map_err(io::Error::other)?.unwrap_or_default();
+        let merged: BTreeMap<KeyRef, StoredKey> =
+            decode_rows(&before).chain(keys).filter(is_needed).map(|key| (key.reference(), key)).collect();
+        let after: Vec<u8> = merged.values().flat_map(StoredKey::encode).collect();
+        if after == before {
+            return Ok(());
+        }
+        put(&*self.disk, &path, &after, self.node).map_err(io::Error::other)
+    }
+}

@@ -1,0 +1,253 @@
+//! Moves the keys of customer records between nodes.
+//!
+//! **Invariants.** A new key is on a quorum of the shard's voters before its record is proposed, and a replica
+//! becomes a voter only once it has as many keys as the leader. A key that a quorum lacks is therefore gone: it
+//! was destroyed, or the cluster was restored without it.
+
+use super::key_ring::{KeyRef, StoredKey};
+use super::protocol::{self, KeyRequest};
+use super::{key_archive, logs_records, run_blocking};
+use crate::error::ServeError;
+use crate::node::NodeContext;
+use crate::node::router::Router;
+use crate::peer_request::PeerRequest;
+use crate::shard::customer_records::{CustomerRecords, RecordId, slot_of};
+use bytes::Bytes;
+use fen_customers::SealedEntry;
+use fen_net::NodeId;
+use fen_raft::GroupId;
+use futures_util::future::{BoxFuture, join_all};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The maximum number of keys in one message.
+pub(super) const KEYS_MAX: usize = 1_000;
+
+impl NodeContext {
+    pub(super) async fn serve_key_request(&self, request: KeyRequest) -> Result<Bytes, ServeError> {
+        Ok(match request {
+            KeyRequest::Store(keys) => protocol::encode(&self.store_keys(keys).await?),
+            KeyRequest::Fetch(wanted) => protocol::encode(&self.local_keys(wanted).await?),
+            KeyRequest::Destroy { customer, version } => {
+                let is_erased =
+                    move |key: &StoredKey| key.record.customer == customer && key.version <= version;
+                self.customers.with_keys(move |ring| ring.destroy([slot_of(customer)], is_erased)).await?;
+                self.customers.keys_changed.notify_one();
+                protocol::encode(&())
+            }
+            KeyRequest::CountMissing(group) => {
+                protocol::encode(&self.count_missing_keys(GroupId(group)).await?)
+            }
+        })
+    }
+
+    async fn request_keys<T: DeserializeOwned>(
+        &self,
+        node: u64,
+        request: KeyRequest,
+    ) -> Result<T, ServeError> {
+        if node == self.node.0 {
+            return protocol::decode(&self.serve_key_request(request).await?);
+        }
+        let directory = self.router.directory();
+        let unknown = || ServeError::Unavailable(format!("node {node} is not in the cluster"));
+        let address = &directory.node(NodeId(node)).ok_or_else(unknown)?.peer_address;
+        let encoded = self.router.encode_request(&PeerRequest::Customers(protocol::encode(&request)));
+        protocol::decode(&self.router.request_directory_node(NodeId(node), address, encoded).await?)
+    }
+
+    async fn store_keys(&self, keys: Vec<StoredKey>) -> Result<(), ServeError> {
+        self.customers.with_keys(move |ring| ring.insert(keys)).await?;
+        self.customers.keys_changed.notify_one();
+        Ok(())
+    }
+
+    pub(super) async fn local_keys(&self, wanted: Vec<KeyRef>) -> Result<Vec<StoredKey>, ServeError> {
+        self.customers
+            .with_keys(move |ring| Ok(wanted.iter().filter_map(|key| ring.get(*key)).collect()))
+            .await
+    }
+
+    async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {
+        let records = self.replica_view(group).await?.records;
+        let counting = self
+            .customers
+            .with_keys(move |ring| Ok(records.slots().map(|slot| ring.missing(&records, slot).len()).sum()));
+        counting.await
+    }
+
+    /// Returns the nodes that have a replica of a shard or are about to get one.
+    fn key_holders(&self, group: GroupId) -> BTreeSet<u64> {
+        let directory = self.router.directory();
+        let holders = directory.shard(group).into_iter().flat_map(|shard| shard.holders.iter().copied());
+        holders.chain(self.shard_voters(group)).collect()
+    }
+
+    /// Returns a shard's voters according to this node's replica, or else according to the directory.
+    fn shard_voters(&self, group: GroupId) -> BTreeSet<u64> {
+        let status = self.router.proposer(group).map(|proposer| proposer.group().status());
+        match status.filter(|status| !status.voters.is_empty()) {
+            Some(status) => status.voters.iter().map(|voter| voter.0).collect(),
+            None => self
+                .router
+                .directory()
+                .shard(group)
+                .into_iter()
+                .flat_map(|shard| shard.holders.clone())
+                .collect(),
+        }
+    }
+
+    /// Sends keys to all replicas of a shard, and returns once a quorum has stored them.
+    pub(super) async fn replicate_keys(
+        self: &Arc<Self>,
+        group: GroupId,
+        keys: &[StoredKey],
+    ) -> Result<(), ServeError> {
+        let voters = self.shard_voters(group);
+        for chunk in keys.chunks(KEYS_MAX) {
+            let mut sends = FuturesUnordered::new();
+            for node in self.key_holders(group) {
+                let (context, request) = (self.clone(), KeyRequest::Store(chunk.to_vec()));
+                sends.push(tokio::spawn(
+                    async move { (node, context.request_keys::<()>(node, request).await) },
+                ));
+            }
+            let (mut stored, mut last_error) = (0, String::new());
+            while stored * 2 <= voters.len() {
+                match sends.next().await {
+                    Some(Ok((node, Ok(())))) => stored += usize::from(voters.contains(&node)),
+                    Some(Ok((node, Err(error)))) => last_error = format!("node {node}: {error}"),
+                    Some(Err(error)) => last_error = error.to_string(),
+                    None => {
+                        let reason = format!("no quorum has stored the customer's key: {last_error}");
+                        return Err(ServeError::Unavailable(reason));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Has all replicas destroy an erased customer's keys now. Returns those that will do so only when they
+    /// apply the erasure, each with the reason.
+    pub(super) async fn destroy_keys(&self, group: GroupId, customer: u64, version: u64) -> Vec<String> {
+        let mut requests = Vec::new();
+        for node in self.key_holders(group) {
+            requests.push(async move {
+                let result = self.request_keys::<()>(node, KeyRequest::Destroy { customer, version }).await;
+                result.err().map(|error| format!("{}: {error}", NodeId(node)))
+            });
+        }
+        join_all(requests).await.into_iter().flatten().collect()
+    }
+
+    /// Obtains keys from the shard's other replicas, then from the other nodes, then from the archive of the
+    /// cluster that this one continues, and stores them. Fails if too few replicas respond to know that the keys
+    /// that were not found are gone.
+    pub(super) async fn fetch_keys(
+        &self,
+        group: GroupId,
+        wanted: Vec<KeyRef>,
+    ) -> Result<Vec<StoredKey>, ServeError> {
+        let mut wanted: BTreeSet<KeyRef> = wanted.into_iter().collect();
+        let (holders, voters) = (self.key_holders(group), self.shard_voters(group));
+        let (mut found, mut responded) = (Vec::new(), BTreeSet::from([self.node.0]));
+        let others: BTreeSet<u64> =
+            self.router.directory().nodes.keys().copied().filter(|node| !holders.contains(node)).collect();
+        for nodes in [holders, others] {
+            let mut requests = FuturesUnordered::new();
+            for node in nodes {
+                if node != self.node.0 && !wanted.is_empty() {
+                    requests.push(self.fetch_from(node, wanted.iter().copied().collect()));
+                }
+            }
+            while !wanted.is_empty()
+                && let Some(result) = requests.next().await
+            {
+                let Ok((node, keys)) = result else { continue };
+                responded.insert(node);
+                found.extend(keys.into_iter().filter(|key| wanted.remove(&key.reference())));
+            }
+        }
+        if !wanted.is_empty() {
+            let (dir, missing) = (self.customers.keys_dir.clone(), wanted.clone());
+            let archived = run_blocking(move || Ok(key_archive::read_from_source(&dir, &missing))).await?;
+            found.extend(archived.into_iter().filter(|key| wanted.remove(&key.reference())));
+        }
+        if !found.is_empty() {
+            self.store_keys(found.clone()).await?;
+        }
+        if !wanted.is_empty() && voters.intersection(&responded).count() * 2 <= voters.len() {
+            return Err(ServeError::Unavailable("the nodes with a customer's key do not respond".to_owned()));
+        }
+        Ok(found)
+    }
+
+    async fn fetch_from(&self, node: u64, wanted: Vec<KeyRef>) -> Result<(u64, Vec<StoredKey>), ServeError> {
+        let mut found = Vec::new();
+        for chunk in wanted.chunks(KEYS_MAX) {
+            found.extend(self.request_keys::<Vec<StoredKey>>(node, KeyRequest::Fetch(chunk.to_vec())).await?);
+        }
+        Ok((node, found))
+    }
+
+    /// Returns records together with their keys. Records that are erased or whose keys are gone are omitted.
+    pub(super) async fn sealed_entries(
+        &self,
+        group: GroupId,
+        records: &CustomerRecords,
+        ids: &[RecordId],
+    ) -> Result<BTreeMap<RecordId, SealedEntry>, ServeError> {
+        let wanted: Vec<KeyRef> =
+            ids.iter().filter_map(|id| Some(KeyRef::of(*id, records.live(*id)?))).collect();
+        if wanted.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let mut keys = self.local_keys(wanted.clone()).await?;
+        if keys.len() < wanted.len() {
+            let known: BTreeSet<RecordId> = keys.iter().map(|key| key.record).collect();
+            let missing = wanted.into_iter().filter(|key| !known.contains(&key.record)).collect();
+            keys.extend(self.fetch_keys(group, missing).await?);
+        }
+        Ok(keys.iter().filter_map(|key| Some((key.record, key.entry(records.live(key.record)?)))).collect())
+    }
+
+    async fn check_new_voters_have_keys(&self, group: GroupId, voters: Vec<u64>) -> Result<(), ServeError> {
+        let is_leader =
+            self.router.proposer(group).is_some_and(|proposer| proposer.group().status().is_leader);
+        if !is_leader || self.replica_view(group).await?.records.is_unused() {
+            return Ok(());
+        }
+        let (current, missing_here) = (self.shard_voters(group), self.count_missing_keys(group).await?);
+        for node in voters {
+            if !current.contains(&node)
+                && self.request_keys::<usize>(node, KeyRequest::CountMissing(group.0)).await? > missing_here
+            {
+                return Err(ServeError::Unavailable(format!("node {node} is still receiving customer keys")));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Router {
+    /// Fails while one of a shard's future voters lacks customer keys that this node, the leader, has.
+    pub(crate) fn check_customer_keys(
+        &self,
+        group: GroupId,
+        voters: Vec<u64>,
+    ) -> BoxFuture<'static, Result<(), ServeError>> {
+        let context = self.recent().context().filter(|_| logs_records(&self.directory()));
+        async move {
+            match context {
+                Some(context) => context.check_new_voters_have_keys(group, voters).await,
+                None => Ok(()),
+            }
+        }
+        .boxed()
+    }
+}

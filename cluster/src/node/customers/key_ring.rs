@@ -1,0 +1,218 @@
+//! The keys of the customer records that this node's replicas hold.
+//!
+//! ```text
+//! keys   64 bytes per key: record id 17, version 8, key 32, checksum 7; a free row is all zeros
+//! ```
+//! **Invariants.** A key is durable before [`KeyRing::insert`] returns. A destroyed key is overwritten in place.
+//! A corrupt row is cleared, and the key is fetched from another replica. A read creates no file.
+
+use crate::shard::customer_records::{CustomerRecords, RecordId, StoredRecord};
+use bytes::Buf as _;
+use fen_book::home::Slot;
+use fen_customers::{EntryKey, EntryKind, SealedEntry};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+const FILE_NAME: &str = "keys";
+pub(super) const ROW_BYTES: usize = 64;
+const PAYLOAD_BYTES: usize = 57;
+
+/// Names a key without revealing it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct KeyRef {
+    pub(super) record: RecordId,
+    key_id: u64,
+}
+
+impl KeyRef {
+    pub(super) fn of(id: RecordId, record: &StoredRecord) -> Self {
+        Self { record: id, key_id: record.key_id }
+    }
+}
+
+/// A record's key. It has no `Debug` implementation, so that it cannot be logged.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct StoredKey {
+    pub(super) record: RecordId,
+    /// The version of the record for which the key was introduced.
+    pub(super) version: u64,
+    pub(super) key: EntryKey,
+}
+
+/// Returns the kind and number to which a record's ciphertext is bound.
+pub(super) fn entry_id(id: RecordId) -> (EntryKind, u64) {
+    id.payment.map_or((EntryKind::Customer, id.customer), |payment| (EntryKind::Payment, payment))
+}
+
+impl StoredKey {
+    /// Returns the fingerprint by which a record names this key.
+    pub(super) fn id(&self) -> u64 {
+        Sha256::digest(self.key).first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
+    }
+
+    pub(super) fn reference(&self) -> KeyRef {
+        KeyRef { record: self.record, key_id: self.id() }
+    }
+
+    /// Returns whether the record has reached this key's version without using it. Versions only grow, so stale
+    /// records never call a key obsolete that a later entry uses.
+    pub(super) fn is_obsolete(&self, records: &CustomerRecords) -> bool {
+        records.get(self.record).is_some_and(|record| {
+            record.version >= self.version && (record.is_erased() || record.key_id != self.id())
+        })
+    }
+
+    /// Combines the key with its record.
+    pub(super) fn entry(&self, record: &StoredRecord) -> SealedEntry {
+        SealedEntry::from_parts(entry_id(self.record), record.version, self.key, record.content.to_vec())
+    }
+
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut row = Vec::with_capacity(ROW_BYTES);
+        self.record.encode(&mut row);
+        row.extend_from_slice(&self.version.to_le_bytes());
+        row.extend_from_slice(&self.key);
+        let checksum = Sha256::digest(&row);
+        row.extend_from_slice(&checksum[..ROW_BYTES - PAYLOAD_BYTES]);
+        row
+    }
+
+    /// Decodes a row. Returns `None` if it is free or corrupt.
+    pub(super) fn decode(row: &[u8]) -> Option<Self> {
+        let (mut payload, checksum) = row.split_at_checked(PAYLOAD_BYTES)?;
+        if Sha256::digest(payload)[..ROW_BYTES - PAYLOAD_BYTES] != *checksum {
+            return None;
+        }
+        let (record, version) = (RecordId::decode(&mut payload)?, payload.try_get_u64_le().ok()?);
+        Some(Self { record, version, key: payload.try_into().ok()? })
+    }
+}
+
+/// The key file and its contents. After an error, it must be loaded again.
+#[derive(Default)]
+pub(super) struct KeyRing {
+    dir: PathBuf,
+    /// Each key with its offset in the file.
+    slots: BTreeMap<Slot, BTreeMap<KeyRef, (u64, StoredKey)>>,
+    free_offsets: Vec<u64>,
+    end: u64,
+    /// The slots that have gained keys since [`KeyRing::take_changed`].
+    changed: BTreeSet<Slot>,
+}
+
+impl KeyRing {
+    pub(super) fn load(dir: &Path) -> io::Result<Self> {
+        let mut ring = Self { dir: dir.to_owned(), ..Self::default() };
+        let bytes = match fs::read(dir.join(FILE_NAME)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(ring),
+            read => read?,
+        };
+        let mut unusable = Vec::new();
+        for row in bytes.chunks(ROW_BYTES) {
+            let offset = ring.end;
+            ring.end += ROW_BYTES as u64;
+            match StoredKey::decode(row).filter(|key| ring.get(key.reference()).is_none()) {
+                Some(key) => ring.index(offset, key),
+                None if row.iter().all(|byte| *byte == 0) => ring.free_offsets.push(offset),
+                None => unusable.push(offset),
+            }
+        }
+        ring.clear_rows(unusable)?;
+        Ok(ring)
+    }
+
+    fn index(&mut self, offset: u64, key: StoredKey) {
+        self.slots.entry(key.record.slot()).or_default().insert(key.reference(), (offset, key));
+        self.changed.insert(key.record.slot());
+    }
+
+    fn open(&self) -> io::Result<File> {
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
+        OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(self.dir.join(FILE_NAME))
+    }
+
+    fn row(&self, reference: KeyRef) -> Option<(u64, StoredKey)> {
+        self.slots.get(&reference.record.slot())?.get(&reference).copied()
+    }
+
+    pub(super) fn get(&self, reference: KeyRef) -> Option<StoredKey> {
+        self.row(reference).map(|(_, key)| key)
+    }
+
+    /// Returns the slots that have keys.
+    pub(super) fn slots(&self) -> impl Iterator<Item = Slot> {
+        self.slots.keys().copied()
+    }
+
+    pub(super) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = StoredKey> {
+        self.slots.get(&slot).into_iter().flat_map(BTreeMap::values).map(|(_, key)| *key)
+    }
+
+    /// Returns the keys that the live records of a slot need and this node lacks.
+    pub(super) fn missing(&self, records: &CustomerRecords, slot: Slot) -> Vec<KeyRef> {
+        let live = records.in_slot(slot).filter(|(_, record)| !record.is_erased());
+        live.map(|(id, record)| KeyRef::of(id, record)).filter(|key| self.get(*key).is_none()).collect()
+    }
+
+    pub(super) fn take_changed(&mut self) -> BTreeSet<Slot> {
+        std::mem::take(&mut self.changed)
+    }
+
+    /// Stores keys durably. Of two versions of one key, the later is kept.
+    pub(super) fn insert(&mut self, mut keys: Vec<StoredKey>) -> io::Result<()> {
+        keys.retain(|key| self.get(key.reference()).is_none_or(|known| known.version < key.version));
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let (file, is_new) = (self.open()?, self.end == 0);
+        for key in keys {
+            let known = self.row(key.reference()).map(|(offset, _)| offset);
+            let offset = known.or_else(|| self.free_offsets.pop()).unwrap_or(self.end);
+            file.write_all_at(&key.encode(), offset)?;
+            self.end = self.end.max(offset + ROW_BYTES as u64);
+            self.index(offset, key);
+        }
+        file.sync_data()?;
+        if is_new {
+            for dir in self.dir.ancestors().take(2).filter(|dir| !dir.as_os_str().is_empty()) {
+                File::open(dir)?.sync_all()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Destroys the keys in these slots that match a predicate.
+    pub(super) fn destroy(
+        &mut self,
+        slots: impl IntoIterator<Item = Slot>,
+        matches: impl Fn(&StoredKey) -> bool,
+    ) -> io::Result<()> {
+        let mut offsets = Vec::new();
+        for slot in slots {
+            let Some(keys) = self.slots.get_mut(&slot) else { continue };
+            offsets.extend(keys.values().filter(|(_, key)| matches(key)).map(|(offset, _)| *offset));
+            keys.retain(|_, (_, key)| !matches(key));
+            if keys.is_empty() {
+                self.slots.remove(&slot);
+            }
+        }
+        self.clear_rows(offsets)
+    }
+
+    fn clear_rows(&mut self, offsets: Vec<u64>) -> io::Result<()> {
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        let file = self.open()?;
+        for offset in &offsets {
+            file.write_all_at(&[0; ROW_BYTES], *offset)?;
+        }
+        self.free_offsets.extend(offsets);
+        file.sync_data()
+    }
+}

@@ -1,0 +1,244 @@
+//! Makes this node's customer keys match the records of its replicas.
+//!
+//! Each round looks only at the slots whose records or keys have changed. It destroys the keys of erased records,
+//! fetches missing keys and, on a leader, updates the key archive and the name index. The keys of a shard that
+//! this node no longer holds are passed to that shard's replicas and then destroyed, because no erasure would reach
+//! them here.
+
+use super::key_archive::{ArchiveSource, ArchivedKeys, FILES, file_of};
+use super::key_ring::{KeyRef, StoredKey};
+use super::{logs_records, run_blocking};
+use crate::error::ServeError;
+use crate::node::NodeContext;
+use crate::shard::customer_records::CustomerRecords;
+use fen_book::home::Slot;
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The longest and the shortest time between two rounds.
+const INTERVAL_MAX: Duration = Duration::from_secs(1);
+const INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// The longest delay between attempts to fetch keys that were not found.
+const FETCH_DELAY_MAX: Duration = Duration::from_mins(1);
+/// The interval at which a leader checks all archived keys, in case a deposed leader has rewritten a file.
+const ARCHIVE_CHECK_INTERVAL: Duration = Duration::from_mins(10);
+/// The interval between checks for keys of shards that are not held here.
+const HANDOVER_INTERVAL: Duration = Duration::from_secs(2);
+/// Timeout for one shard's part of a round. Unfinished work is resumed in the next round.
+const SHARD_TIMEOUT: Duration = Duration::from_mins(1);
+/// The number of slots whose keys are fetched together.
+const FETCH_SLOTS: usize = 256;
+
+/// The work that is left for one replica.
+#[derive(Default)]
+struct Upkeep {
+    /// The records as of the last round.
+    seen: CustomerRecords,
+    /// The slots whose keys have not been compared with their records yet.
+    unchecked: BTreeSet<Slot>,
+    /// The slots that lack keys, and when to look for them next.
+    incomplete: BTreeSet<Slot>,
+    next_fetch: Option<Instant>,
+    fetch_delay: Duration,
+    /// The archive's files that may be outdated.
+    unarchived: BTreeSet<u16>,
+    /// The time of the last check of all files, with the term and the number of slots at that time.
+    archive_checked: Option<(Instant, (u64, u32))>,
+}
+
+impl Upkeep {
+    async fn run_round(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
+        // A replica that has stopped is reported elsewhere.
+        let Ok(records) = context.replica_view(group).await.map(|view| view.records) else { return Ok(()) };
+        if records.is_unused() {
+            return Ok(());
+        }
+        self.unchecked.extend(records.changed_slots(&self.seen));
+        self.seen = records;
+        self.unarchived.extend(self.unchecked.iter().map(|slot| file_of(*slot)));
+        self.check_keys(context).await?;
+        let archived = self.update_archive(context, group).await;
+        self.fetch_missing_keys(context, group).await?;
+        context.maintain_name_index(group, &self.seen).await?;
+        archived
+    }
+
+    /// Destroys obsolete keys and notes the slots that lack keys.
+    async fn check_keys(&mut self, context: &NodeContext) -> Result<(), ServeError> {
+        if self.unchecked.is_empty() {
+            return Ok(());
+        }
+        let (records, mut slots) = (self.seen.clone(), self.unchecked.clone());
+        let checking = context.customers.with_keys(move |ring| {
+            ring.destroy(slots.iter().copied(), |key| key.is_obsolete(&records))?;
+            slots.retain(|slot| !ring.missing(&records, *slot).is_empty());
+            Ok(slots)
+        });
+        let incomplete = checking.await?;
+        self.unchecked.clear();
+        if !incomplete.is_empty() {
+            (self.next_fetch, self.fetch_delay) = (None, Duration::ZERO);
+        }
+        self.incomplete.extend(incomplete);
+        Ok(())
+    }
+
+    async fn fetch_missing_keys(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
+        if self.incomplete.is_empty() || self.next_fetch.is_some_and(|time| Instant::now() < time) {
+            return Ok(());
+        }
+        self.fetch_delay = (self.fetch_delay * 2).clamp(INTERVAL_MIN, FETCH_DELAY_MAX);
+        self.next_fetch = Some(Instant::now() + self.fetch_delay);
+        let slots: Vec<Slot> = self.incomplete.iter().copied().collect();
+        for chunk in slots.chunks(FETCH_SLOTS) {
+            let (records, slots) = (self.seen.clone(), chunk.to_vec());
+            let listing = context.customers.with_keys(move |ring| {
+                Ok(slots.iter().flat_map(|slot| ring.missing(&records, *slot)).collect())
+            });
+            let mut missing: BTreeSet<KeyRef> = listing.await?;
+            let wanted: Vec<KeyRef> = missing.iter().copied().collect();
+            for key in context.fetch_keys(group, wanted).await? {
+                missing.remove(&key.reference());
+            }
+            self.incomplete.retain(|slot| chunk.binary_search(slot).is_err());
+            self.incomplete.extend(missing.iter().map(|key| key.record.slot()));
+        }
+        Ok(())
+    }
+
+    async fn update_archive(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
+        let status = context.router.proposer(group).map(|proposer| proposer.group().status());
+        let (Some(disk), Some(status)) = (context.customers.archive.clone(), status) else { return Ok(()) };
+        let directory = context.router.directory();
+        let epoch = (status.term, directory.slot_count(group));
+        let checks_all = self
+            .archive_checked
+            .is_none_or(|(time, checked)| checked != epoch || time.elapsed() > ARCHIVE_CHECK_INTERVAL);
+        if !status.is_leader || (!checks_all && self.unarchived.is_empty()) {
+            return Ok(());
+        }
+        // A deposed leader must not write a key that its successor has erased.
+        let records = context.leader_view(group).await?.records;
+        let files: BTreeSet<u16> = if checks_all { (0..FILES).collect() } else { self.unarchived.clone() };
+        let listing = context.customers.with_keys(move |ring| {
+            let mut keys: BTreeMap<u16, Vec<StoredKey>> =
+                files.iter().map(|file| (*file, Vec::new())).collect();
+            for slot in ring.slots() {
+                keys.entry(file_of(slot)).and_modify(|keys| keys.extend(ring.in_slot(slot)));
+            }
+            Ok(keys)
+        });
+        let (keys, cluster, node) = (listing.await?, context.cluster.clone(), context.node.0);
+        let writing = run_blocking(move || {
+            let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
+            if checks_all {
+                archive.remove_drafts()?;
+            }
+            let is_needed = |key: &StoredKey| {
+                directory.shard_of(key.record.slot()) == Some(group) && !key.is_obsolete(&records)
+            };
+            keys.into_iter().try_for_each(|(file, keys)| archive.update(file, keys, is_needed))
+        });
+        writing.await?;
+        self.unarchived.clear();
+        if checks_all {
+            self.archive_checked = Some((Instant::now(), epoch));
+        }
+        Ok(())
+    }
+}
+
+/// Runs until the node stops.
+pub(super) async fn run(context: &Arc<NodeContext>) {
+    let (mut replicas, mut handed_over_at) = (HashMap::new(), Instant::now());
+    let mut last_error = String::new();
+    loop {
+        let mut result = run_round(context, &mut replicas).await;
+        if handed_over_at.elapsed() >= HANDOVER_INTERVAL {
+            result = result.and(hand_over_keys(context).await);
+            handed_over_at = Instant::now();
+        }
+        let error = result.err().map(|error| error.to_string()).unwrap_or_default();
+        if !error.is_empty() && error != last_error {
+            tracing::warn!(fault = %error, "customer key maintenance failed; will retry");
+        }
+        last_error = error;
+        sleep(INTERVAL_MIN).await;
+        let _woken = timeout(INTERVAL_MAX, context.customers.keys_changed.notified()).await;
+    }
+}
+
+async fn run_round(context: &NodeContext, replicas: &mut HashMap<GroupId, Upkeep>) -> Result<(), ServeError> {
+    let directory = context.router.directory();
+    if !logs_records(&directory) {
+        return Ok(());
+    }
+    if let Some(standby) = &directory.standby {
+        // The directory forgets the archive at the promotion, when the last keys may still be missing.
+        let source = ArchiveSource { archive: standby.archive.clone(), cluster: standby.cluster.clone() };
+        let keys_dir = context.customers.keys_dir.clone();
+        run_blocking(move || source.write(&keys_dir)).await?;
+    }
+    let changed = context.customers.with_keys(|ring| Ok(ring.take_changed())).await?;
+    let groups: Vec<GroupId> =
+        context.router.proposers().iter().map(|proposer| proposer.group().id()).collect();
+    replicas.retain(|group, _| groups.contains(group));
+    context.customers.drop_leader_state_except(&groups);
+    for group in groups {
+        let upkeep = replicas.entry(group).or_default();
+        // A shard that a split is creating has no slots in the directory yet.
+        let is_new = directory.slot_count(group) == 0;
+        upkeep
+            .unchecked
+            .extend(changed.iter().filter(|slot| is_new || directory.shard_of(**slot) == Some(group)));
+    }
+    let mut rounds = Vec::new();
+    for (group, upkeep) in replicas {
+        rounds.push(timeout(SHARD_TIMEOUT, upkeep.run_round(context, *group)));
+    }
+    join_all(rounds).await.into_iter().flatten().collect()
+}
+
+/// Passes the keys of shards that this node does not hold to their replicas, then destroys them here.
+async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
+    let slots: Vec<Slot> = context.customers.with_keys(|ring| Ok(ring.slots().collect())).await?;
+    if foreign_slots(context, &slots).is_empty() {
+        return Ok(());
+    }
+    // This node may hold more shards than a stale directory shows.
+    context.router.latest_directory(Instant::now() + INTERVAL_MAX).await?;
+    let mut result = Ok(());
+    for (group, slots) in foreign_slots(context, &slots) {
+        result = result.and(hand_over_slots(context, group, slots).await);
+    }
+    result
+}
+
+/// Returns those of the slots whose shards this node does not hold, by shard. There are none during a split.
+fn foreign_slots(context: &NodeContext, slots: &[Slot]) -> BTreeMap<u32, Vec<Slot>> {
+    let (directory, mut foreign) = (context.router.directory(), BTreeMap::<u32, Vec<Slot>>::new());
+    for slot in slots.iter().filter(|_| directory.shard_split.is_none()) {
+        let shard = directory.shard_of(*slot).and_then(|group| directory.shard(group));
+        if let Some(shard) = shard.filter(|shard| !shard.holders.contains(&context.node.0))
+            && context.router.proposer(GroupId(shard.group)).is_none()
+        {
+            foreign.entry(shard.group).or_default().push(*slot);
+        }
+    }
+    foreign
+}
+
+async fn hand_over_slots(context: &Arc<NodeContext>, group: u32, slots: Vec<Slot>) -> Result<(), ServeError> {
+    let listed = slots.clone();
+    let listing = context
+        .customers
+        .with_keys(move |ring| Ok(listed.iter().flat_map(|slot| ring.in_slot(*slot)).collect()));
+    let keys: Vec<StoredKey> = listing.await?;
+    context.replicate_keys(GroupId(group), &keys).await?;
+    let sent: BTreeSet<KeyRef> = keys.iter().map(StoredKey::reference).collect();
+    context.customers.with_keys(move |ring| ring.destroy(slots, |key| sent.contains(&key.reference()))).await
+}

@@ -1,0 +1,236 @@
+//! Imports a node's local customer file into the shards' logs. The file holds the records of a cluster that was
+//! upgraded to behaviour version 6, or those that `fen customer restore` has written.
+//!
+//! Before its first change, a shard's leader merges all reachable nodes' files into its own, imports the shard's
+//! customers and logs that the migration is complete. Until then, it serves reads from its file. Independently,
+//! every node that has a file sends it to the shards and then destroys it, so an entry that only an unreachable node
+//! had is not lost.
+//!
+//! **Invariants.** An imported entry replaces only an older version, and never one that was erased after it. An
+//! imported erasure also applies to a record that has been changed since.
+
+use super::changes::WritePlan;
+use super::key_ring::StoredKey;
+use super::logs_records;
+use super::protocol::{self, CHUNK_BYTES, LeaderRequest};
+use crate::directory::Directory;
+use crate::error::ServeError;
+use crate::node::NodeContext;
+use crate::shard::customer_records::{CustomerRecords, RecordId, slot_of};
+use fen_customers::{
+    BUCKETS, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKind, SealedEntry,
+};
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+use uuid::Uuid;
+
+/// The interval between checks for a local file.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Timeout for a shard to import one chunk.
+const IMPORT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The number of the local file's buckets that are read at a time. All customers precede all payment texts.
+const BUCKETS_PER_STEP: usize = 512;
+const _: () = assert!((BUCKETS / 2).is_multiple_of(BUCKETS_PER_STEP), "a step has entries of one kind");
+/// The approximate size of an entry without its content, in a message or a command.
+const ENTRY_OVERHEAD_BYTES: usize = 64;
+
+/// Returns the record that an entry belongs to. A corrupt entry has none, and neither has an erased payment text,
+/// which the erasure of its payer covers.
+fn record_of(entry: &SealedEntry) -> Option<RecordId> {
+    let details = entry.clone().open().ok()?;
+    Some(match entry.kind {
+        EntryKind::Customer => RecordId::details(entry.number),
+        EntryKind::Payment => {
+            RecordId { customer: details.get(DetailField::Name).parse().ok()?, payment: Some(entry.number) }
+        }
+    })
+}
+
+fn plan_import(plan: &mut WritePlan, records: &CustomerRecords, id: RecordId, entry: &SealedEntry) {
+    let erased_version =
+        records.get(RecordId::details(id.customer)).map_or(0, |record| record.erased_version);
+    if entry.version <= erased_version {
+        return;
+    }
+    if entry.is_erased() {
+        if records.live(id).is_none_or(|record| record.key_version < entry.version) {
+            plan.erase(records, id.customer, entry.version);
+        }
+        return;
+    }
+    // A restored cluster has the record, but not its key.
+    if let Some(record) = records.live(id) {
+        let key = StoredKey { record: id, version: record.key_version, key: entry.key() };
+        plan.keys.extend((key.id() == record.key_id).then_some(key));
+    }
+    if entry.version > records.version(id) {
+        plan.put(records, id, entry);
+    }
+}
+
+/// Reads one step of a local file, and divides its entries into chunks for each shard.
+fn read_step(
+    store: &CustomerStore,
+    directory: &Directory,
+    first_bucket: usize,
+) -> std::io::Result<BTreeMap<u32, Vec<Vec<SealedEntry>>>> {
+    let (mut chunks, mut sizes) = (BTreeMap::<u32, Vec<Vec<SealedEntry>>>::new(), BTreeMap::new());
+    for bucket in first_bucket..first_bucket + BUCKETS_PER_STEP {
+        for entry in store.bucket(bucket)? {
+            let Some(group) = record_of(&entry).and_then(|id| directory.shard_of(id.slot())) else {
+                continue;
+            };
+            let (chunks, size) =
+                (chunks.entry(group.0).or_default(), sizes.entry(group.0).or_insert(CHUNK_BYTES));
+            if *size >= CHUNK_BYTES {
+                chunks.push(Vec::new());
+                *size = 0;
+            }
+            *size += entry.content().len() + ENTRY_OVERHEAD_BYTES;
+            chunks.last_mut().expect("the first entry starts a chunk").push(entry);
+        }
+    }
+    Ok(chunks)
+}
+
+impl NodeContext {
+    /// Checks that this node, as a shard's leader, can change records, and migrates the shard if necessary.
+    pub(super) async fn ensure_migrated(self: &Arc<Self>, group: GroupId) -> Result<(), ServeError> {
+        self.check_site_is_writable()?;
+        if self.replica_view(group).await?.records.is_migrated() {
+            return Ok(());
+        }
+        // A large migration outlasts the request that starts it.
+        let context = self.clone();
+        let migration = tokio::spawn(async move { context.migrate_shard(group).await });
+        migration.await.map_err(|error| ServeError::Unavailable(error.to_string()))?
+    }
+
+    async fn migrate_shard(self: &Arc<Self>, group: GroupId) -> Result<(), ServeError> {
+        let state = self.customers.leader_state(group);
+        let _changing = state.changing.lock().await;
+        let view = self.leader_view(group).await?;
+        if view.records.is_migrated() {
+            return Ok(());
+        }
+        if !view.accepts_commands {
+            return Err(ServeError::Busy);
+        }
+        self.merge_local_files().await;
+        let directory = if self.customers.local_file.exists() {
+            // A stale slot map would omit the customers of a new shard.
+            self.router.latest_directory(Instant::now() + IMPORT_TIMEOUT).await?
+        } else {
+            self.router.directory()
+        };
+        for first_bucket in (0..BUCKETS).step_by(BUCKETS_PER_STEP) {
+            let directory = directory.clone();
+            let mut chunks =
+                self.with_local_file(move |store| read_step(store, &directory, first_bucket)).await?;
+            for chunk in chunks.remove(&group.0).unwrap_or_default() {
+                self.import_entries(group, &chunk).await?;
+            }
+        }
+        let mut plan = WritePlan::default();
+        (plan.command.id, plan.command.completes_migration) = (Uuid::new_v4().as_u128(), true);
+        self.commit_records(group, plan).await
+    }
+
+    /// Imports distinct entries of one kind. The caller holds the shard's lock for changes.
+    pub(super) async fn import_entries(
+        self: &Arc<Self>,
+        group: GroupId,
+        entries: &[SealedEntry],
+    ) -> Result<(), ServeError> {
+        let (view, mut plan) = (self.leader_view(group).await?, WritePlan::default());
+        plan.command.id = Uuid::new_v4().as_u128();
+        for entry in entries {
+            let Some(id) = record_of(entry) else { continue };
+            if !view.serves(id.slot()) {
+                return Err(ServeError::Busy);
+            }
+            plan_import(&mut plan, &view.records, id, entry);
+        }
+        self.commit_records(group, plan).await
+    }
+
+    /// Serves a query from the local file, for the customers of a shard that has not been migrated.
+    pub(super) async fn query_unmigrated(
+        &self,
+        group: GroupId,
+        request: CustomerRequest,
+    ) -> Result<CustomerReply, ServeError> {
+        let directory = self.router.directory();
+        let querying = self.with_local_file(move |store| {
+            let is_here = |customer: u64| directory.shard_of(slot_of(customer)) == Some(group);
+            let mut reply = store.query(&request)?;
+            if let CustomerReply::Found(found) = &mut reply {
+                found.retain(|found| is_here(found.customer));
+            }
+            if let (CustomerRequest::Purposes(payments), CustomerReply::Names(texts)) = (&request, &mut reply)
+            {
+                for (payment, text) in payments.iter().zip(texts) {
+                    let entry = store.sealed(EntryKind::Payment, &[*payment])?.pop();
+                    if !entry.as_ref().and_then(record_of).is_some_and(|id| is_here(id.customer)) {
+                        *text = None;
+                    }
+                }
+            }
+            Ok(reply)
+        });
+        querying.await
+    }
+
+    async fn send_import(&self, group: u32, entries: &[SealedEntry]) -> Result<(), ServeError> {
+        let request = LeaderRequest::Import(protocol::encode_entries(entries));
+        self.request_customer_shard(GroupId(group), &request, Instant::now() + IMPORT_TIMEOUT).await
+    }
+
+    /// Sends the local file to the shards, and destroys it unless it has changed in the meantime.
+    async fn import_local_file(&self, directory: &Arc<Directory>) -> Result<(), ServeError> {
+        // Every shard must have stopped reading from local files, including those with no customer in this one.
+        let mut migrations = Vec::new();
+        for shard in &directory.shards {
+            migrations.push(self.send_import(shard.group, &[]));
+        }
+        join_all(migrations).await.into_iter().collect::<Result<(), _>>()?;
+        let digests = self.reload_local_file().await?;
+        for first_bucket in (0..BUCKETS).step_by(BUCKETS_PER_STEP) {
+            let directory = directory.clone();
+            let step = self.with_local_file(move |store| read_step(store, &directory, first_bucket)).await?;
+            for (group, chunks) in step {
+                for chunk in chunks {
+                    self.send_import(group, &chunk).await?;
+                }
+            }
+        }
+        self.destroy_local_file(digests).await
+    }
+}
+
+/// Imports this node's local file whenever it has one, until the node stops.
+pub(super) async fn run(context: &NodeContext) {
+    let mut last_error = String::new();
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let directory = context.router.directory();
+        if !logs_records(&directory)
+            || context.check_site_is_writable().is_err()
+            || !context.customers.local_file.exists()
+        {
+            continue;
+        }
+        match context.import_local_file(&directory).await.map_err(|error| error.to_string()) {
+            Ok(()) => tracing::info!("the local customer file was imported into the shards"),
+            Err(error) if error == last_error => {}
+            Err(error) => {
+                tracing::warn!(fault = %error, "the local customer file cannot be imported yet; will retry");
+                last_error = error;
+            }
+        }
+    }
+}

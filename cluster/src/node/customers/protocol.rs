@@ -1,0 +1,71 @@
+//! Requests about customer records between nodes of behaviour version 6. Each is a tag followed by JSON, and so
+//! is each response.
+
+use super::key_ring::{KeyRef, StoredKey};
+use crate::error::ServeError;
+use bytes::Bytes;
+use data_encoding::BASE64;
+use fen_customers::{CustomerRequest, SealedEntry};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// Distinguishes these messages from those about the local file, which have lower tags.
+pub(super) const TAG: u8 = 5;
+
+/// The approximate size of the records in one message.
+pub(super) const CHUNK_BYTES: usize = 256 << 10;
+
+/// A request to a shard's leader.
+#[derive(Serialize, Deserialize)]
+pub(super) enum LeaderRequest {
+    /// Returns a `CustomerReply`. The sender expects the shard to serve this many slots.
+    Query { request: CustomerRequest, slots: u32 },
+    /// Applies a change once, however often it is sent with this id. Returns a `CustomerReply`.
+    Change { id: u128, request: CustomerRequest },
+    /// Returns an `EntryPage` with the first slots of this range. Its cursor is the next slot.
+    Export { from: usize, to: usize },
+    /// Imports entries of a local file, in base64. Returns nothing.
+    Import(String),
+}
+
+/// A request about one node's keys.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum KeyRequest {
+    /// Stores keys durably. Returns nothing.
+    Store(Vec<StoredKey>),
+    /// Returns those of these keys that the node has.
+    Fetch(Vec<KeyRef>),
+    /// Destroys the keys that a committed erasure with this version covers. Returns nothing.
+    Destroy { customer: u64, version: u64 },
+    /// Returns the number of records in the node's replica of a shard whose keys it lacks.
+    CountMissing(u32),
+}
+
+pub(super) fn encode(message: &impl Serialize) -> Bytes {
+    let mut bytes = vec![TAG];
+    serde_json::to_writer(&mut bytes, message).expect("plain data always serialises");
+    bytes.into()
+}
+
+/// Decodes a message. The error omits the cause, which could quote personal data.
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ServeError> {
+    let message = bytes.strip_prefix(&[TAG]).and_then(|json| serde_json::from_slice(json).ok());
+    message.ok_or_else(malformed)
+}
+
+pub(super) fn malformed() -> ServeError {
+    ServeError::Rejected("malformed message about customer records".to_owned())
+}
+
+pub(super) fn encode_entries(entries: &[SealedEntry]) -> String {
+    let mut bytes = Vec::new();
+    for entry in entries {
+        entry.encode(&mut bytes);
+    }
+    BASE64.encode(&bytes)
+}
+
+pub(super) fn decode_entries(text: &str) -> Result<Vec<SealedEntry>, ServeError> {
+    let bytes = BASE64.decode(text.as_bytes()).map_err(|_| malformed())?;
+    SealedEntry::decode_all(&bytes).map_err(|_| malformed())
+}

@@ -1,0 +1,154 @@
+//! Serves requests about customer records on a shard's leader. Reads are linearizable.
+
+use super::protocol::{self, CHUNK_BYTES, LeaderRequest};
+use super::run_blocking;
+use crate::error::ServeError;
+use crate::node::NodeContext;
+use crate::shard::books::CustomerView;
+use crate::shard::customer_records::{CustomerRecords, RecordId, all_slots, slot_of};
+use bytes::Bytes;
+use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, EntryPage, SealedEntry};
+use fen_raft::GroupId;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Returns whether a shard serves what a query's sender expects. If not, a split is ending and the sender retries.
+fn serves_query(view: &CustomerView, request: &CustomerRequest, expected_slots: u32) -> bool {
+    if let CustomerRequest::Names(customers) = request {
+        return customers.iter().all(|customer| view.serves(slot_of(*customer)));
+    }
+    if let CustomerRequest::Read(customer) = request {
+        return view.serves(slot_of(*customer));
+    }
+    let served = all_slots().iter().filter(|slot| view.serves(**slot)).count();
+    // A shard that was never split has no record of its slots.
+    served == all_slots().len() || u32::try_from(served) == Ok(expected_slots)
+}
+
+impl NodeContext {
+    pub(super) async fn serve_as_leader(
+        self: &Arc<Self>,
+        group: GroupId,
+        request: LeaderRequest,
+    ) -> Result<Bytes, ServeError> {
+        Ok(match request {
+            LeaderRequest::Query { request, slots } => {
+                protocol::encode(&self.query_records(group, request, slots).await?)
+            }
+            LeaderRequest::Change { id, request } => {
+                self.ensure_migrated(group).await?;
+                protocol::encode(&self.change_records(group, id, &request).await?)
+            }
+            LeaderRequest::Export { from, to } => {
+                protocol::encode(&self.export_slots(group, from, to).await?)
+            }
+            LeaderRequest::Import(entries) => {
+                self.ensure_migrated(group).await?;
+                let state = self.customers.leader_state(group);
+                let _changing = state.changing.lock().await;
+                protocol::encode(&self.import_entries(group, &protocol::decode_entries(&entries)?).await?)
+            }
+        })
+    }
+
+    async fn query_records(
+        &self,
+        group: GroupId,
+        request: CustomerRequest,
+        expected_slots: u32,
+    ) -> Result<CustomerReply, ServeError> {
+        let mut view = self.leader_view(group).await?;
+        if !view.records.is_migrated() {
+            let reply = self.query_unmigrated(group, request.clone()).await?;
+            // The local file is removed after the migration, so the reply counts only if that has not happened.
+            view = self.leader_view(group).await?;
+            if !view.records.is_migrated() && serves_query(&view, &request, expected_slots) {
+                return Ok(reply);
+            }
+        }
+        if !serves_query(&view, &request, expected_slots) {
+            return Err(ServeError::Busy);
+        }
+        let records = &view.records;
+        match request {
+            CustomerRequest::Names(customers) => {
+                let ids = customers.into_iter().map(|customer| Some(RecordId::details(customer))).collect();
+                self.read_field(group, records, ids, DetailField::Name).await
+            }
+            CustomerRequest::Purposes(payments) => {
+                let text = |payment| records.text_of(payment).filter(|id| view.serves(id.slot()));
+                let ids = payments.into_iter().map(text).collect();
+                self.read_field(group, records, ids, DetailField::OtherName).await
+            }
+            CustomerRequest::Read(customer) => {
+                let details = self.read_records(group, records, &[RecordId::details(customer)]).await?;
+                Ok(CustomerReply::Details(details.into_values().next()))
+            }
+            CustomerRequest::Find { text, limit } => {
+                let mut found = self.search_shard(group, records, (&text, limit)).await?;
+                found.retain(|found| view.serves(slot_of(found.customer)));
+                Ok(CustomerReply::Found(found))
+            }
+            CustomerRequest::Change(_)
+            | CustomerRequest::Erase(_)
+            | CustomerRequest::Explain { .. }
+            | CustomerRequest::Copy(_) => Err(protocol::malformed()),
+        }
+    }
+
+    /// Decrypts records. Those that are erased or whose keys are gone are omitted.
+    pub(super) async fn read_records(
+        &self,
+        group: GroupId,
+        records: &CustomerRecords,
+        ids: &[RecordId],
+    ) -> Result<BTreeMap<RecordId, CustomerDetails>, ServeError> {
+        let entries = self.sealed_entries(group, records, ids).await?;
+        run_blocking(move || entries.into_iter().map(|(id, entry)| Ok((id, entry.open()?))).collect()).await
+    }
+
+    async fn read_field(
+        &self,
+        group: GroupId,
+        records: &CustomerRecords,
+        ids: Vec<Option<RecordId>>,
+        field: DetailField,
+    ) -> Result<CustomerReply, ServeError> {
+        let existing: Vec<RecordId> = ids.iter().flatten().copied().collect();
+        let details = self.read_records(group, records, &existing).await?;
+        let texts = ids.into_iter().map(|id| Some(details.get(&id?)?.get(field).to_owned()));
+        Ok(CustomerReply::Names(texts.collect()))
+    }
+
+    async fn export_slots(
+        self: &Arc<Self>,
+        group: GroupId,
+        from: usize,
+        to: usize,
+    ) -> Result<EntryPage, ServeError> {
+        let mut view = self.leader_view(group).await?;
+        // A standby cannot migrate a shard, and need not if it has no local file.
+        let can_skip = self.check_site_is_writable().is_err() && !self.customers.local_file.exists();
+        if !view.records.is_migrated() && !can_skip {
+            self.ensure_migrated(group).await?;
+            view = self.leader_view(group).await?;
+        }
+        let (mut ids, mut bytes, mut next) = (Vec::new(), 0, from);
+        for slot in all_slots().get(from..to).ok_or_else(protocol::malformed)? {
+            if !view.serves(*slot) {
+                return Err(ServeError::Busy);
+            }
+            for (id, record) in view.records.in_slot(*slot) {
+                ids.push(id);
+                bytes += record.content.len();
+            }
+            next += 1;
+            if bytes >= CHUNK_BYTES {
+                break;
+            }
+        }
+        let entries: Vec<SealedEntry> =
+            self.sealed_entries(group, &view.records, &ids).await?.into_values().collect();
+        Ok(EntryPage { entries: protocol::encode_entries(&entries), next: Some(next) })
+    }
+}

@@ -1,0 +1,438 @@
+//! Sends a client's request about customer records to the shards that it concerns, and merges their responses.
+//! Before behaviour version 6, this node's local file serves it.
+//!
+//! A search and a lookup of payment texts go to all shards and succeed without those that are unavailable. Every
+//! other request goes only to its customers' shards. A change of customers on several shards is not atomic.
+
+use super::changes::missing_name;
+use super::logs_records;
+use super::protocol::{self, CHUNK_BYTES, LeaderRequest};
+use crate::clock::ProposalClock as _;
+use crate::directory::Directory;
+use crate::error::ServeError;
+use crate::node::NodeContext;
+use crate::peer_request::PeerRequest;
+use crate::shard::customer_records::{all_slots, slot_of};
+use fen_book::home::Slot;
+use fen_customers::{
+    BUCKETS, CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, CustomerStore, DetailField,
+    EntryPage, SearchIndex, purpose,
+};
+use fen_raft::GroupId;
+use futures_util::StreamExt as _;
+use futures_util::future::{join_all, try_join_all};
+use futures_util::stream::FuturesUnordered;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, sleep_until};
+use uuid::Uuid;
+
+/// The delay before a request is routed again, because its shard was busy or its customer has moved.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// How long a query of all shards waits for the others once one has responded.
+const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(3);
+/// The maximum number of customers per command. Records of the maximum size still fit into a log entry.
+const CHANGES_MAX: usize = 32;
+/// Export cursors from this value on count slots; lower ones count the buckets of a local file.
+const SLOT_CURSORS: usize = 1 << 16;
+
+type FieldChanges = Vec<(u64, CustomerDetails)>;
+
+fn shard_of(directory: &Directory, slot: Slot) -> Result<GroupId, ServeError> {
+    directory
+        .shard_of(slot)
+        .ok_or_else(|| ServeError::Unavailable("the cluster has no shards yet".to_owned()))
+}
+
+/// Waits before a retry and returns `true` if the result is `Busy` and there is time left.
+async fn should_retry(is_busy: bool, deadline: Instant) -> bool {
+    let retries = is_busy && Instant::now() + RETRY_DELAY < deadline;
+    if retries {
+        sleep(RETRY_DELAY).await;
+    }
+    retries
+}
+
+fn is_busy<T>(result: &Result<T, ServeError>) -> bool {
+    matches!(result, Err(ServeError::Busy))
+}
+
+fn check_fields(details: &CustomerDetails) -> Result<(), ServeError> {
+    details.validation_error().map_or(Ok(()), |error| Err(ServeError::Rejected(error)))
+}
+
+impl NodeContext {
+    pub(super) async fn request_customer_shard<T: DeserializeOwned>(
+        &self,
+        group: GroupId,
+        request: &LeaderRequest,
+        deadline: Instant,
+    ) -> Result<T, ServeError> {
+        let request = PeerRequest::Customers(protocol::encode(request));
+        protocol::decode(&self.router.request(group, &request, deadline).await?.bytes)
+    }
+
+    /// Returns whether the shards hold the records. A node that has just started may not know of the upgrade yet,
+    /// and its local file may still have customers who were erased since.
+    async fn shards_hold_customers(&self, deadline: Instant) -> Result<bool, ServeError> {
+        if logs_records(&self.router.directory()) {
+            return Ok(true);
+        }
+        Ok(logs_records(&*self.router.latest_directory(deadline).await?))
+    }
+
+    /// Executes a query or a change.
+    pub(crate) async fn execute_customer_request(
+        &self,
+        request: CustomerRequest,
+        deadline: Instant,
+    ) -> Result<CustomerReply, ServeError> {
+        let is_change = matches!(
+            request,
+            CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. }
+        );
+        if is_change {
+            self.check_site_is_writable()?;
+        }
+        if !self.shards_hold_customers(deadline).await? {
+            if !is_change {
+                return self.with_local_file(move |store| store.query(&request)).await;
+            }
+            let now = self.router.clocks().now() / 1_000;
+            let entries = self.with_local_file(move |store| store.prepare(&request, now)).await?;
+            return Ok(CustomerReply::Done { missing: self.broadcast_entries(entries).await? });
+        }
+        let id = Uuid::new_v4().as_u128();
+        if let CustomerRequest::Change(changes) = request {
+            return self.change_customers(id, changes, deadline).await;
+        }
+        loop {
+            let result = self.route_customer_request(id, request.clone(), deadline).await;
+            if !should_retry(is_busy(&result), deadline).await {
+                return result;
+            }
+        }
+    }
+
+    /// Makes one attempt, with the current slot map.
+    async fn route_customer_request(
+        &self,
+        id: u128,
+        request: CustomerRequest,
+        deadline: Instant,
+    ) -> Result<CustomerReply, ServeError> {
+        let directory = self.router.directory();
+        if let CustomerRequest::Explain { payer, text, .. } = &request {
+            check_fields(&purpose(*payer, text))?;
+        }
+        match request {
+            CustomerRequest::Read(customer) => {
+                self.query_customers_on(
+                    &directory,
+                    shard_of(&directory, slot_of(customer))?,
+                    request,
+                    deadline,
+                )
+                .await
+            }
+            CustomerRequest::Erase(customer) | CustomerRequest::Explain { payer: customer, .. } => {
+                let group = shard_of(&directory, slot_of(customer))?;
+                self.request_customer_shard(group, &LeaderRequest::Change { id, request }, deadline).await
+            }
+            CustomerRequest::Names(customers) => {
+                self.read_names(&directory, &customers, deadline).await.map(CustomerReply::Names)
+            }
+            CustomerRequest::Purposes(payments) => self.read_purposes(&directory, payments, deadline).await,
+            CustomerRequest::Find { text, limit } => {
+                // This reply cannot say that it is incomplete.
+                let results = self.search_shards(&directory, (&text, limit), deadline).await?;
+                let reason = "the search cannot cover its customers".to_owned();
+                match results.missing_shards.first() {
+                    Some(shard) => Err(ServeError::ShardUnavailable { shard: *shard, reason }),
+                    None => Ok(CustomerReply::Found(results.found)),
+                }
+            }
+            CustomerRequest::Copy(bucket) => {
+                let Some(slot) = all_slots().get(bucket) else {
+                    return Ok(CustomerReply::Copied(String::new()));
+                };
+                let request = LeaderRequest::Export { from: bucket, to: bucket + 1 };
+                let page: EntryPage =
+                    self.request_customer_shard(shard_of(&directory, *slot)?, &request, deadline).await?;
+                Ok(CustomerReply::Copied(page.entries))
+            }
+            CustomerRequest::Change(_) => Err(protocol::malformed()),
+        }
+    }
+
+    async fn query_customers_on(
+        &self,
+        directory: &Directory,
+        group: GroupId,
+        request: CustomerRequest,
+        deadline: Instant,
+    ) -> Result<CustomerReply, ServeError> {
+        let request = LeaderRequest::Query { request, slots: directory.slot_count(group) };
+        self.request_customer_shard(group, &request, deadline).await
+    }
+
+    /// Returns whether so many of a shard's nodes have stopped responding that it cannot have a leader.
+    fn is_known_down(&self, directory: &Directory, group: GroupId) -> bool {
+        directory.shard(group).is_some_and(|shard| {
+            let silent = shard.holders.iter().filter(|node| self.router.clocks().is_unresponsive(**node));
+            silent.count() * 2 > shard.holders.len()
+        })
+    }
+
+    async fn read_names(
+        &self,
+        directory: &Directory,
+        customers: &[u64],
+        deadline: Instant,
+    ) -> Result<Vec<Option<String>>, ServeError> {
+        let mut by_shard: BTreeMap<u32, Vec<u64>> = BTreeMap::new();
+        for customer in customers {
+            by_shard.entry(shard_of(directory, slot_of(*customer))?.0).or_default().push(*customer);
+        }
+        let mut requests = Vec::new();
+        for (shard, part) in &by_shard {
+            // Pages and documents omit names that are unavailable, and should not wait for them.
+            let is_down = self.is_known_down(directory, GroupId(*shard));
+            let deadline = if is_down { deadline.min(Instant::now() + RETRY_DELAY) } else { deadline };
+            requests.push(self.query_customers_on(
+                directory,
+                GroupId(*shard),
+                CustomerRequest::Names(part.clone()),
+                deadline,
+            ));
+        }
+        let mut names = BTreeMap::new();
+        for (reply, part) in try_join_all(requests).await?.into_iter().zip(by_shard.values()) {
+            let CustomerReply::Names(found) = reply else { return Err(protocol::malformed()) };
+            names.extend(part.iter().copied().zip(found));
+        }
+        Ok(customers.iter().map(|customer| names.get(customer).cloned().flatten()).collect())
+    }
+
+    /// Queries all shards. Returns the replies in shard order and the shards that did not respond, unless none did.
+    async fn query_customers_everywhere(
+        &self,
+        directory: &Directory,
+        request: &CustomerRequest,
+        deadline: Instant,
+    ) -> Result<(Vec<CustomerReply>, Vec<u32>), ServeError> {
+        let mut pending = FuturesUnordered::new();
+        for shard in &directory.shards {
+            let group = GroupId(shard.group);
+            pending.push(async move {
+                (group, self.query_customers_on(directory, group, request.clone(), deadline).await)
+            });
+        }
+        let mut missing: Vec<u32> = directory.shards.iter().map(|shard| shard.group).collect();
+        let (mut replies, mut cutoff, mut last_error) = (BTreeMap::new(), None, None);
+        while replies.is_empty()
+            || !missing.iter().all(|shard| self.is_known_down(directory, GroupId(*shard)))
+        {
+            let next = tokio::select! {
+                next = pending.next() => next,
+                () = sleep_until(cutoff.unwrap_or(deadline)), if cutoff.is_some() => None,
+            };
+            match next {
+                Some((group, Ok(reply))) => {
+                    missing.retain(|shard| *shard != group.0);
+                    replies.insert(group.0, reply);
+                    cutoff = cutoff.or_else(|| Some(Instant::now() + STRAGGLER_TIMEOUT));
+                }
+                Some((_, Err(error))) if error.is_unavailable() => last_error = Some(error),
+                Some((_, Err(error))) => return Err(error),
+                None => break,
+            }
+        }
+        match last_error {
+            Some(error) if replies.is_empty() => Err(error),
+            Some(_) | None => Ok((replies.into_values().collect(), missing)),
+        }
+    }
+
+    /// Looks up payment texts. A payment's id does not identify its payer's shard.
+    async fn read_purposes(
+        &self,
+        directory: &Directory,
+        payments: Vec<u64>,
+        deadline: Instant,
+    ) -> Result<CustomerReply, ServeError> {
+        let mut texts: Vec<Option<String>> = vec![None; payments.len()];
+        let (replies, _missing) = self
+            .query_customers_everywhere(directory, &CustomerRequest::Purposes(payments), deadline)
+            .await?;
+        for reply in replies {
+            let CustomerReply::Names(found) = reply else { return Err(protocol::malformed()) };
+            for (text, found) in texts.iter_mut().zip(found) {
+                *text = text.take().or(found);
+            }
+        }
+        Ok(CustomerReply::Names(texts))
+    }
+
+    async fn search_shards(
+        &self,
+        directory: &Directory,
+        (text, limit): (&str, usize),
+        deadline: Instant,
+    ) -> Result<CustomerMatches, ServeError> {
+        let request = CustomerRequest::Find { text: text.to_owned(), limit };
+        let (replies, missing_shards) =
+            self.query_customers_everywhere(directory, &request, deadline).await?;
+        let mut candidates = Vec::new();
+        for reply in replies {
+            let CustomerReply::Found(found) = reply else { return Err(protocol::malformed()) };
+            candidates.extend(found);
+        }
+        Ok(CustomerMatches { found: SearchIndex::best_matches(candidates, text, limit), missing_shards })
+    }
+
+    /// Searches the available shards, and lists the others.
+    pub(crate) async fn search_customers(
+        &self,
+        text: String,
+        limit: usize,
+        deadline: Instant,
+    ) -> Result<CustomerMatches, ServeError> {
+        if !self.shards_hold_customers(deadline).await? {
+            let reply = self
+                .with_local_file(move |store| store.query(&CustomerRequest::Find { text, limit }))
+                .await?;
+            let CustomerReply::Found(found) = reply else { return Err(protocol::malformed()) };
+            return Ok(CustomerMatches { found, missing_shards: Vec::new() });
+        }
+        loop {
+            let result = self.search_shards(&self.router.directory(), (&text, limit), deadline).await;
+            if !should_retry(is_busy(&result), deadline).await {
+                return result;
+            }
+        }
+    }
+
+    /// Validates changes as a whole, and merges those of the same customer.
+    async fn check_changes(
+        &self,
+        changes: FieldChanges,
+        deadline: Instant,
+    ) -> Result<FieldChanges, ServeError> {
+        let mut merged: BTreeMap<u64, CustomerDetails> = BTreeMap::new();
+        for (customer, fields) in &changes {
+            check_fields(fields)?;
+            merged.entry(*customer).or_default().merge(fields);
+        }
+        let mut need_name = Vec::new();
+        for (customer, fields) in &merged {
+            let mut named = CustomerDetails::default().with(DetailField::Name, "-");
+            named.apply(fields);
+            if *customer == 0 || named.get(DetailField::Name).is_empty() {
+                return Err(missing_name(*customer));
+            }
+            need_name.extend(fields.get(DetailField::Name).is_empty().then_some(*customer));
+        }
+        if merged.len() > 1 && !need_name.is_empty() {
+            let names = self.read_names(&self.router.directory(), &need_name, deadline).await?;
+            if let Some((customer, _)) = need_name.iter().zip(names).find(|(_, name)| name.is_none()) {
+                return Err(missing_name(*customer));
+            }
+        }
+        Ok(merged.into_iter().collect())
+    }
+
+    async fn change_customers(
+        &self,
+        id: u128,
+        changes: FieldChanges,
+        deadline: Instant,
+    ) -> Result<CustomerReply, ServeError> {
+        let mut pending = self.check_changes(changes, deadline).await?;
+        while !pending.is_empty() {
+            let (directory, mut by_shard) = (self.router.directory(), BTreeMap::<u32, FieldChanges>::new());
+            for change in std::mem::take(&mut pending) {
+                by_shard.entry(shard_of(&directory, slot_of(change.0))?.0).or_default().push(change);
+            }
+            let mut requests = Vec::new();
+            for (shard, part) in by_shard {
+                requests.push(self.change_on_shard(GroupId(shard), id, part, deadline));
+            }
+            for remaining in join_all(requests).await {
+                pending.extend(remaining?);
+            }
+            if !pending.is_empty() && !should_retry(true, deadline).await {
+                return Err(ServeError::Unavailable(
+                    "a customer's shard is busy or is being split".to_owned(),
+                ));
+            }
+        }
+        Ok(CustomerReply::Done { missing: Vec::new() })
+    }
+
+    /// Sends changes to a shard, and returns those that must be routed again.
+    async fn change_on_shard(
+        &self,
+        group: GroupId,
+        id: u128,
+        mut changes: FieldChanges,
+        deadline: Instant,
+    ) -> Result<FieldChanges, ServeError> {
+        while let Some((first, _)) = changes.first() {
+            let count = changes.len().min(CHANGES_MAX);
+            // The same customers get the same idempotency key in every attempt.
+            let id = id ^ (u128::from(*first) << 64) ^ count as u128;
+            let request =
+                LeaderRequest::Change { id, request: CustomerRequest::Change(changes[..count].to_vec()) };
+            let result = self.request_customer_shard::<CustomerReply>(group, &request, deadline).await;
+            if is_busy(&result) {
+                break;
+            }
+            result?;
+            changes.drain(..count);
+        }
+        Ok(changes)
+    }
+
+    /// Returns one page of all records with their keys, for a backup. The first cursor is 0.
+    pub(crate) async fn export_customers(
+        &self,
+        cursor: usize,
+        deadline: Instant,
+    ) -> Result<EntryPage, ServeError> {
+        if !self.shards_hold_customers(deadline).await? {
+            return self.with_local_file(move |store| export_buckets(store, cursor)).await;
+        }
+        let from = if cursor == 0 { Some(0) } else { cursor.checked_sub(SLOT_CURSORS) };
+        let from = from.filter(|from| *from < all_slots().len()).ok_or_else(|| {
+            ServeError::Rejected("the cluster was upgraded during the backup: run it again".to_owned())
+        })?;
+        loop {
+            let directory = self.router.directory();
+            let group = shard_of(&directory, all_slots()[from])?;
+            let count = all_slots()[from..]
+                .iter()
+                .take_while(|slot| directory.shard_of(**slot) == Some(group))
+                .count();
+            let request = LeaderRequest::Export { from, to: from + count };
+            let result = self.request_customer_shard::<EntryPage>(group, &request, deadline).await;
+            if !should_retry(is_busy(&result), deadline).await {
+                let page = result?;
+                let next = page.next.filter(|next| *next < all_slots().len()).map(|next| next + SLOT_CURSORS);
+                return Ok(EntryPage { next, ..page });
+            }
+        }
+    }
+}
+
+fn export_buckets(store: &CustomerStore, from: usize) -> std::io::Result<EntryPage> {
+    let (mut entries, mut bytes, mut next) = (Vec::new(), 0, from);
+    while next < BUCKETS && bytes < CHUNK_BYTES {
+        let bucket = store.bucket(next)?;
+        bytes += bucket.iter().map(|entry| entry.content().len()).sum::<usize>();
+        entries.extend(bucket);
+        next += 1;
+    }
+    Ok(EntryPage { entries: protocol::encode_entries(&entries), next: (next < BUCKETS).then_some(next) })
+}

@@ -1,0 +1,62 @@
+//! Applies commands to a shard's customer records, and restricts the records to the slots that it serves.
+
+use super::{ShardLedger, WRONG_SHARD, invalid_entry};
+use crate::shard::customer_records::{CONFLICT, CustomerRecords, RecordsCommand};
+use bytes::Bytes;
+use fen_book::home::{Slot, Slots};
+use std::io;
+
+/// A shard's customer records at one log position.
+#[derive(Clone)]
+pub(crate) struct CustomerView {
+    pub(crate) records: CustomerRecords,
+    /// Whether the shard's behaviour version allows commands on the records.
+    pub(crate) accepts_commands: bool,
+    /// The slots that the shard serves, if it was ever part of a split.
+    served: Option<Box<Slots>>,
+}
+
+impl CustomerView {
+    pub(crate) fn serves(&self, slot: Slot) -> bool {
+        self.served.as_ref().is_none_or(|served| served.has(slot))
+    }
+}
+
+impl ShardLedger {
+    /// Sets the records that a checkpoint contains.
+    #[must_use]
+    pub(crate) fn with_customer_records(self, customer_records: CustomerRecords) -> Self {
+        Self { customer_records, ..self }
+    }
+
+    pub(crate) fn customer_view(&self) -> CustomerView {
+        let served = self.slot_ownership.as_ref().map(|ownership| {
+            Box::new(if ownership.shard == self.number { ownership.served } else { Slots::NONE })
+        });
+        let accepts_commands = self.shard.book().behaviour().logs_customer_records();
+        CustomerView { records: self.customer_records.clone(), accepts_commands, served }
+    }
+
+    pub(super) fn apply_customer_command(&mut self, body: &[u8]) -> io::Result<Bytes> {
+        let command =
+            RecordsCommand::decode(body).ok_or_else(|| invalid_entry("malformed customer command"))?;
+        let owns_all = self.slot_ownership.as_ref().is_none_or(|ownership| {
+            ownership.shard == self.number
+                && command.writes.iter().all(|write| ownership.accepts_writes_in_slot(write.id.slot()))
+        });
+        if !owns_all || !self.shard.book().behaviour().logs_customer_records() {
+            return Ok(Bytes::from_static(WRONG_SHARD));
+        }
+        Ok(if self.customer_records.apply(command) { Bytes::new() } else { Bytes::from_static(CONFLICT) })
+    }
+
+    /// Drops the records of the other shard once a split can no longer be aborted.
+    pub(super) fn drop_unserved_customer_records(&mut self) {
+        if let Some(ownership) = &self.slot_ownership
+            && ownership.shard == self.number
+            && ownership.leaving.is_none()
+        {
+            self.customer_records.retain_slots(|slot| ownership.served.has(slot));
+        }
+    }
+}

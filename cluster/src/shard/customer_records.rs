@@ -1,0 +1,256 @@
+//! The customer records of one shard, as ciphertext. They are part of the replicated state, so they follow
+//! the shard into checkpoints, snapshots, backups, splits and standby sites. The keys never do; see
+//! `node/customers.rs`.
+//!
+//! **Invariants.** A write names the version that it replaces, and a command is applied completely or not at
+//! all. A record's version only grows. An erased record stays as a tombstone, so that no older copy can
+//! replace it. Erasing a customer erases their payment texts.
+//!
+//! **Limits.** Records are held in memory, and every checkpoint contains all of them. A clone shares the
+//! slots with the original, so it costs nothing and shows which slots have changed since.
+
+mod codec;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use codec::RecordPages;
+
+use bytes::Bytes;
+use fen_book::AccountId;
+use fen_book::home::{Home, SLOTS, Slot, home};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, LazyLock};
+
+/// The command kind of a [`RecordsCommand`].
+pub(crate) const KIND: u16 = 360;
+/// The checkpoint table of the records. Present from behaviour version 6, once the shard has any.
+pub(crate) const TABLE: u16 = 285;
+/// The response to a command that expected other versions. An applied command has an empty response.
+pub(crate) const CONFLICT: &[u8] = &[1];
+
+/// The number of applied commands that are recognised when they are retried.
+const RECENT_MAX: usize = 1_024;
+
+/// Returns a customer's slot. Customer 0 does not exist, but can be named as a payer.
+pub(crate) fn slot_of(customer: u64) -> Slot {
+    match home(AccountId::new(customer.max(1).into())) {
+        Home::Slot(slot) => slot,
+        Home::Everywhere | Home::Inherited => unreachable!("an id from 1 to 2^64 - 1 names a customer"),
+    }
+}
+
+/// Returns all slots, in order.
+pub(crate) fn all_slots() -> &'static [Slot] {
+    static ALL: LazyLock<Vec<Slot>> = LazyLock::new(|| {
+        let (mut slots, mut customer) = (BTreeSet::new(), 0);
+        while slots.len() < usize::from(SLOTS) {
+            customer += 1;
+            slots.insert(slot_of(customer));
+        }
+        slots.into_iter().collect()
+    });
+    &ALL
+}
+
+/// Identifies a customer's details or the text of one of their payments.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(crate) struct RecordId {
+    pub(crate) customer: u64,
+    /// The lower half of the payment's id, or `None` for the customer's details.
+    pub(crate) payment: Option<u64>,
+}
+
+impl RecordId {
+    pub(crate) fn details(customer: u64) -> Self {
+        Self { customer, payment: None }
+    }
+
+    pub(crate) fn slot(self) -> Slot {
+        slot_of(self.customer)
+    }
+}
+
+/// An encrypted record, or the tombstone of an erased one.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct StoredRecord {
+    pub(crate) version: u64,
+    /// The first version that was encrypted under the current key.
+    pub(crate) key_version: u64,
+    /// The version of the latest erasure, or 0 if there was none.
+    pub(crate) erased_version: u64,
+    /// The fingerprint of the key.
+    pub(crate) key_id: u64,
+    /// The ciphertext; empty in a tombstone.
+    pub(crate) content: Bytes,
+}
+
+impl StoredRecord {
+    pub(crate) fn tombstone(version: u64) -> Self {
+        Self { version, erased_version: version, ..Self::default() }
+    }
+
+    pub(crate) fn is_erased(&self) -> bool {
+        self.content.is_empty()
+    }
+}
+
+/// Replaces a record if it still has the expected version, which is 0 for a record that does not exist.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct RecordWrite {
+    pub(crate) id: RecordId,
+    pub(crate) expected_version: u64,
+    pub(crate) record: StoredRecord,
+}
+
+/// A log command that changes customer records.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct RecordsCommand {
+    /// The idempotency key.
+    pub(crate) id: u128,
+    /// Whether the records from the nodes' local files are now all in the log.
+    pub(crate) completes_migration: bool,
+    pub(crate) writes: Vec<RecordWrite>,
+}
+
+type SlotRecords = BTreeMap<RecordId, StoredRecord>;
+/// Pairs of a payment and its payer.
+type Payers = BTreeSet<(u64, u64)>;
+
+#[derive(Clone, Default)]
+struct RecordsState {
+    slots: BTreeMap<Slot, Arc<SlotRecords>>,
+    /// The payers of all payment texts, partitioned by a hash of the payment to keep each copy on write small.
+    payers: BTreeMap<Slot, Arc<Payers>>,
+    recent_commands: VecDeque<u128>,
+    is_migrated: bool,
+}
+
+/// The records of a shard; see the module documentation. Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct CustomerRecords(Arc<RecordsState>);
+
+impl CustomerRecords {
+    /// Returns whether no command has been applied yet.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.0.recent_commands.is_empty()
+    }
+
+    /// Returns whether these records replace the nodes' local files.
+    pub(crate) fn is_migrated(&self) -> bool {
+        self.0.is_migrated
+    }
+
+    pub(crate) fn has_applied(&self, command: u128) -> bool {
+        self.0.recent_commands.contains(&command)
+    }
+
+    /// Returns a record or its tombstone.
+    pub(crate) fn get(&self, id: RecordId) -> Option<&StoredRecord> {
+        self.0.slots.get(&id.slot())?.get(&id)
+    }
+
+    /// Returns a record that has not been erased.
+    pub(crate) fn live(&self, id: RecordId) -> Option<&StoredRecord> {
+        self.get(id).filter(|record| !record.is_erased())
+    }
+
+    /// Returns a record's version, or 0 if it never existed.
+    pub(crate) fn version(&self, id: RecordId) -> u64 {
+        self.get(id).map_or(0, |record| record.version)
+    }
+
+    /// Returns the slots that have records.
+    pub(crate) fn slots(&self) -> impl Iterator<Item = Slot> {
+        self.0.slots.keys().copied()
+    }
+
+    /// Returns the records and tombstones of a slot.
+    pub(crate) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = (RecordId, &StoredRecord)> {
+        self.0
+            .slots
+            .get(&slot)
+            .into_iter()
+            .flat_map(|records| records.iter())
+            .map(|(id, record)| (*id, record))
+    }
+
+    /// Returns a customer's details and payment texts, including tombstones.
+    pub(crate) fn of_customer(&self, customer: u64) -> impl Iterator<Item = (RecordId, &StoredRecord)> {
+        let range = RecordId::details(customer)..=RecordId { customer, payment: Some(u64::MAX) };
+        let records = self.0.slots.get(&slot_of(customer)).into_iter();
+        records.flat_map(move |records| records.range(range.clone())).map(|(id, record)| (*id, record))
+    }
+
+    /// Returns the latest live text of a payment.
+    pub(crate) fn text_of(&self, payment: u64) -> Option<RecordId> {
+        let payers = self.0.payers.get(&slot_of(payment))?.range((payment, 0)..=(payment, u64::MAX));
+        let texts = payers.map(|(_, payer)| RecordId { customer: *payer, payment: Some(payment) });
+        texts.filter(|id| self.live(*id).is_some()).max_by_key(|id| self.version(*id))
+    }
+
+    /// Returns the slots in which these records may differ from an earlier or later clone.
+    pub(crate) fn changed_slots(&self, other: &Self) -> BTreeSet<Slot> {
+        if Arc::ptr_eq(&self.0, &other.0) {
+            return BTreeSet::new();
+        }
+        let is_shared = |slot: &Slot| {
+            self.0.slots.get(slot).zip(other.0.slots.get(slot)).is_some_and(|(a, b)| Arc::ptr_eq(a, b))
+        };
+        self.slots().chain(other.slots()).filter(|slot| !is_shared(slot)).collect()
+    }
+
+    /// Applies a command, unless it was applied before. Returns `false` on a version conflict.
+    pub(crate) fn apply(&mut self, command: RecordsCommand) -> bool {
+        if self.has_applied(command.id) {
+            return true;
+        }
+        let is_current = |write: &RecordWrite| {
+            self.version(write.id) == write.expected_version && write.record.version > write.expected_version
+        };
+        if !command.writes.iter().all(is_current) {
+            return false;
+        }
+        for RecordWrite { id, record, .. } in command.writes {
+            if record.is_erased() && id.payment.is_none() {
+                self.erase_texts(id.customer, record.version);
+            }
+            self.insert(id, record);
+        }
+        let state = Arc::make_mut(&mut self.0);
+        state.is_migrated |= command.completes_migration;
+        if state.recent_commands.len() == RECENT_MAX {
+            state.recent_commands.pop_front();
+        }
+        state.recent_commands.push_back(command.id);
+        true
+    }
+
+    fn erase_texts(&mut self, customer: u64, version: u64) {
+        let texts = self.of_customer(customer).filter(|(id, text)| id.payment.is_some() && !text.is_erased());
+        let versions: Vec<_> = texts.map(|(id, text)| (id, text.version.saturating_add(1))).collect();
+        for (id, next_version) in versions {
+            self.insert(id, StoredRecord::tombstone(version.max(next_version)));
+        }
+    }
+
+    fn insert(&mut self, id: RecordId, record: StoredRecord) {
+        let state = Arc::make_mut(&mut self.0);
+        if let Some(payment) = id.payment {
+            Arc::make_mut(state.payers.entry(slot_of(payment)).or_default()).insert((payment, id.customer));
+        }
+        Arc::make_mut(state.slots.entry(id.slot()).or_default()).insert(id, record);
+    }
+
+    /// Drops the records of the slots that another shard has taken over.
+    pub(crate) fn retain_slots(&mut self, is_served: impl Fn(Slot) -> bool) {
+        if self.slots().all(&is_served) {
+            return;
+        }
+        let state = Arc::make_mut(&mut self.0);
+        state.slots.retain(|slot, _| is_served(*slot));
+        for payers in state.payers.values_mut() {
+            Arc::make_mut(payers).retain(|(_, payer)| is_served(slot_of(*payer)));
+        }
+    }
+}

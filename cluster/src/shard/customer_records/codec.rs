@@ -1,0 +1,133 @@
+//! The encoding of customer records in the log and in checkpoints. All numbers are little-endian.
+//!
+//! ```text
+//! id          customer 8, is a payment text 1, payment 8
+//! record      version 8, key version 8, erased version 8, key id 8, length 8, ciphertext
+//! command     id 16, completes migration 1; for each write: id, expected version 8, record
+//! checkpoint  is migrated 1, count 8, recent command ids 16 each; for each record: id, record
+//! ```
+
+use super::{CustomerRecords, RecordId, RecordWrite, RecordsCommand, RecordsState, StoredRecord, TABLE};
+use crate::shard::slot_ownership::to_pages;
+use bytes::{Buf as _, BufMut as _, Bytes};
+use fen_store::checkpoint::PageId;
+use std::sync::Arc;
+
+fn take_flag(bytes: &mut &[u8]) -> Option<bool> {
+    bytes.try_get_u8().ok().filter(|flag| *flag <= 1).map(|flag| flag == 1)
+}
+
+impl RecordId {
+    pub(crate) fn encode(self, out: &mut Vec<u8>) {
+        out.put_u64_le(self.customer);
+        out.put_u8(self.payment.is_some().into());
+        out.put_u64_le(self.payment.unwrap_or(0));
+    }
+
+    pub(crate) fn decode(bytes: &mut &[u8]) -> Option<Self> {
+        let customer = bytes.try_get_u64_le().ok()?;
+        let is_payment = take_flag(bytes)?;
+        Some(Self { customer, payment: is_payment.then_some(bytes.try_get_u64_le().ok()?) })
+    }
+}
+
+impl StoredRecord {
+    fn encode(&self, out: &mut Vec<u8>) {
+        for number in [self.version, self.key_version, self.erased_version, self.key_id] {
+            out.put_u64_le(number);
+        }
+        out.put_u64_le(self.content.len() as u64);
+        out.put_slice(&self.content);
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Option<Self> {
+        let mut number = || bytes.try_get_u64_le().ok();
+        let (version, key_version, erased_version, key_id) = (number()?, number()?, number()?, number()?);
+        let length = usize::try_from(number()?).ok()?;
+        let (content, rest) = bytes.split_at_checked(length)?;
+        *bytes = rest;
+        Some(Self { version, key_version, erased_version, key_id, content: Bytes::copy_from_slice(content) })
+    }
+}
+
+impl RecordsCommand {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Vec::new();
+        out.put_u128_le(self.id);
+        out.put_u8(self.completes_migration.into());
+        for write in &self.writes {
+            write.id.encode(&mut out);
+            out.put_u64_le(write.expected_version);
+            write.record.encode(&mut out);
+        }
+        out.into()
+    }
+
+    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
+        let (id, completes_migration) = (bytes.try_get_u128_le().ok()?, take_flag(&mut bytes)?);
+        let mut writes = Vec::new();
+        while !bytes.is_empty() {
+            let (id, expected_version) = (RecordId::decode(&mut bytes)?, bytes.try_get_u64_le().ok()?);
+            writes.push(RecordWrite { id, expected_version, record: StoredRecord::decode(&mut bytes)? });
+        }
+        Some(Self { id, completes_migration, writes })
+    }
+}
+
+impl CustomerRecords {
+    /// Encodes the whole state. The result is identical on all replicas, and empty for unused records.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        if self.is_unused() {
+            return out;
+        }
+        out.put_u8(self.is_migrated().into());
+        out.put_u64_le(self.0.recent_commands.len() as u64);
+        for command in &self.0.recent_commands {
+            out.put_u128_le(*command);
+        }
+        for (id, record) in self.slots().flat_map(|slot| self.in_slot(slot)) {
+            id.encode(&mut out);
+            record.encode(&mut out);
+        }
+        out
+    }
+
+    fn decode(mut bytes: &[u8]) -> Option<Self> {
+        if bytes.is_empty() {
+            return Some(Self::default());
+        }
+        let mut state = RecordsState { is_migrated: take_flag(&mut bytes)?, ..RecordsState::default() };
+        for _ in 0..bytes.try_get_u64_le().ok()? {
+            state.recent_commands.push_back(bytes.try_get_u128_le().ok()?);
+        }
+        let mut records = Self(Arc::new(state));
+        while !bytes.is_empty() {
+            let id = RecordId::decode(&mut bytes)?;
+            records.insert(id, StoredRecord::decode(&mut bytes)?);
+        }
+        Some(records)
+    }
+
+    /// Encodes the state as checkpoint pages.
+    pub(crate) fn pages(&self) -> impl Iterator<Item = (PageId, Vec<u8>)> {
+        (0..).zip(to_pages(&self.encode())).map(|(page, bytes)| (PageId { table: TABLE, page }, bytes))
+    }
+}
+
+/// Accumulates the pages that [`CustomerRecords::pages`] wrote.
+#[derive(Default)]
+pub(crate) struct RecordPages(Vec<u8>);
+
+impl RecordPages {
+    pub(crate) fn push_page(&mut self, mut page: &[u8]) -> Result<(), String> {
+        let length = page.try_get_u64_le().ok().and_then(|length| usize::try_from(length).ok());
+        let payload = length.and_then(|length| page.get(..length));
+        self.0.extend_from_slice(payload.ok_or("a page of customer records is truncated")?);
+        Ok(())
+    }
+
+    pub(crate) fn decode(self) -> Result<CustomerRecords, String> {
+        CustomerRecords::decode(&self.0).ok_or_else(|| "the customer records are malformed".to_owned())
+    }
+}

@@ -1,0 +1,285 @@
+//! Customer records on full nodes: acknowledged changes survive failures, an upgrade, a split, a failover and a
+//! restore, and an erased customer's key remains on no disk.
+
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+use crate::test_cluster::TestCluster;
+
+use data_encoding::BASE64;
+use fen_api::{Client, ClientOptions, Network, wire};
+use fen_cluster::backup::{self, RestorePoint};
+use fen_cluster::{ArchiveConfig, Config, Limits};
+use fen_customers::backup::{BackupDirs, back_up, restore};
+use fen_customers::{
+    CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKey,
+    SealedEntry,
+};
+use fen_net::Release;
+use futures_util::future::join_all;
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let waiting = async {
+        while !condition().await {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), waiting)
+        .await
+        .unwrap_or_else(|_| panic!("timed out: {message}"));
+}
+
+/// Uses the customer file through one node.
+async fn via<T: Send + 'static>(
+    cluster: &TestCluster,
+    index: usize,
+    operation: impl FnOnce(&dyn CustomerFile) -> T + Send + 'static,
+) -> T {
+    let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
+    let client = Client::new(&[cluster.configs[index].client_address.to_string()], options).unwrap();
+    let network = Network::on(tokio::runtime::Handle::current(), client);
+    tokio::task::spawn_blocking(move || operation(&network)).await.unwrap()
+}
+
+fn field(customer: u64, field: DetailField, text: &str) -> (u64, CustomerDetails) {
+    (customer, CustomerDetails::default().with(field, text))
+}
+
+fn named(customers: impl IntoIterator<Item = u64>) -> Vec<(u64, CustomerDetails)> {
+    customers
+        .into_iter()
+        .map(|customer| field(customer, DetailField::Name, &format!("Wang {customer}")))
+        .collect()
+}
+
+fn explain(file: &dyn CustomerFile, payer: u64) {
+    file.execute(CustomerRequest::Explain { payment: 900 + payer, payer, text: "Rent".to_owned() }).unwrap();
+}
+
+/// Returns the customers from 1 to 40 that a search finds, after checking that lookups agree.
+fn known(file: &dyn CustomerFile) -> Vec<u64> {
+    let found: Vec<u64> = file.find("wang", 100).unwrap().iter().map(|found| found.customer).collect();
+    let names = file.names(&(1..=40).collect::<Vec<_>>()).unwrap();
+    assert!(found.iter().all(|customer| names[customer] == format!("Wang {customer}")), "{names:?}");
+    found
+}
+
+fn key_of(file: &dyn CustomerFile, customer: u64) -> EntryKey {
+    let mut cursor = 0;
+    loop {
+        let page = file.export(cursor).unwrap();
+        let entries = SealedEntry::decode_all(&BASE64.decode(page.entries.as_bytes()).unwrap()).unwrap();
+        if let Some(entry) = entries.iter().find(|entry| entry.number == customer) {
+            return entry.key();
+        }
+        cursor = page.next.unwrap();
+    }
+}
+
+/// Returns whether any file under a path contains these bytes near its start. The rest is preallocated space.
+fn contains(path: &Path, needle: &[u8]) -> bool {
+    if let Ok(entries) = fs::read_dir(path) {
+        return entries.flatten().any(|entry| contains(&entry.path(), needle));
+    }
+    let mut bytes = Vec::new();
+    let _read = fs::File::open(path)
+        .and_then(|file| std::io::Read::read_to_end(&mut std::io::Read::take(file, 128 << 10), &mut bytes));
+    bytes.windows(needle.len()).any(|window| window[0] == needle[0] && window == needle)
+}
+
+fn has_key(config: &Config, key: &EntryKey) -> bool {
+    contains(&config.data.join("customer-keys"), key) || contains(&config.data.join("customers"), key)
+}
+
+async fn init(cluster: &TestCluster, shards: u32) {
+    let nodes = cluster.configs.iter().map(|config| wire::Node {
+        id: config.node,
+        peer_address: config.peer_address.to_string(),
+        client_address: config.client_address.to_string(),
+    });
+    cluster.client.init(nodes.collect(), shards).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
+    let mut cluster = TestCluster::bootstrap(1, None).await;
+    let key = via(&cluster, 0, |file| {
+        file.change(named(1..=20)).unwrap();
+        explain(file, 1);
+        explain(file, 2);
+        key_of(file, 2)
+    })
+    .await;
+    wait_until("every replica has the key", async || {
+        cluster.configs.iter().all(|config| has_key(config, &key))
+    })
+    .await;
+    cluster.stop(2).await;
+    let lagging = via(&cluster, 0, |file| {
+        file.change(named(21..=40)).unwrap();
+        file.change(vec![field(1, DetailField::Address, "New Street")]).unwrap();
+        file.erase(2).unwrap()
+    });
+    assert_eq!(lagging.await.len(), 1, "the stopped node is reported");
+    assert_eq!([0, 1, 2].map(|index| has_key(&cluster.configs[index], &key)), [false, false, true]);
+
+    cluster.start(2).await;
+    let revived = via(&cluster, 2, |file| file.change(vec![field(2, DetailField::Phone, "222")])).await;
+    assert!(revived.unwrap_err().to_string().contains("customer 2 has no name"));
+    let fields = [DetailField::Phone, DetailField::Email, DetailField::Notes];
+    let edit = |index: usize| {
+        via(&cluster, index, move |file| file.change(vec![field(1, fields[index], "x")]).unwrap())
+    };
+    join_all((0..3).map(edit)).await;
+    wait_until("the restarted node destroys the key", async || !has_key(&cluster.configs[2], &key)).await;
+
+    cluster.client.add_shard(2, vec![2, 3, 1], 0).await.unwrap();
+    wait_until("the split completes", async || {
+        cluster.client.status().await.is_ok_and(|status| status.shards_last == 2 && status.split.is_none())
+    })
+    .await;
+    for index in 0..3 {
+        cluster.stop(index).await;
+    }
+    for index in 0..3 {
+        cluster.start(index).await;
+    }
+    via(&cluster, 2, move |file| {
+        let details = file.details(1).unwrap().unwrap();
+        assert_eq!(fields.map(|field| details.get(field)), ["x"; 3]);
+        assert_eq!(details.get(DetailField::Address), "New Street");
+        assert_eq!(file.details(2).unwrap(), None);
+    })
+    .await;
+    wait_until("both shards respond", async || {
+        via(&cluster, 2, |file| file.search("wang", 1).unwrap().missing_shards.is_empty()).await
+    })
+    .await;
+    via(&cluster, 2, |file| {
+        assert_eq!(known(file), (1..=40).filter(|customer| *customer != 2).collect::<Vec<_>>());
+        assert_eq!(file.purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
+    })
+    .await;
+    let plaintext = cluster.configs.iter().any(|config| contains(&config.data, b"New Street"));
+    assert!(!plaintext, "no file has personal data in plaintext");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upgrade_merges_the_local_files_and_destroys_them() {
+    let mut cluster =
+        TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |_configs| {}).await;
+    cluster.stop(2).await;
+    cluster.releases[2] = Release { behaviour: 5, ..Release::CURRENT };
+    cluster.start(2).await;
+    init(&cluster, 2).await;
+    cluster.client.upgrade(Some(5)).await.unwrap();
+    let key = via(&cluster, 0, |file| {
+        file.change(named(1..=10)).unwrap();
+        explain(file, 1);
+        explain(file, 2);
+        key_of(file, 2)
+    })
+    .await;
+    assert!(cluster.configs[2].data.join("customers").exists());
+    // Node 3 misses an erasure, and is the only one to have customer 11.
+    cluster.stop(2).await;
+    via(&cluster, 0, |file| file.erase(2).unwrap()).await;
+    let local = CustomerStore::new(cluster.configs[2].data.join("customers"), 3);
+    assert!(matches!(local.execute(CustomerRequest::Change(named([11]))), Ok(CustomerReply::Done { .. })));
+    cluster.releases[2] = Release::CURRENT;
+    cluster.start(2).await;
+    wait_until("the upgrade is accepted", async || cluster.client.upgrade(None).await.is_ok()).await;
+    via(&cluster, 2, |file| file.change(vec![field(3, DetailField::Phone, "333")]).unwrap()).await;
+    wait_until("the local files are destroyed", async || {
+        cluster.configs.iter().all(|config| !config.data.join("customers").exists() && !has_key(config, &key))
+    })
+    .await;
+    via(&cluster, 2, |file| {
+        assert_eq!(known(file), [1, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
+        assert_eq!(file.details(3).unwrap().unwrap().get(DetailField::Phone), "333");
+        assert_eq!(file.purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
+    })
+    .await;
+}
+
+/// Starts a cluster with its own id on the data that `prepare` writes.
+async fn start_from(prepare: impl FnOnce(&[Config])) -> TestCluster {
+    TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
+        for config in configs.iter_mut() {
+            "feed".clone_into(&mut config.cluster);
+        }
+        prepare(configs);
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
+    let dir = tempfile::tempdir().unwrap();
+    let (backups, archive) = (dir.path().join("backups"), dir.path().join("archive"));
+    fs::create_dir(&archive).unwrap();
+    let primary = TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
+        for config in configs {
+            config.archive = Some(ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(&archive) });
+        }
+    })
+    .await;
+    init(&primary, 1).await;
+    let key = via(&primary, 0, |file| file.change(named(1..=3)).map(|_| key_of(file, 2)).unwrap()).await;
+    backup::take(&primary.client, backups.as_path(), false, &|_progress| {}).await.unwrap();
+    let nanoseconds =
+        u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap();
+    let north = start_from(|configs| {
+        backup::restore_standby(backups.as_path(), (None, "north", &archive), configs, None, &|_| {})
+            .unwrap();
+    })
+    .await;
+    let rejected = via(&north, 0, |file| file.change(named([9]))).await;
+    assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
+    wait_until("the standby has the key", async || north.configs.iter().all(|config| has_key(config, &key)))
+        .await;
+
+    let dirs = BackupDirs {
+        records: dir.path().join("records"),
+        keys: dir.path().join("keys"),
+        encryption_keys: None,
+    };
+    let backup_dirs = dirs.clone();
+    via(&primary, 0, move |file| {
+        file.erase(2).unwrap();
+        file.change(named([4])).unwrap();
+        assert_eq!(back_up(file, &backup_dirs, 30).unwrap().customers, 3);
+    })
+    .await;
+    north.client.promote("north").await.unwrap();
+    wait_until("the standby takes over", async || north.client.status().await.unwrap().takeover.is_some())
+        .await;
+    wait_until("the last key arrives", async || via(&north, 0, known).await == [1, 3, 4]).await;
+    via(&north, 0, |file| file.change(named([9])).unwrap()).await;
+    wait_until("the key is destroyed on the standby and in the archive", async || {
+        !north.configs.iter().any(|config| has_key(config, &key)) && !contains(&archive, &key)
+    })
+    .await;
+    drop((primary, north));
+
+    // Customer 2 existed at that time and is in the backup, but was erased since.
+    let point = RestorePoint { nanoseconds, archive };
+    let restored = start_from(|configs| {
+        backup::restore_until(backups.as_path(), (None, &point), configs, None, &|_| {}).unwrap();
+    })
+    .await;
+    wait_until("the archive supplies the keys", async || via(&restored, 0, known).await == [1, 3]).await;
+    drop(restored);
+    let restored = start_from(|configs| {
+        backup::restore(backups.as_path(), None, configs, None, &|_| {}).unwrap();
+        restore(&dirs, &CustomerStore::new(configs[1].data.join("customers"), 0)).unwrap();
+    })
+    .await;
+    wait_until("the customer backup is imported", async || {
+        !restored.configs[1].data.join("customers").exists()
+    })
+    .await;
+    wait_until("it supplies the keys", async || via(&restored, 0, known).await == [1, 3, 4]).await;
+}
