@@ -61,4 +61,6 @@ rules! {
     fixes_value_dates_of_bank_postings since FIFTH;
     /// The caller's interest correction is used even if the ledger could calculate it.
     applies_explicit_interest_corrections since FIFTH;
+    /// A backdated transfer earns no interest on the part that only reduces an overdraft.
+    excludes_overdrafts_from_backdated_interest since SIXTH;
 }

@@ -5,6 +5,7 @@
 //! **Invariant.** A book under the rules before behaviour version 5 has none of this data, and its
 //! checkpoints contain no bytes for it.
 
+use super::overdrafts::PastOverdrafts;
 use super::product::{DepositProduct, OverdrawnDays};
 use crate::codec::{Reader, Writer};
 use crate::quantity::{Timestamp, TransferId};
@@ -36,6 +37,8 @@ pub(crate) struct DepositDetails {
     /// The timestamp of the original payment to a deposit, by the id of its reversal in flight to another
     /// shard.
     returns_in_flight: BTreeMap<TransferId, Timestamp>,
+    /// The negative closing balances of days whose interest is posted.
+    pub(crate) past_overdrafts: PastOverdrafts,
 }
 
 impl DepositDetails {
@@ -146,6 +149,7 @@ impl DepositDetails {
         self.prune_payments(index, i32::MAX);
         self.penalties.remove(&index);
         self.overdrawn.remove(&index);
+        self.past_overdrafts.clear(index);
         self.set_reversals(index, &[]);
         let entries = self.future_valued.range((index, 0)..=(index, u128::MAX));
         let transfers: Vec<u128> = entries.map(|((_, transfer), _)| *transfer).collect();

@@ -19,6 +19,7 @@ mod accruals;
 mod details;
 mod dormant;
 mod index;
+pub(crate) mod overdrafts;
 pub(crate) mod paid_interest;
 mod payments;
 pub mod product;

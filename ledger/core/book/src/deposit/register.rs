@@ -8,6 +8,7 @@
 use super::accruals::Accruals;
 use super::details::DepositDetails;
 use super::index::{to_u32, to_usize};
+use super::overdrafts::PastOverdrafts;
 use super::paid_interest::PaidInterest;
 use super::product::DepositProduct;
 use super::sweep::Sweeps;
@@ -538,7 +539,12 @@ impl Deposits {
         if extended.is_empty() && self.sweeps.is_empty() && !has_details {
             return;
         }
-        writer.u8(if has_details { 3 } else { 1 });
+        let has_overdrafts = !self.details.past_overdrafts.is_empty();
+        writer.u8(match (has_details, has_overdrafts) {
+            (_, true) => 4,
+            (true, false) => 3,
+            (false, false) => 1,
+        });
         writer.list(&extended, |writer, (position, product)| {
             writer.u32(to_u32(*position));
             writer.extended_fields(product);
@@ -549,13 +555,16 @@ impl Deposits {
             self.details.write_reversals(writer);
             writer.u32(to_u32(value_days));
         }
+        if has_overdrafts {
+            self.details.past_overdrafts.write(writer);
+        }
     }
 
     fn read_extensions(&mut self, reader: &mut Reader<'_>, mut value_days: PackedTable) -> Option<()> {
         if reader.has_only_zeros() {
             return value_days.restore_len(0).then_some(());
         }
-        let format_version = reader.u8().filter(|format_version| [1, 2, 3].contains(format_version))?;
+        let format_version = reader.u8().filter(|format_version| (1..=4).contains(format_version))?;
         let versions = &mut self.versions;
         reader.list(super::PRODUCTS_MAX, |reader| {
             let position = to_usize(reader.u32()?);
@@ -568,9 +577,12 @@ impl Deposits {
             self.details = DepositDetails::read(reader, &mut self.versions)?;
         }
         let mut len = 0;
-        if format_version == 3 {
+        if format_version >= 3 {
             self.details.read_reversals(reader)?;
             len = reader.u32()?;
+        }
+        if format_version == 4 {
+            self.details.past_overdrafts = PastOverdrafts::read(reader)?;
         }
         if !value_days.restore_len(to_usize(len)) {
             return None;

@@ -181,6 +181,10 @@ impl Book {
             let today = self.loans.today();
             self.deposits.shift(index, (first_needed_day, today), uncompounded.saturating_add(net));
         }
+        if behaviour.excludes_overdrafts_from_backdated_interest() {
+            let from = day(self.deposits.record(index).from);
+            self.deposits.details.past_overdrafts.record_days(index, &balances, (from, end.to));
+        }
         let record = self.deposits.record_mut(index);
         (record.version, record.from) = (period.version, end.to.number());
         // Charges are debited after interest booked on the period's last day, but before interest booked on

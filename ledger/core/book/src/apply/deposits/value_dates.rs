@@ -13,7 +13,8 @@
 //! If interest has already been posted for some of the affected days, the difference is posted immediately.
 //! The difference depends on past balances that the book no longer holds, so the caller calculates it from
 //! the account's history. Without that, it can be calculated here only if one rate applies to every balance,
-//! so that each amount can be treated separately. Term deposits retain all of their daily balances, so their
+//! so that each amount can be treated separately, apart from the retained overdrawn days.
+//! Term deposits retain all of their daily balances, so their
 //! correction is exact under any terms and is included in the next posting.
 
 use super::interest::Due;
@@ -166,6 +167,7 @@ impl Book {
         }
         let (delta, days) = movement_change.balance_delta();
         self.deposits.shift(deposit_index, days, delta);
+        self.deposits.details.past_overdrafts.shift(deposit_index, days, delta);
         self.deposits.set_value_date(deposit_index, transfer_id, value_on);
         if accepts_future {
             let future_value = (value_on > today).then_some((value_on, amount));
@@ -193,6 +195,7 @@ impl Book {
             .filter(|_| self.behaviour().applies_explicit_interest_corrections() || !is_linear(terms));
         let tracked =
             self.deposits.paid_interest(movement_change.deposit_index).filter(|_| terms.overdraft.is_none());
+        let overdrafts = &self.deposits.details.past_overdrafts;
         let lines = match (&tracked, specified) {
             (Some(paid), None) => {
                 self.correction_by_value_days(terms, from, (movement_change, paid)).map_err(Status::Terms)?
@@ -200,7 +203,9 @@ impl Book {
             (Some(paid), Some(_)) => {
                 self.correction_by_value_days(terms, from, (movement_change, paid)).unwrap_or_default()
             }
-            (None, None) if is_linear(terms) => {
+            (None, None)
+                if is_linear(terms) && !overdrafts.is_incomplete(movement_change.deposit_index, first) =>
+            {
                 self.interest_on_moved_amount(terms, from, movement_change).map_err(Status::Terms)?
             }
             (None, None) => return Err(Status::InterestIsPosted),
@@ -277,6 +282,17 @@ impl Book {
         if end < from {
             movements.push(movement(end, magnitude.saturating_neg()));
         }
+        // The part of the amount that only changes an overdraft earns nothing.
+        for range in self.deposits.details.past_overdrafts.of(movement_change.deposit_index) {
+            let (range_from, range_to) = (range.from.max(first), range.to.min(end));
+            let earning = range.balance.saturating_add(amount).max(0);
+            let excluded = magnitude.saturating_sub(earning);
+            if range_from < range_to {
+                movements.push(movement(range_from, excluded.saturating_neg()));
+                movements.extend((range_to < from).then(|| movement(range_to, excluded)));
+            }
+        }
+        movements.sort_by_key(|movement| (movement.on, core::cmp::Reverse(movement.amount)));
         let deposit =
             Deposit { opened_on: first, through: from, closed_on: None, movements, terms: terms.clone() };
         let lines = self.term_interest(&deposit)?.into_iter().map(|line| {

@@ -1,0 +1,134 @@
+//! The overdrawn days of savings accounts whose interest has already been posted.
+//!
+//! Closing balances are discarded once their interest is posted. A transfer whose value date is moved into
+//! those days earns interest only on the part that is above zero, so the negative balances are retained.
+//!
+//! **Limits.** At most [`RANGES_MAX`] ranges of days are retained for each deposit, and none from before
+//! behaviour version 6.
+
+use crate::codec::{Reader, Writer};
+use fen_terms::Day;
+use std::collections::BTreeMap;
+
+/// The maximum number of ranges for each deposit.
+const RANGES_MAX: usize = 100;
+
+/// Consecutive days with the same negative closing balance.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct OverdrawnRange {
+    pub(crate) from: Day,
+    /// The first day after the range.
+    pub(crate) to: Day,
+    pub(crate) balance: i128,
+}
+
+/// The overdrawn ranges by deposit index, oldest first.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct PastOverdrafts(BTreeMap<u32, Vec<OverdrawnRange>>);
+
+impl PastOverdrafts {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns a deposit's ranges.
+    pub(crate) fn of(&self, index: u32) -> &[OverdrawnRange] {
+        self.0.get(&index).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns whether ranges from this day on may have been discarded.
+    pub(crate) fn is_incomplete(&self, index: u32, from: Day) -> bool {
+        let ranges = self.of(index);
+        ranges.len() >= RANGES_MAX && ranges.first().is_some_and(|oldest| from < oldest.from)
+    }
+
+    /// Retains the overdrawn days of a period, given the closing balance from each day on.
+    pub(crate) fn record_days(&mut self, index: u32, balances: &[(Day, i128)], (first, end): (Day, Day)) {
+        let ends = balances.iter().skip(1).map(|(on, _)| *on).chain([Day::MAX]);
+        for ((from, balance), to) in balances.iter().zip(ends) {
+            self.record(index, OverdrawnRange { from: first.max(*from), to: end.min(to), balance: *balance });
+        }
+    }
+
+    /// Appends a range if it has any days and its balance is negative.
+    fn record(&mut self, index: u32, range: OverdrawnRange) {
+        if range.balance >= 0 || range.from >= range.to {
+            return;
+        }
+        let ranges = self.0.entry(index).or_default();
+        if let Some(last) =
+            ranges.last_mut().filter(|last| (last.to, last.balance) == (range.from, range.balance))
+        {
+            last.to = range.to;
+            return;
+        }
+        if ranges.len() >= RANGES_MAX {
+            ranges.remove(0);
+        }
+        ranges.push(range);
+    }
+
+    /// Adds an amount to the retained balances of a range of days.
+    pub(crate) fn shift(&mut self, index: u32, (from, to): (Day, Day), amount: i128) {
+        for range in self.0.remove(&index).unwrap_or_default() {
+            let (first, end) = (from.clamp(range.from, range.to), to.clamp(range.from, range.to));
+            for (from, to, change) in [(range.from, first, 0), (first, end, amount), (end, range.to, 0)] {
+                self.record(
+                    index,
+                    OverdrawnRange { from, to, balance: range.balance.saturating_add(change) },
+                );
+            }
+        }
+    }
+
+    /// Discards a deposit's ranges.
+    pub(crate) fn clear(&mut self, index: u32) {
+        self.0.remove(&index);
+    }
+
+    pub(crate) fn write(&self, writer: &mut Writer) {
+        writer.map(&self.0, |writer, (index, ranges)| {
+            writer.u32(*index);
+            writer.list(ranges, |writer, range| {
+                writer.day(range.from);
+                writer.day(range.to);
+                writer.u128(range.balance.cast_unsigned());
+            });
+        });
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        let range = |reader: &mut Reader<'_>| {
+            let (from, to) = (reader.day()?, reader.day()?);
+            Some(OverdrawnRange { from, to, balance: reader.u128()?.cast_signed() }).filter(|_| from < to)
+        };
+        reader.map(|reader| Some((reader.u32()?, reader.list(RANGES_MAX, range)?))).map(Self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn range(from: i32, to: i32, balance: i128) -> OverdrawnRange {
+        OverdrawnRange { from: Day::from_number(from).unwrap(), to: Day::from_number(to).unwrap(), balance }
+    }
+
+    #[test]
+    fn ranges_are_split_bounded_and_restored() {
+        let mut overdrafts = PastOverdrafts::default();
+        overdrafts.record(1, range(10, 20, -500));
+        overdrafts.record(1, range(20, 30, -100));
+        overdrafts.shift(1, (range(15, 25, 0).from, range(15, 25, 0).to), 100);
+        assert_eq!(overdrafts.of(1), [range(10, 15, -500), range(15, 20, -400), range(25, 30, -100)]);
+        assert!(!overdrafts.is_incomplete(1, Day::MIN));
+        for day in 0..200 {
+            overdrafts.record(2, range(2 * day, 2 * day + 1, -1));
+        }
+        assert_eq!(overdrafts.of(2).len(), RANGES_MAX);
+        assert!(overdrafts.is_incomplete(2, Day::MIN));
+        let mut writer = Writer::default();
+        overdrafts.write(&mut writer);
+        assert_eq!(PastOverdrafts::read(&mut Reader::new(&writer.bytes)), Some(overdrafts));
+    }
+}
