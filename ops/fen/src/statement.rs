@@ -364,7 +364,11 @@ fn loan_statement(
         let mut row = vec![
             day.map_or_else(String::new, |day| day.to_string()),
             i18n::translate_name(fen_ledger::loan_posting(posting).unwrap_or_default()).to_owned(),
-            transfer_name(posting.id),
+            if fen_workflows::formatting::has_loan_event_id(posting) {
+                print::id(posting.id.get())
+            } else {
+                String::new()
+            },
             print::account_name(posting.debit_account_id).replace('_', " "),
             print::account_name(posting.credit_account_id).replace('_', " "),
             amount,

@@ -19,7 +19,7 @@ use fen_connection::LoanEventAmounts;
 use fen_ledger::Direction;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
-use fen_workflows::formatting::{has_user_id, id, parse_id};
+use fen_workflows::formatting::{has_loan_event_id, id, parse_id};
 use fen_workflows::loan::{InstalmentView, LoanResponse, Minor};
 use fen_workflows::payment::reverse_event;
 use maud::{Markup, html};
@@ -48,15 +48,14 @@ struct LoanPageEvent {
     postings: Vec<Transfer>,
 }
 
-/// Groups postings into events, in order. Day-end collections have internal ids, so among those a new event
-/// is detected by its name and date.
+/// Groups postings into events, in order.
 fn events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
     let mut events: Vec<LoanPageEvent> = Vec::new();
     for posting in postings {
         let name = fen_ledger::loan_posting(&posting).unwrap_or_default();
         let day = explicit_value_date(&posting).map_or_else(String::new, |day| day.to_string());
         let is_same =
-            |event: &LoanPageEvent| !has_user_id(posting.id) && event.name == name && event.day == day;
+            |event: &LoanPageEvent| !has_loan_event_id(&posting) && event.name == name && event.day == day;
         match events.last_mut().filter(|event| is_same(event)) {
             Some(event) => event.postings.push(posting),
             None => events.push(LoanPageEvent { id: posting.id.get(), name, day, postings: vec![posting] }),
@@ -330,7 +329,7 @@ fn timeline(
         let amount = amount.map(|minor| money(view.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
         // A reversal without an explicit id gets the bitwise complement of the event's id.
         let is_reversed = exists(reverse_event(event.id).0) || exists(!event.id);
-        let is_reversible = has_user_id(TransferId::new(event.id)) && event.name != "reversed";
+        let is_reversible = event.postings.first().is_some_and(has_loan_event_id) && event.name != "reversed";
         vec![
             show::day(&event.day),
             html! { (show::display_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } },

@@ -79,6 +79,13 @@ pub fn has_user_id(id: TransferId) -> bool {
     id.get() >> 64 != u128::from(u64::MAX)
 }
 
+/// Returns whether a loan posting is the first of its event, and so carries the id by which the event is
+/// reversed. This includes day-end collections. The ids of all other postings are their own timestamps.
+pub fn has_loan_event_id(posting: &fen_book::Transfer) -> bool {
+    let generated = u128::from(u64::MAX) << 64 | u128::from(posting.timestamp.get());
+    fen_ledger::loan_posting(posting).is_some() && posting.id.get() != generated
+}
+
 /// Formats a ratio as a percentage with two decimal places, rounded half up. Returns `-` if the total is
 /// zero.
 pub fn ratio(part: i128, total: i128) -> String {
