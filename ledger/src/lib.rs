@@ -524,6 +524,28 @@ impl Ledger {
         }
     }
 
+    /// Returns the loans whose amounts are wrong although they match their events, for example because an
+    /// earlier release applied a rule that has since been corrected. Commands continue between batches.
+    ///
+    /// # Errors
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
+    pub fn loan_findings(&self) -> LedgerResult<Vec<fen_book::loan::findings::LoanFinding>> {
+        let mut findings = Vec::new();
+        for first in (0..u32::MAX).step_by(audit::LIVES as usize) {
+            let review = move |book: &fen_book::Book| {
+                let is_left = usize::try_from(first).is_ok_and(|first| first < book.loans().len());
+                is_left.then(|| book.loans().findings(book.accounts(), first, audit::LIVES))
+            };
+            let batch = match &self.backend {
+                Backend::Memory(memory) => review(&lock_and_expire(memory)?.book),
+                Backend::Durable(durable) => durable.read(move |shard| review(shard.book()))?,
+            };
+            let Some(batch) = batch else { break };
+            findings.extend(batch);
+        }
+        Ok(findings)
+    }
+
     /// Returns a SHA-256 digest of every balance, loan and agreement. Two ledgers with the same content have
     /// the same digest.
     ///

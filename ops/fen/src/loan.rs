@@ -158,8 +158,8 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
     head + &state + &print::table(&columns, sums) + "\n" + &format_instalments(loan, money)
 }
 
-/// Returns the loan's labelled amounts. Those owed today, less any overpayment, add up to the settlement
-/// amount.
+/// Returns the loan's labelled amounts. Those owed today, less any overpayment and interest paid in
+/// advance, add up to the settlement amount.
 fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
     let line = loan.line.map(|line| (text!("cli-loan-line"), line));
@@ -173,8 +173,10 @@ fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
         (text!("cli-common-past-due"), loan.overdue.total()),
         (text!("cli-loan-paid-on-loan"), loan.paid.total()),
         (text!("cli-loan-owed-to-customer"), loan.overpaid),
-        (text!("cli-loan-settlement-amount-today"), loan.payoff),
     ]);
+    let in_advance = Some(loan.interest_paid_in_advance()).filter(|interest| interest.0 > 0);
+    amounts.extend(in_advance.map(|interest| (text!("cli-loan-interest-paid-in-advance"), interest)));
+    amounts.push((text!("cli-loan-settlement-amount-today"), loan.payoff));
     let future_charges = loan.future_charges().filter(|future_charges| future_charges.0 != 0);
     amounts.extend(
         future_charges.map(|future_charges| (text!("cli-loan-future-interest-and-fees"), future_charges)),

@@ -159,6 +159,12 @@ impl LoanResponse {
         Some(format!("{rate} % a {per}{}", cost.unwrap_or_default()))
     }
 
+    /// Returns the interest that was paid for future days, which an early settlement refunds.
+    pub fn interest_paid_in_advance(&self) -> Minor {
+        let owed = self.owed_today.map_or(0, |owed| owed.total().0);
+        Minor((owed - self.overpaid.0 - self.payoff.0).max(0))
+    }
+
     /// Returns the future interest and fees in the schedule, beyond what is owed today.
     pub fn future_charges(&self) -> Option<Minor> {
         let owed_today = self.owed_today?;

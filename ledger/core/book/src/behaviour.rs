@@ -22,7 +22,8 @@
 //! rule. A rule for a transfer, product or day uses the book's version:
 //! `if self.behaviour().charges_each_month_once()`. A loan keeps the rules it was originated under: its
 //! [`Contract::behaviour`](crate::loan::contract::Contract::behaviour) is the version of its first command, so
-//! an upgrade never changes a borrower's schedule. The old rule stays in the code alongside the new one.
+//! an upgrade never changes a borrower's schedule. From version 6, a loan rule uses the version under which
+//! each event was accepted. The old rule stays in the code alongside the new one.
 //!
 //! **Adding a rule.** Add `name since SIXTH;` with a doc comment to the table of its area, next to related
 //! rules. The rules of a released version never change.

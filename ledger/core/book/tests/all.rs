@@ -26,6 +26,7 @@ mod loan_limits;
 mod loan_model;
 mod loan_products;
 mod loan_rules;
+mod loan_upgrade;
 mod loans;
 mod openings;
 mod payment_restrictions;

@@ -46,6 +46,8 @@ class Row:
     """Other penalties."""
     is_instalment: bool = True
     """Charges are due with instalments, not with what is paid down or repaid early."""
+    held: set[str] = field(default_factory=set)
+    """The parts that were in suspense at some event, and stay there until they are paid."""
 
     def open(self, part: str) -> int:
         """What the borrower still owes of it."""
@@ -81,6 +83,10 @@ class Loan:
     """Interest, fees and penalties that were ours when it was sold; what is earned later is the buyer's."""
     interest_billed: int = 0
     """Interest that was recognised by the day of the write-off."""
+    cancelled: dict[str, int] = field(default_factory=nothing)
+    """Amounts that were written off while in suspense, and so were never income."""
+    waived_in_suspense: int = 0
+    """Penalties that were waived while in suspense."""
 
     def __post_init__(self) -> None:
         self.rows = self.schedule()
@@ -238,7 +244,7 @@ class Loan:
         by_day = {known.due_on: known for known in self.rows}
         before_it = self.rows if len(rows) == len(self.rows) else [by_day.get(row.due_on, row) for row in rows]
         for row, known in zip(rows, before_it, strict=True):
-            row.late, row.charged = known.late, known.charged
+            row.late, row.charged, row.held = known.late, known.charged, known.held
             if row.due_on > day and abs(self.exact(row, row.due_on) - row.due["interest"]) > 1:
                 wrong = f"{row}: its interest is {float(self.exact(row, row.due_on))}"
         more = sum(row.paid["principal"] for row in rows) - sum(row.paid["principal"] for row in self.rows)
@@ -257,6 +263,7 @@ class Loan:
         for row in self.rows:
             forgiven = min(amount, row.open(part))
             row.waived[part] += forgiven
+            self.waived_in_suspense += forgiven if part in row.held and self.sold is None else 0
             amount -= forgiven
 
     def owed(self, part: str, by: date = date.max) -> int:
@@ -281,10 +288,27 @@ class Loan:
         """Whether interest is no income before it is paid."""
         return self.days_past_due(day) > int(self.terms.get("classification", {}).get("non_accrual", 89))
 
+    def hold(self, day: date) -> None:
+        """Before an event: amounts that are in suspense now stay there, even if the event ends the non-accrual."""
+        for row in self.rows if self.lost is None and self.is_non_accrual(day) else []:
+            if row.due_on <= day and not row.is_settled:
+                row.held |= {"interest", "penalties"}
+            elif row.open("penalties"):
+                row.held.add("penalties")
+
+    def suspended(self, part: str, day: date) -> int:
+        """The billed interest, or the penalties, in suspense."""
+        rows = [row for row in self.rows if part == "penalties" or row.due_on <= day]
+        return sum(row.open(part) for row in rows if part in row.held or self.is_non_accrual(day))
+
     def give_up(self, day: date) -> None:
-        """What is owed is lost; interest of days to come nobody owes."""
+        """Writes the loan off. Interest paid for future days repays principal, and suspended amounts are cancelled."""
+        ahead = copy.deepcopy(self).ends(day)
+        self.cancelled = nothing() | {part: self.suspended(part, day) for part in ("interest", "penalties")}
         self.lost = {part: self.owed(part, day if part == "interest" else date.max) for part in PARTS}
-        self.interest_billed, self.given_up_on = self.recognised(day), day
+        ahead = min(ahead, self.lost["principal"])
+        self.lost["principal"] -= ahead
+        self.interest_billed, self.given_up_on = self.recognised(day) - ahead, day
 
     def recognised(self, day: date) -> int:
         """Interest that was billed by a day or paid before, with what others bear of it."""

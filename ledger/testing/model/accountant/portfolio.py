@@ -184,6 +184,7 @@ class Portfolio:
                 self.move(books, CASH, loan.account, amount)
             books.must("repay", **event, amount=str(amount))
             spent = amount
+            loan.hold(day)
             loan.repays(amount, day)
         elif way < 0.72:
             kind = self.dice.choice(["fee", "penalty"])
@@ -191,15 +192,18 @@ class Portfolio:
                 return
             amount = self.dice.randrange(1, 5000)
             books.must("charge", **event, kind=kind, amount=str(amount), due_on=str(day))
+            loan.hold(day)
             loan.charge({"fee": "fees", "penalty": "penalties"}[kind], amount, day)
         elif way < 0.78 and loan.owed("penalties"):
             amount = self.dice.randrange(1, loan.owed("penalties") + 1)
             books.must("waive", **event, kind="penalty", amount=str(amount))
+            loan.hold(day)
             loan.waive("penalties", amount)
         elif loan.sold is not None:
             return
         elif way > 0.97:
             books.must("write_off", **event)
+            loan.hold(day)
             loan.give_up(day)
         elif way > 0.95 and "funders" not in self.terms:
             books.must("sell", **event, owner=77)
@@ -257,6 +261,8 @@ class Portfolio:
             if self.terms.get("auto_debit") and loan.lost is None:
                 amount = min(self.purses[loan.account], loan.due_by(day))
                 self.purses[loan.account] -= amount
+                if amount:
+                    loan.hold(day)
                 loan.pays(amount, day)
             loan.ages_to(day + DAY)
 
@@ -310,8 +316,9 @@ class Portfolio:
         own = self.shares.own(principal)
         rate = Fraction(self.terms.get("provisioning", {}).get(CLASSES[loan.class_of(day)], 0)) / 100
         provision = rounded(own * rate, "up")
-        held = loan.is_non_accrual(day) and loan.sold is None
-        suspense = (receivable + loan.owed("penalties")) if held else 0
+        gone -= loan.waived_in_suspense
+        billed, held_penalties = collected + waived + unpaid, loan.suspended("penalties", day)
+        held = self.shares.own(billed) - self.shares.own(billed - loan.suspended("interest", day))
         if loan.sold is not None:
             interest, fees, penalties = loan.sold
             assets = principal + receivable + loan.owed("fees") + loan.owed("penalties")
@@ -319,7 +326,7 @@ class Portfolio:
             return {
                 "interest income": interest,
                 "fee income": fees,
-                "penalty income": penalties,
+                "penalty income": penalties - loan.waived_in_suspense,
                 "waived": -forgiven - gone,
                 "sold": since - assets,
                 "overpaid": loan.overpaid,
@@ -330,10 +337,10 @@ class Portfolio:
             "interest receivable": -receivable,
             "fee receivable": -loan.owed("fees"),
             "penalty receivable": -loan.owed("penalties"),
-            "interest income": came + forgiven + (0 if held else receivable),
+            "interest income": came + forgiven + receivable - held,
             "fee income": charged["fees"],
-            "penalty income": charged["penalties"] - (loan.owed("penalties") if held else 0),
-            "suspense": suspense,
+            "penalty income": charged["penalties"] - held_penalties - loan.waived_in_suspense,
+            "suspense": held + held_penalties,
             "waived": -forgiven - gone,
             "overpaid": loan.overpaid,
             "provision expense": -provision,
@@ -345,12 +352,13 @@ class Portfolio:
     def given_up(self, loan: Loan) -> dict[str, int]:
         """One that was written off: who bears the loss, and who gets what comes back."""
         assert loan.lost is not None
-        lost, shares = loan.lost, self.shares
+        shares, lost = self.shares, {part: loan.lost[part] - loan.cancelled[part] for part in PARTS}
         waived = sum(row.waived["interest"] for row in loan.rows)
-        collected = loan.interest_billed - waived - lost["interest"]
+        collected = loan.interest_billed - waived - loan.lost["interest"]
         came, forgiven, unpaid = self.interest(loan, collected, lost["interest"])
         shared = lost["principal"] + lost["interest"]
-        back = min(loan.recovered, shared)
+        back = min(loan.recovered, loan.lost["principal"] + loan.lost["interest"])
+        never_income = loan.cancelled["penalties"] + loan.waived_in_suspense
         good, good_shared = self.made_good(sum(lost.values()) - loan.recovered), self.made_good(shared - back)
         own_loss = shares.own(lost["principal"]) + unpaid + lost["fees"] + lost["penalties"]
         gone = sum(row.waived[part] for row in loan.rows for part in ("fees", "penalties"))
@@ -358,8 +366,8 @@ class Portfolio:
         return {
             "interest income": came + forgiven + unpaid,
             "fee income": sum(row.due["fees"] for row in loan.rows),
-            "penalty income": sum(row.due["penalties"] for row in loan.rows),
-            "waived": -forgiven - gone,
+            "penalty income": sum(row.due["penalties"] for row in loan.rows) - never_income,
+            "waived": -forgiven - gone + loan.waived_in_suspense,
             "written off": -own_loss + good - shares.theirs(good_shared),
             "recovery": loan.recovered - shares.theirs(back),
             "overpaid": loan.overpaid,
@@ -374,7 +382,7 @@ class Portfolio:
         if compensation is None:
             return 0
         most = int(compensation.get("per_loan", 1 << 90))
-        return min(most, int(loss * Fraction(compensation["share"]) / 100))
+        return min(most, int(max(0, loss) * Fraction(compensation["share"]) / 100))
 
     def run(self) -> None:
         """From the first day until all is paid or lost, and everybody has settled."""

@@ -78,4 +78,39 @@ rules! {
     changes_bullet_term_from_origination since FIFTH;
     /// A loan reserves no more of its borrower's subsidy cap than its schedule requires.
     reserves_only_scheduled_subsidy since FIFTH;
+
+    /// Each loan event stores its behaviour version. The rules below follow that version, so they also apply
+    /// to new events on existing loans.
+    applies_corrections_to_existing_loans since SIXTH;
+    /// A change of rate or schedule leaves the subsidy of earlier days unchanged.
+    keeps_past_subsidy since SIXTH;
+    /// Payments in advance are allocated again after a change of schedule.
+    reallocates_advance_payments since SIXTH;
+    /// A period that a rescheduling lengthens or shortens is charged pro rata.
+    prorates_rescheduled_periods since SIXTH;
+    /// Moving a due date does not change what past days cost. An overdue instalment accrues again from the
+    /// day of the move, a paid one cannot be moved, and none can be moved into the past.
+    keeps_past_days_when_moving_due_dates since SIXTH;
+    /// The number of instalments cannot change once all of them are past, because the new ones would repay
+    /// nothing.
+    rejects_term_changes_after_maturity since SIXTH;
+    /// A further draw changes no instalment that is past, and accrues fixed interest only from its own date.
+    keeps_past_days_when_drawing since SIXTH;
+    /// The rounding remainder of an advance payment that is spread goes to the last instalments, and is not
+    /// an overpayment.
+    spreads_whole_advance_payment since SIXTH;
+    /// A rescheduling to the current rate, term or due date changes nothing.
+    ignores_unchanged_terms since SIXTH;
+    /// Suspended interest and penalties become income only when they are paid or the loan is sold.
+    suspends_income_until_paid since SIXTH;
+    /// A later due date, a lower rate or a further draw starts the watch period of an overdue loan.
+    watches_after_any_concession since SIXTH;
+    /// A non-accrual loan accepts no further draw.
+    rejects_draws_in_non_accrual since SIXTH;
+    /// A new rate or term must be within the product's limits.
+    checks_product_limits_on_reschedule since SIXTH;
+    /// A write-off takes the settlement amount of its day, and all of that amount can be recovered.
+    writes_off_amount_owed since SIXTH;
+    /// A due date that is rolled onto or before the previous one moves to the next free business day.
+    separates_rolled_due_dates since SIXTH;
 }

@@ -7,6 +7,7 @@
 
 use super::conversion::from_terms;
 use super::event::{Event, EventKind, is_contractual};
+use super::event_behaviours::EventBehaviours;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::record::Loan;
@@ -41,7 +42,10 @@ fn paid_on_time<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
     for event in contractual {
         let mut next = lifecycle.clone();
         // Re-amortising a late loan may have nothing to apply to when the loan is paid on time.
-        if pay_until(&mut next, event.takes_effect_on()).and_then(|()| next.apply(event).ok()).is_some() {
+        if pay_until(&mut next, event.takes_effect_on())
+            .and_then(|()| next.apply(event, &loan.event_behaviours).ok())
+            .is_some()
+        {
             lifecycle = next;
         }
     }
@@ -57,7 +61,9 @@ fn pay_until(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Option<()> {
         let due_that_day = lifecycle.rows.iter().filter(|row| row.due_on == on);
         let amount = due_that_day.map(|row| row.outstanding().total().or_zero()).sum();
         let kind = EventKind::Repay { amount, in_advance: None };
-        lifecycle.apply(&Event { id: 0, effective_on: on, sequence: 0, kind }).ok()?;
+        lifecycle
+            .apply(&Event { id: 0, effective_on: on, sequence: 0, kind }, &EventBehaviours::default())
+            .ok()?;
     }
     None
 }

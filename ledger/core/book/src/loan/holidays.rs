@@ -68,6 +68,11 @@ impl Holidays {
         }
     }
 
+    /// Returns the first business day after a day.
+    pub(super) fn business_day_after(&self, day: Day) -> Day {
+        day.plus_days(1).map_or(day, |next| self.next(next, 1))
+    }
+
     fn next(&self, day: Day, step: i64) -> Day {
         let mut candidate = day;
         while !self.is_business_day(candidate) {

@@ -21,11 +21,13 @@ use super::bullet::BulletInterest;
 use super::contract::{Contract, InterestOn, Prepayment};
 use super::conversion::from_terms;
 use super::event::{ChargeKind, Event, EventId, EventKind};
+use super::event_behaviours::EventBehaviours;
 use super::money::{Component, Money, Parts};
 use super::row::{Row, RowKind};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
-use fen_terms::{Day, Draw, Rate, Terms};
+use fen_terms::{Day, Draw, Rate, Span, Terms};
+use std::collections::BTreeMap;
 
 /// The effect of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -150,6 +152,22 @@ pub struct LoanLifecycle<'a> {
     pub watched: Option<Watched>,
     /// The behaviour version by which the position is posted. The schedule uses the contract's version.
     pub(crate) posting_behaviour: Behaviour,
+    /// The behaviour version of the event that is being applied.
+    pub(super) event_behaviour: Behaviour,
+    /// The periods before and after each rescheduling, as they are charged.
+    pub(super) changed_periods: Vec<Span>,
+    /// The subsidies that later changes do not recalculate, by row key.
+    pub(super) fixed_subsidies: BTreeMap<u32, Money>,
+    /// Whether the subsidy follows the rate of each day instead of the latest rate.
+    pub(super) subsidises_by_day: bool,
+    /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
+    pub(super) interest_marks: BTreeMap<u32, u32>,
+    /// The same for a row's penalties.
+    pub(super) penalty_marks: BTreeMap<u32, u32>,
+    /// The waived penalties, each with the mark of its row at that time.
+    pub(super) waived_penalties: Vec<(u32, Money)>,
+    /// The amount that would have settled the loan when it was written off.
+    pub(crate) owed_at_write_off: Money,
     pub(super) next_key: u32,
 }
 
@@ -160,11 +178,21 @@ impl<'a> LoanLifecycle<'a> {
     /// Returns the status of the first invalid event. Only the new event of the current command is ever
     /// rejected this way.
     pub fn fold(contract: &'a Contract, events: &[Event], as_of: Day) -> Result<Self, LoanStatus> {
+        Self::fold_under(contract, events, &EventBehaviours::default(), as_of)
+    }
+
+    /// Like [`Self::fold`], for events that may be of later behaviour versions than the contract.
+    pub(crate) fn fold_under(
+        contract: &'a Contract,
+        events: &[Event],
+        behaviours: &EventBehaviours,
+        as_of: Day,
+    ) -> Result<Self, LoanStatus> {
         let mut ordered: Vec<&Event> = events.iter().collect();
         ordered.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
         let mut lifecycle = Self::new(contract);
         for event in ordered {
-            lifecycle.apply(event)?;
+            lifecycle.apply(event, behaviours)?;
         }
         lifecycle.accrue_late_charges_to(as_of);
         lifecycle.reprice_on_balance(as_of);
@@ -196,18 +224,28 @@ impl<'a> LoanLifecycle<'a> {
             arrears_key: 0,
             watched: None,
             posting_behaviour: contract.behaviour,
+            event_behaviour: contract.behaviour,
+            changed_periods: Vec::new(),
+            fixed_subsidies: BTreeMap::new(),
+            subsidises_by_day: false,
+            interest_marks: BTreeMap::new(),
+            penalty_marks: BTreeMap::new(),
+            waived_penalties: Vec::new(),
+            owed_at_write_off: Money::ZERO,
             next_key: 0,
         }
     }
 
     /// Applies an event after all earlier ones.
-    pub(super) fn apply(&mut self, event: &Event) -> Result<(), LoanStatus> {
+    pub(super) fn apply(&mut self, event: &Event, behaviours: &EventBehaviours) -> Result<(), LoanStatus> {
         let on = event.takes_effect_on();
+        self.event_behaviour = behaviours.of(event.sequence).max(self.contract.behaviour);
         if self.draws.is_empty() && !matches!(event.kind, EventKind::Disburse { .. }) {
             return Err(LoanStatus::EventMustNotPrecedeDisbursement);
         }
         self.accrue_late_charges_to(on);
         self.reprice_on_balance(on);
+        self.mark_unpaid_rows(on);
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;
         match event.kind {
@@ -216,6 +254,7 @@ impl<'a> LoanLifecycle<'a> {
                 if !self.outstanding().principal.is_positive() {
                     self.watched = None;
                 }
+                self.watch_after_concession(on, self.days_past_due(on));
                 self.draw(amount, on)?;
                 self.subsidise();
                 let withheld = self.withhold(amount, on);
@@ -239,9 +278,13 @@ impl<'a> LoanLifecycle<'a> {
             EventKind::Chargeback { amount } | EventKind::Refund { amount } => {
                 effect.parts.principal = self.credit(amount, on);
             }
-            EventKind::ShiftDueDate { from, to } => self.shift_due_date(from, to)?,
-            EventKind::ChangeRate { rate } => self.change_rate(rate, on)?,
-            EventKind::ChangePeriods { periods } => self.change_periods(periods, on)?,
+            EventKind::ShiftDueDate { from, to } => {
+                self.amend(&mut effect, |state| state.shift_due_date(from, to, on))?;
+            }
+            EventKind::ChangeRate { rate } => self.amend(&mut effect, |state| state.change_rate(rate, on))?,
+            EventKind::ChangePeriods { periods } => {
+                self.amend(&mut effect, |state| state.change_periods(periods, on))?;
+            }
             EventKind::Restructure { first_due_on, periods, rate, period } => {
                 let days_past_due = self.days_past_due(on);
                 self.restructure(first_due_on, (periods, period), rate, on)?;
@@ -319,9 +362,9 @@ impl<'a> LoanLifecycle<'a> {
         self.overdue_since(as_of).map_or(0, |since| since.days_until(as_of).max(0).unsigned_abs())
     }
 
-    /// Starts or continues a probation. Loans of behaviour version 1 have none.
-    fn start_probation(&mut self, since: Day, days_past_due: u32) {
-        if self.contract.behaviour >= Behaviour::SECOND {
+    /// Starts or continues a probation. Events of behaviour version 1 start none.
+    pub(super) fn start_probation(&mut self, since: Day, days_past_due: u32) {
+        if self.event_behaviour >= Behaviour::SECOND {
             let previous_days = self.watched.map_or(0, |probation| probation.days_past_due);
             self.watched = Some(Watched { since, days_past_due: days_past_due.max(previous_days) });
         }
@@ -410,7 +453,7 @@ impl<'a> LoanLifecycle<'a> {
         withheld
     }
 
-    fn add_overpaid(&mut self, rest: Money, on: Day) {
+    pub(super) fn add_overpaid(&mut self, rest: Money, on: Day) {
         if rest.is_positive() {
             self.overpaid += rest;
             // The current event's effect is pushed later and will have this index.
@@ -489,6 +532,8 @@ impl<'a> LoanLifecycle<'a> {
         charged.waived += waived;
         let parts = Parts::of(component, waived);
         row.waived += parts;
+        let key = row.key;
+        self.record_waived_penalty(key, parts.penalties);
         Ok(parts)
     }
 
@@ -499,10 +544,13 @@ impl<'a> LoanLifecycle<'a> {
             return Err(LoanStatus::ExceedsOwed);
         }
         let mut rest = amount;
-        for row in &mut self.rows {
+        for index in 0..self.rows.len() {
+            let Some(row) = self.rows.get_mut(index) else { continue };
             let part = row.outstanding()[component].or_zero().min(rest);
             row.waived[component] += part;
             rest -= part;
+            let key = row.key;
+            self.record_waived_penalty(key, Parts::of(component, part).penalties);
         }
         Ok(Parts::of(component, amount - rest))
     }
@@ -566,6 +614,9 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     fn write_off(&mut self, on: Day) -> Parts {
+        self.apply_unearned_interest(on);
+        let owed = self.owed_on_settlement(on);
+        self.owed_at_write_off = owed.total();
         let mut parts = Parts::ZERO;
         for row in &mut self.rows {
             let outstanding = row.outstanding();
@@ -573,7 +624,7 @@ impl<'a> LoanLifecycle<'a> {
             parts += outstanding;
         }
         self.written_off_on = Some(on);
-        parts
+        if self.event_behaviour.writes_off_amount_owed() { owed } else { parts }
     }
 
     /// Returns whether only full prepayment is allowed.

@@ -224,6 +224,7 @@ impl Loans {
             unbilled,
             subsidy_held: Money::ZERO,
             behaviour: record.behaviour(),
+            event_behaviours: self.register.event_behaviours_of(slot),
         }
     }
 
@@ -247,7 +248,7 @@ impl Loans {
 
     /// Computes a loan's state as of the business date.
     pub fn life<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
-        let state_of = LoanLifecycle::fold(&loan.contract, &loan.events, self.today());
+        let state_of = loan.fold(&loan.events, self.today());
         let state_of = state_of.expect("a loan's events were folded successfully before they were accepted");
         LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of }
     }
@@ -365,10 +366,7 @@ impl Loans {
         as_of: Day,
         behaviour: Behaviour,
     ) -> Result<LoanEvaluation, LoanStatus> {
-        let state_of = LoanLifecycle {
-            posting_behaviour: behaviour,
-            ..LoanLifecycle::fold(&loan.contract, events, as_of)?
-        };
+        let state_of = LoanLifecycle { posting_behaviour: behaviour, ..loan.fold(events, as_of)? };
         let is_derecognised = state_of.charged_off.is_some() || state_of.sold.is_some();
         let ordinary = if loan.line.is_none() { CompactTerms::of(&loan.contract, product) } else { None };
         Ok(LoanEvaluation {
@@ -419,7 +417,7 @@ impl Loans {
         };
         let mut unbounded = loan.contract.clone();
         unbounded.subsidy_room = Money::from_minor(super::money::MONEY_MAX);
-        let planned = LoanLifecycle::fold(&unbounded, &loan.events, on)?
+        let planned = LoanLifecycle::fold_under(&unbounded, &loan.events, &loan.event_behaviours, on)?
             .rows
             .iter()
             .map(|row| row.subsidised)

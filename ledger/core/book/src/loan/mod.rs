@@ -7,7 +7,9 @@
 //! `register` stores loans and operations in pages.
 
 mod accrual;
+mod advance;
 pub mod allocation;
+mod amendment;
 mod audit;
 pub mod bank_days;
 mod bullet;
@@ -22,7 +24,9 @@ mod conversion;
 mod cost;
 pub mod day_end;
 pub mod event;
+pub(crate) mod event_behaviours;
 pub mod fees;
+pub mod findings;
 pub mod holidays;
 pub mod lifecycle;
 pub mod loans;
@@ -45,6 +49,7 @@ pub mod row;
 pub mod share;
 pub mod status;
 pub mod subsidy;
+mod suspense;
 pub(crate) mod timestamps;
 pub(crate) mod unbilled;
 pub mod view;

@@ -83,6 +83,22 @@ impl LoanLifecycle<'_> {
         remaining
     }
 
+    /// Pays only rows that are not due yet, and returns the remainder.
+    pub(super) fn pay_in_advance(
+        &mut self,
+        amount: Money,
+        in_advance: InAdvance,
+        effect: &mut Effect,
+    ) -> Money {
+        let age = Age::InAdvance;
+        let components: Vec<Component> = self.contract.allocation.components(age).collect();
+        self.pay_pass(
+            amount,
+            &AllocationPass { on: effect.on, age, components: &components, in_advance },
+            effect,
+        )
+    }
+
     /// Pays the components of the rows of one age, row by row, until the money or the rows run out. A row
     /// whose interest has not started to accrue may accept nothing, in which case the next row is tried.
     fn pay_pass(&mut self, amount: Money, pass: &AllocationPass<'_>, effect: &mut Effect) -> Money {
@@ -100,6 +116,11 @@ impl LoanLifecycle<'_> {
             if remaining == before {
                 exhausted.extend(keys);
             }
+        }
+        let is_spread = pass.age == Age::InAdvance && pass.in_advance == InAdvance::Spread;
+        if is_spread && remaining.is_positive() && self.event_behaviour.spreads_whole_advance_payment() {
+            let pass = AllocationPass { in_advance: InAdvance::LastInstalments, ..*pass };
+            return self.pay_pass(remaining, &pass, effect);
         }
         remaining
     }
@@ -155,7 +176,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Pays one component of one row, and recalculates interest if it accrues on the balance.
-    fn pay_row(&mut self, key: u32, component: Component, limit: Money, on: Day) -> Money {
+    pub(super) fn pay_row(&mut self, key: u32, component: Component, limit: Money, on: Day) -> Money {
         let accrues_on_balance = self.contract.interest_on == InterestOn::Balance && !self.is_settled_early;
         if accrues_on_balance {
             self.bill_in_advance(key, component, on);
@@ -251,15 +272,12 @@ impl LoanLifecycle<'_> {
         self.owed_on_settlement(on).total() - self.overpaid - self.unearned_interest_paid(on)
     }
 
-    /// Returns the payoff amount by component, ignoring any overpayment.
+    /// Returns the amounts owed on a date, as the general ledger holds them. Interest paid for future days
+    /// reduces the interest owed, but never the principal. The payoff amount is the total less the rest of
+    /// that interest and any overpayment.
     pub fn owed_today(&self, on: Day) -> Parts {
-        let (mut owed, mut ahead) = (self.owed_on_settlement(on), self.unearned_interest_paid(on));
-        for component in [Component::Interest, Component::Principal] {
-            let part = ahead.min(owed[component]).or_zero();
-            owed[component] -= part;
-            ahead -= part;
-        }
-        owed
+        let owed = self.owed_on_settlement(on);
+        Parts { interest: (owed.interest - self.unearned_interest_paid(on)).or_zero(), ..owed }
     }
 
     fn unearned_interest_paid(&self, on: Day) -> Money {
@@ -268,7 +286,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the interest that was paid on future instalments but has not accrued if the loan is settled on
     /// a date, by row key. Loans under earlier behaviour versions do not refund it.
-    fn unearned_interest_by_row(&self, on: Day) -> Vec<(u32, Money)> {
+    pub(super) fn unearned_interest_by_row(&self, on: Day) -> Vec<(u32, Money)> {
         if !self.contract.behaviour.refunds_unearned_interest() || self.written_off_on.is_some() {
             return Vec::new();
         }
@@ -290,7 +308,7 @@ impl LoanLifecycle<'_> {
             } else {
                 self.interest_to(row_index, on)
             };
-            let borrower_share = accrued - self.subsidy_on(accrued, row_index);
+            let borrower_share = accrued - self.subsidy_on(accrued, row_index, on);
             (row.key, (row.paid.interest - borrower_share).or_zero())
         });
         rows.filter(|(_, amount)| amount.is_positive()).collect()
@@ -352,7 +370,7 @@ impl LoanLifecycle<'_> {
             let mut parts = row.outstanding();
             if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
                 let is_current = Some(row_index) == index;
-                let subsidy = self.subsidy_on(row.paid.interest + interest, row_index);
+                let subsidy = self.subsidy_on(row.paid.interest + interest, row_index, on);
                 parts.interest = if is_current { (interest - subsidy).or_zero() } else { Money::ZERO };
                 parts.fees -= if is_current { Money::ZERO } else { row.fees_deferred(on).0 };
             }
@@ -414,7 +432,12 @@ impl LoanLifecycle<'_> {
             }
             Prepayment::ShortenTerm | Prepayment::SmallerInstalments => {
                 let remaining = self.pay_amounts_due(amount, on, effect);
-                self.prepay_principal(remaining, on, effect)
+                if !remaining.is_positive() {
+                    return Ok(Money::ZERO);
+                }
+                let advance = self.withdraw_advance(on);
+                let rest = self.prepay_principal(remaining, on, effect)?;
+                Ok(rest + self.restore_advance(&advance, effect))
             }
         }
     }
@@ -468,6 +491,7 @@ impl LoanLifecycle<'_> {
             }
         }
         self.stop_interest_on_settled(on);
+        self.fix_settled_subsidy(on);
         self.subsidise();
         self.pay(amount, on, InAdvance::NextInstalments, effect)
     }
@@ -486,6 +510,10 @@ impl LoanLifecycle<'_> {
                 row.interest_settled += row.due.interest - row_accrued;
                 if is_fixed {
                     row.interest_planned = Money::ZERO;
+                    if self.event_behaviour.keeps_past_days_when_drawing() {
+                        // The amount due already includes the interest from before a draw.
+                        row.interest_settled = row.due.interest;
+                    }
                 }
             }
         }
@@ -500,15 +528,12 @@ impl LoanLifecycle<'_> {
     /// after the principal is repaid goes to other outstanding amounts.
     fn prepay_principal(&mut self, amount: Money, on: Day, effect: &mut Effect) -> Result<Money, LoanStatus> {
         let (Some(current), interest) = self.interest_to_date(on) else { return Ok(amount) };
-        if !amount.is_positive() {
-            return Ok(Money::ZERO);
-        }
         let keeps_accrued = self.contract.behaviour.accrues_once_before_prepayment();
         // Interest carried over from an earlier instalment stays with this one.
         let carried = self.rows.get(current).map_or(Money::ZERO, |row| row.interest_carried);
         let period_accrued = (self.interest_to(current, on) - carried).or_zero();
         let interest = if keeps_accrued { interest.min(period_accrued) } else { interest };
-        let subsidy = self.subsidy_on(interest, current);
+        let subsidy = self.subsidy_on(interest, current, on);
         let interest = interest - subsidy;
         let principal = (amount - interest).or_zero().min(self.principal_in_advance(on));
         let paid = Parts { interest: interest.min(amount), principal, ..Parts::ZERO };

@@ -1,7 +1,8 @@
 //! A loan's position in its product's control accounts as of a date, derived from its state.
 //!
 //! Interest is recognised when its row falls due or when it is paid earlier, and charges when they are
-//! levied. In non-accrual, the unpaid part of both is held in suspense instead of income. After a charge-off
+//! levied. In non-accrual, the unpaid part of both is held in suspense instead of income (`suspense.rs`).
+//! After a charge-off
 //! or write-off nothing further is recognised, and any receipts are recoveries.
 
 use super::accrual;
@@ -9,7 +10,7 @@ use super::classes::{Class, Watch};
 use super::control::{Position, Role};
 use super::lifecycle::subsidised;
 use super::lifecycle::{ChargedOff, LoanLifecycle};
-use super::lifecycle::{Recognised, earned, fees_deferred, recognised};
+use super::lifecycle::{Recognised, earned, fees_deferred};
 use super::money::{Money, Parts};
 use super::product::Product;
 use super::row::{Row, RowKind};
@@ -96,7 +97,7 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
 
 fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
     let until = state.written_off_on.map_or(as_of, |day| day.min(as_of));
-    let interest: Vec<Recognised> = state.rows.iter().map(|row| recognised(row, until)).collect();
+    let interest: Vec<Recognised> = state.recognised_rows(&product.classes, until).collect();
     let sum = |part: fn(&Recognised) -> Money| interest.iter().map(part).sum::<Money>();
     let due: Parts = state.rows.iter().map(|row| row.due).sum();
     let waived: Parts = state.rows.iter().map(|row| row.waived).sum();
@@ -116,14 +117,13 @@ fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
     position[Role::WrittenOff] =
         sum(|row| row.written_off) + written_off.principal + written_off.fees + written_off.penalties
             - deferred.1;
-    // The buyer of a loan owes the borrower's full debt, so none of it is doubtful any more.
-    let is_paid_for = state.sold.is_some() && state.posting_behaviour.keeps_interest_before_sale();
-    if classify(state, product, as_of).is_non_accrual && !is_paid_for {
-        let (interest, penalties) = (position[Role::InterestReceivable], position[Role::PenaltyReceivable]);
-        position[Role::InterestIncome] += interest;
-        position[Role::PenaltyIncome] += penalties;
-        position[Role::Suspense] = -(interest + penalties);
-    }
+    let (suspended_interest, suspended_penalties) = state.suspended(&product.classes, as_of);
+    let (waived_penalties, lost_penalties) = state.cancelled_penalties(&product.classes);
+    position[Role::InterestIncome] += suspended_interest;
+    position[Role::PenaltyIncome] += suspended_penalties + waived_penalties + lost_penalties;
+    position[Role::Suspense] = -(suspended_interest + suspended_penalties);
+    position[Role::Waived] -= waived_penalties;
+    position[Role::WrittenOff] -= lost_penalties;
     position
 }
 

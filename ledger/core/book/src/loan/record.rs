@@ -3,9 +3,12 @@
 use super::contract::Contract;
 use super::control::Position;
 use super::event::Event;
+use super::event_behaviours::EventBehaviours;
+use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::order::{Facts, LoanId};
 use super::product::ProductId;
+use super::status::LoanStatus;
 use super::unbilled::Unbilled;
 use crate::behaviour::Behaviour;
 use crate::quantity::AccountId;
@@ -43,4 +46,21 @@ pub struct Loan {
     pub(crate) subsidy_held: Money,
     /// The behaviour version under which these values were posted.
     pub(crate) behaviour: Behaviour,
+    /// The behaviour versions of the events.
+    pub(crate) event_behaviours: EventBehaviours,
+}
+
+impl Loan {
+    /// Appends an event that is accepted under a behaviour version.
+    pub(crate) fn push_event(&mut self, event: Event, behaviour: Behaviour) {
+        if behaviour > self.contract.behaviour {
+            self.event_behaviours.record(event.sequence, behaviour);
+        }
+        self.events.push(event);
+    }
+
+    /// Folds some or all of the loan's events, each under its own behaviour version.
+    pub(crate) fn fold(&self, events: &[Event], as_of: Day) -> Result<LoanLifecycle<'_>, LoanStatus> {
+        LoanLifecycle::fold_under(&self.contract, events, &self.event_behaviours, as_of)
+    }
 }

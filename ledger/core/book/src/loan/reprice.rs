@@ -10,7 +10,9 @@ use super::owed::{self, BalanceIndex};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
-use fen_terms::{Amortisation, Day, Draw, Instalment, LaterDraws, Rate, Terms, Timing, schedule, spans};
+use fen_terms::{
+    Amortisation, Day, Draw, Instalment, LaterDraws, Rate, Span, Terms, Timing, schedule, spans,
+};
 use num_rational::BigRational;
 use num_traits::Zero;
 
@@ -28,6 +30,7 @@ impl LoanLifecycle<'_> {
             self.roll_due_dates(on)?;
         } else {
             self.switch_bullet_to_daily();
+            self.close_fixed_interest(on);
         }
         let before = if starts_schedule { Vec::new() } else { self.plan()? };
         self.draws.push(Draw { on, amount: to_terms(amount) });
@@ -38,8 +41,12 @@ impl LoanLifecycle<'_> {
         let keeps_past = spreads_over_past && self.contract.behaviour >= Behaviour::SECOND;
         let past = if keeps_past { self.first_instalment_for_draw(on) } else { 0 };
         let first_affected = past.saturating_sub(self.schedule_start().instalments);
-        for (ordinal, planned) in after.iter().filter(is_instalment).enumerate().skip(first_affected) {
-            self.apply_planned_instalment(ordinal, old.get(ordinal).copied(), planned);
+        let offset = self.instalments_before_bullet();
+        for (index, planned) in after.iter().filter(is_instalment).enumerate() {
+            let ordinal = index.saturating_add(offset);
+            if ordinal >= first_affected {
+                self.apply_planned_instalment(ordinal, old.get(index).copied(), planned);
+            }
         }
         self.preserve_paid_principal();
         self.level_last();
@@ -50,12 +57,41 @@ impl LoanLifecycle<'_> {
         if keeps_past {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
             self.reprice(past, self.as_of_for_plan());
+        } else if !starts_schedule && !self.changed_periods.is_empty() && !self.is_interest_fixed() {
+            // The plan charges every listed period in full.
+            self.reprice(self.first_due_after(on), self.as_of_for_plan());
         }
         self.apply_instalment_fees(on);
         if self.contract.interest_on == InterestOn::Balance {
             self.reprice(0, Some(on));
         }
         Ok(())
+    }
+
+    /// Returns the number of rows that restructurings left before a bullet loan's current instalment. The
+    /// plan has only that instalment.
+    fn instalments_before_bullet(&self) -> usize {
+        if self.terms.amortisation != Amortisation::Bullet
+            || !self.event_behaviour.keeps_past_days_when_drawing()
+        {
+            return 0;
+        }
+        self.instalments().skip(self.schedule_start().instalments).count().saturating_sub(1)
+    }
+
+    /// Sets aside the fixed interest that the current period has accrued by a day, so that interest added to
+    /// the period accrues only over its remaining days.
+    fn close_fixed_interest(&mut self, on: Day) {
+        if !self.is_interest_fixed() || !self.event_behaviour.keeps_past_days_when_drawing() {
+            return;
+        }
+        let row = self.current(on).and_then(|index| self.rows.get_mut(index));
+        if let Some(row) = row.filter(|row| row.from < on && row.interest_planned.is_positive()) {
+            let [accrued, total] = [on, row.due_on]
+                .map(|until| accrual::round(self.contract, &prorated_planned_interest(row, until)));
+            row.interest_settled += accrued;
+            (row.interest_planned, row.from, row.planned_from) = (total - accrued, on, on);
+        }
     }
 
     /// Returns the index of the first instalment that takes a share of a whole-term draw. An instalment due
@@ -78,6 +114,12 @@ impl LoanLifecycle<'_> {
 
     /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.
     fn begin_schedule(&mut self) {
+        if self.event_behaviour.keeps_past_days_when_drawing() {
+            // Otherwise the last instalment, if it is below its level, would take principal of the new draw.
+            for row in self.rows.iter_mut().filter(|row| row.kind == RowKind::Instalment) {
+                row.level = Level::Principal(row.principal_scheduled());
+            }
+        }
         self.later_schedules
             .push(ScheduleStart { instalments: self.instalments().count(), draws: self.draws.len() });
         self.terms.grace = self.contract.terms.grace;
@@ -108,7 +150,7 @@ impl LoanLifecycle<'_> {
         if self.contract.holidays.is_some() {
             let terms = Terms { disbursed_on: on, ..self.terms.clone() };
             let spans = spans(&terms).map_err(LoanStatus::Terms)?;
-            let due_dates = spans.iter().map(|span| self.rolled(span.due)).collect();
+            let due_dates = self.rolled_all(spans.iter().map(|span| span.due), on);
             self.terms.timing = Timing::Dates { due_dates, period: self.period() };
         }
         Ok(())
@@ -209,10 +251,14 @@ impl LoanLifecycle<'_> {
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
         let first_ordinal = self.schedule_start().instalments;
         let spans = self.spans_of_instalments(spans, self.instalments().skip(first_ordinal).count());
+        let spans: Vec<Span> = spans.into_iter().map(|span| self.charged_period(span)).collect();
         let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
         let rows = self.rows.iter_mut().filter(is_instalment).skip(first_ordinal);
-        for (row, span) in rows.zip(spans).skip(first.saturating_sub(first_ordinal)) {
-            if row.span.is_none_or(|before| before.from != span.from) {
+        // The first of these rows keeps its start, even if a prepayment has removed the row before it.
+        let keeps_start =
+            self.event_behaviour.keeps_past_days_when_moving_due_dates() && first >= first_ordinal;
+        for (index, (row, span)) in rows.zip(spans).skip(first.saturating_sub(first_ordinal)).enumerate() {
+            if row.span.is_none_or(|before| before.from != span.from && !(keeps_start && index == 0)) {
                 row.from = span.from;
                 row.planned_from = span.from;
             }

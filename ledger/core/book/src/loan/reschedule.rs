@@ -34,24 +34,81 @@ impl LoanLifecycle<'_> {
 
     /// Moves the instalment due on `from` to `to`. Later instalments follow at whole periods from the new
     /// date.
-    pub(super) fn shift_due_date(&mut self, from: Day, to: Day) -> Result<(), LoanStatus> {
-        let indices: Vec<usize> = self.instalments().collect();
-        let due_on = |index: &usize| self.rows.get(*index).map(|row| row.due_on);
-        let first = indices.iter().position(|index| due_on(index) == Some(from));
-        let first = first.ok_or(LoanStatus::NoInstalmentDueThatDay)?;
-        let before = first.checked_sub(1).and_then(|ordinal| indices.get(ordinal)).and_then(due_on);
-        if to <= before.unwrap_or(self.draws.first().map_or(Day::MIN, |draw| draw.on)) {
+    pub(super) fn shift_due_date(&mut self, from: Day, to: Day, on: Day) -> Result<(), LoanStatus> {
+        let old = self.due_dates();
+        let first = old.iter().position(|day| *day == from).ok_or(LoanStatus::NoInstalmentDueThatDay)?;
+        let before = first.checked_sub(1).and_then(|ordinal| old.get(ordinal)).copied();
+        let before = before.unwrap_or(self.draws.first().map_or(Day::MIN, |draw| draw.on));
+        if to <= before {
             return Err(LoanStatus::DueDatesMustRise);
         }
-        let mut due_dates: Vec<Day> = indices.iter().filter_map(due_on).collect();
-        for (count, ordinal) in (first..due_dates.len()).enumerate() {
-            let shifted = self.shifted(to, due_dates[ordinal], from, count).map(|day| self.rolled(day));
-            due_dates[ordinal] = shifted.ok_or(LoanStatus::DueDateOutOfRange)?;
+        if to == from && self.event_behaviour.ignores_unchanged_terms() {
+            return Ok(());
         }
-        self.set_due_dates(due_dates, first)?;
+        let moved =
+            old.iter().skip(first).enumerate().map(|(count, day)| self.shifted(to, *day, from, count));
+        let moved: Vec<Day> = moved.collect::<Option<_>>().ok_or(LoanStatus::DueDateOutOfRange)?;
+        let mut start = before;
+        let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
+        if keeps_past {
+            let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
+            if from <= on && row.is_some_and(Row::is_settled) {
+                return Err(LoanStatus::NoInstalmentDueThatDay);
+            }
+            // An overdue instalment needs at least one day in which to accrue again.
+            let too_early = if from < on { on } else { on.plus_days(-1).unwrap_or(on) };
+            if to <= too_early {
+                return Err(LoanStatus::DueDateMustNotBePast);
+            }
+            start = start.max(too_early);
+        }
+        let moved = self.rolled_all(moved.into_iter(), start);
+        if keeps_past && from < on {
+            return self.defer_overdue((first, from), moved, on);
+        }
+        self.move_instalments(first, &old, &moved)
+    }
+
+    /// Gives the instalments from index `first` new due dates, and recalculates their interest.
+    fn move_instalments(&mut self, first: usize, old: &[Day], moved: &[Day]) -> Result<(), LoanStatus> {
+        let prorates = self.event_behaviour.prorates_rescheduled_periods();
+        let (kept, replaced) = old.split_at(first.min(old.len()));
+        let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
+        let Some((key, from, days_before)) = row.map(|row| (row.key, row.due_on, row.planned_days())) else {
+            return Ok(());
+        };
+        self.remember_period(from);
+        if prorates {
+            self.fixed_subsidies.remove(&key);
+            // Arrears are due together with their instalment.
+            for row in self.rows.iter_mut().filter(|row| row.kind == RowKind::Arrears) {
+                let dates = replaced.iter().zip(moved).find(|(before, _)| **before == row.due_on);
+                row.due_on = dates.map_or(row.due_on, |(_, after)| *after);
+            }
+        }
+        self.set_due_dates([kept, moved].concat(), first)?;
         self.switch_bullet_to_daily();
+        if prorates {
+            self.prorate_period(first)?;
+            self.prorate_fixed_interest(key, days_before);
+        }
         self.reprice(first, self.as_of_for_plan());
         Ok(())
+    }
+
+    /// Scales a row's fixed interest to the new length of its period, so that each day costs what it did.
+    fn prorate_fixed_interest(&mut self, key: u32, days_before: u64) {
+        if !self.is_interest_fixed() {
+            return;
+        }
+        let Some(row) = self.rows.iter_mut().find(|row| row.key == key) else { return };
+        let scale = super::rational::ratio(row.planned_days(), days_before);
+        let exact = super::rational::exact(row.interest_planned.or_zero()) * scale;
+        let interest = accrual::round(self.contract, &exact);
+        if let Level::Total(total) = &mut row.level {
+            *total += interest - row.interest_planned;
+        }
+        row.interest_planned = interest;
     }
 
     fn shifted(&self, to: Day, old: Day, old_first: Day, count: usize) -> Option<Day> {
@@ -83,6 +140,10 @@ impl LoanLifecycle<'_> {
     /// Changes the rate from a given day. Equal instalments due after that day are solved again.
     pub(super) fn change_rate(&mut self, percent: Percent, on: Day) -> Result<(), LoanStatus> {
         let rate = Rate { basis: self.terms.rate.basis, percent };
+        if rate == self.terms.rate && self.event_behaviour.ignores_unchanged_terms() {
+            return Ok(());
+        }
+        self.fix_billed_subsidies(on);
         self.rates.push((on, rate));
         self.terms.rate = rate;
         self.switch_bullet_to_daily();
@@ -147,15 +208,20 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
         let indices: Vec<usize> = self.instalments().collect();
-        let mut due_dates: Vec<Day> =
-            indices.iter().filter_map(|index| self.rows.get(*index)).map(|row| row.due_on).collect();
+        if target_count == indices.len() && self.event_behaviour.ignores_unchanged_terms() {
+            return Ok(());
+        }
+        if first == indices.len() && self.event_behaviour.rejects_term_changes_after_maturity() {
+            return Err(LoanStatus::PeriodsMustExceedPast);
+        }
+        let mut due_dates = self.due_dates();
         let period = self.period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let (anchor_index, anchor) =
             self.anchor(&due_dates, period).ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
         while due_dates.len() < target_count {
             let count = u32::try_from(due_dates.len().saturating_sub(anchor_index)).unwrap_or(u32::MAX);
             let due_on = anchor.plus_periods(period, count).ok_or(LoanStatus::DueDateOutOfRange)?;
-            due_dates.push(self.rolled(due_on));
+            due_dates.push(self.rolled_after(due_on, due_dates.last().copied().unwrap_or(anchor)));
         }
         due_dates.truncate(target_count);
         self.resize_rows(&indices, &due_dates)?;

@@ -5,7 +5,8 @@
 //! penalties, and the interest accrued to date, go into a separate row that is due with the first new
 //! instalment. Nothing is thus forgiven or capitalised, and nothing remains past due. Amounts paid in advance
 //! stay paid, in a separate row. A re-amortisation uses the existing future due dates; otherwise the event
-//! specifies new ones.
+//! specifies new ones. Moving the due date of an overdue instalment works in the same way, but leaves earlier
+//! instalments overdue.
 
 use super::accrual;
 use super::contract::SettlementDay;
@@ -15,6 +16,24 @@ use super::money::{Money, Parts};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use fen_terms::{Amortisation, Day, Grace, Percent, Period, Rate, Terms, Timing, spans};
+
+/// The instalments that replace the outstanding debt.
+struct NewSchedule {
+    due_dates: Vec<Day>,
+    period: Option<Period>,
+    /// The new rate, if it changes.
+    percent: Option<Percent>,
+    /// The first due date that is moved, if earlier rows stay as they are.
+    moved_from: Option<Day>,
+    /// The number of new instalments without principal.
+    principal_grace: u16,
+}
+
+impl NewSchedule {
+    fn of(due_dates: Vec<Day>, period: Option<Period>) -> Self {
+        Self { due_dates, period, percent: None, moved_from: None, principal_grace: 0 }
+    }
+}
 
 impl LoanLifecycle<'_> {
     /// Reschedules the outstanding debt over `periods` instalments, the first due on `first_due_on`.
@@ -27,7 +46,7 @@ impl LoanLifecycle<'_> {
     ) -> Result<(), LoanStatus> {
         let period = period.or_else(|| self.period()).ok_or(LoanStatus::PeriodMustBeKnown)?;
         let due_dates = self.new_due_dates(first_due_on, (periods, period), on)?;
-        self.reschedule_debt((due_dates, Some(period)), percent, on)
+        self.reschedule_debt(NewSchedule { percent, ..NewSchedule::of(due_dates, Some(period)) }, on)
     }
 
     /// Reschedules the outstanding debt over the future instalments, keeping their due dates.
@@ -37,23 +56,45 @@ impl LoanLifecycle<'_> {
         if due_dates.is_empty() {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
-        self.reschedule_debt((due_dates, self.period()), None, on)
+        self.reschedule_debt(NewSchedule::of(due_dates, self.period()), on)
     }
 
-    fn reschedule_debt(
+    /// Moves an overdue instalment, given by its index and due date, and all later ones to new due dates.
+    pub(super) fn defer_overdue(
         &mut self,
-        (mut due_dates, period): (Vec<Day>, Option<Period>),
-        percent: Option<Percent>,
+        (first, from): (usize, Day),
+        due_dates: Vec<Day>,
         on: Day,
     ) -> Result<(), LoanStatus> {
-        let is_later = |row: &Row| row.kind == RowKind::Instalment && row.due_on > on;
+        let kept = u16::try_from(first.saturating_sub(self.schedule_start().instalments)).unwrap_or(u16::MAX);
+        let principal_grace = self.grace_of_instalments().principal.saturating_sub(kept);
+        let schedule = NewSchedule::of(due_dates, self.period());
+        self.reschedule_debt(NewSchedule { moved_from: Some(from), principal_grace, ..schedule }, on)
+    }
+
+    fn reschedule_debt(&mut self, schedule: NewSchedule, on: Day) -> Result<(), LoanStatus> {
+        let NewSchedule { mut due_dates, period, percent, moved_from, principal_grace } = schedule;
         if !self.outstanding().principal.is_positive() {
             return Err(LoanStatus::NothingOwed);
         }
         if self.has_interest_in_advance(on) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
-        let (arrears, credited) = self.extract_unpaid(on, is_later);
+        if let Some(first_due_on) = due_dates.first() {
+            self.remember_period(*first_due_on);
+        }
+        let mark = self.highest_mark().max(self.days_past_due(on));
+        let accrued_subsidy = self.close_subsidies(on);
+        let (arrears, credited) = self.extract_unpaid(on, moved_from.unwrap_or(Day::MIN));
+        self.mark_arrears(mark);
+        self.fixed_subsidies.extend(accrued_subsidy.map(|subsidy| (self.arrears_key, subsidy)));
+        if let Some(from) = moved_from {
+            // A moved instalment on which nothing was paid leaves no row on its old date.
+            let start = self.schedule_start_date();
+            let is_moved =
+                |row: &Row| row.kind == RowKind::Instalment && row.due_on >= from && row.due_on > start;
+            self.rows.retain(|row| !is_moved(row) || row.due != Parts::ZERO || row.paid != Parts::ZERO);
+        }
         let past_due_dates: Vec<Day> =
             self.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).collect();
         let first = past_due_dates.len();
@@ -61,7 +102,11 @@ impl LoanLifecycle<'_> {
         let past = |grace: u16| grace.min(u16::try_from(past_due_dates.len()).unwrap_or(u16::MAX));
         let Grace { principal, interest, interest_free } = self.terms.grace;
         self.terms.grace = Grace {
-            principal: past(principal),
+            principal: if principal_grace > 0 {
+                past(u16::MAX).saturating_add(principal_grace)
+            } else {
+                past(principal)
+            },
             interest: past(interest),
             interest_free: past(interest_free),
         };
@@ -78,6 +123,7 @@ impl LoanLifecycle<'_> {
         }
         self.sort_rows();
         self.assign_spans(first)?;
+        self.prorate_period(first)?;
         let accrual_start = self.first_accrual_day(on);
         let first_due =
             self.instalments().nth(first).and_then(|index| self.rows.get(index)).map(|row| row.due_on);
@@ -90,6 +136,21 @@ impl LoanLifecycle<'_> {
         self.reprice(first, self.as_of_for_plan());
         self.apply_instalment_fees(on);
         Ok(())
+    }
+
+    /// Fixes the subsidy of billed rows and removes that of the instalments that are about to be replaced.
+    /// Returns the subsidy on the interest accrued to date, or `None` if the arrears are subsidised like any
+    /// other interest.
+    fn close_subsidies(&mut self, on: Day) -> Option<Money> {
+        if self.contract.subsidy.is_none() || !self.event_behaviour.keeps_past_subsidy() {
+            return None;
+        }
+        self.fix_billed_subsidies(on);
+        let accrued = self.current(on).map(|index| self.subsidy_on(self.interest_to(index, on), index, on));
+        for row in self.rows.iter_mut().filter(|row| row.kind == RowKind::Instalment && row.due_on > on) {
+            row.due.interest -= core::mem::take(&mut row.subsidised);
+        }
+        Some(accrued.unwrap_or_default())
     }
 
     /// Returns the first accrual day of the new instalments. If the settlement day accrues interest, that
@@ -119,7 +180,7 @@ impl LoanLifecycle<'_> {
         let timing = Timing::Regular { periods, period, first_due_on: Some(first_due_on) };
         let terms = Terms { timing, disbursed_on: on, ..self.terms.clone() };
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
-        let due_dates: Vec<Day> = spans.iter().map(|span| self.rolled(span.due)).collect();
+        let due_dates = self.rolled_all(spans.iter().map(|span| span.due), on);
         match (self.terms.amortisation, due_dates.last()) {
             (Amortisation::Bullet, Some(last)) => Ok(vec![*last]),
             _ => Ok(due_dates),
@@ -128,19 +189,22 @@ impl LoanLifecycle<'_> {
 
     /// Removes the unpaid amounts from the rows up to a day, and removes the later instalments; amounts paid
     /// in advance on those remain as a prepayment. Returns the past-due or accrued interest, fees and
-    /// penalties, and the principal that had been credited back.
-    fn extract_unpaid(&mut self, on: Day, is_later: impl Fn(&Row) -> bool) -> (Parts, Money) {
-        let interest = self.accrued(on) + self.interest_of_overdue_on(on);
+    /// penalties, and the principal that had been credited back. Rows due before `from` are unchanged.
+    fn extract_unpaid(&mut self, on: Day, from: Day) -> (Parts, Money) {
+        let is_later = |row: &Row| row.kind == RowKind::Instalment && row.due_on > on;
+        let interest = self.accrued(on) + self.interest_of_overdue_on(on, from);
         let mut arrears = Parts { interest, ..Parts::ZERO };
         let uses_corrected_rules = self.contract.behaviour.bills_deferred_interest_once();
         // Interest that prepaid instalments carried over to later ones is now either in the arrears or paid.
         let has_carried =
             uses_corrected_rules && self.rows.iter().any(|row| row.interest_carried.is_positive());
         let mut credited = Money::ZERO;
-        let unpaid: Vec<Option<Money>> =
-            self.charges.iter().map(|charge| self.charge_unpaid(charge.event)).collect();
+        let is_kept = |key| self.rows.iter().any(|row| row.key == key && row.due_on < from);
+        let unpaid: Vec<Option<Money>> = (self.charges.iter())
+            .map(|charge| self.charge_unpaid(charge.event).filter(|_| !is_kept(charge.row_key)))
+            .collect();
         let key = self.next_key();
-        for row in &mut self.rows {
+        for row in self.rows.iter_mut().filter(|row| row.due_on >= from) {
             let mut open = row.outstanding();
             if is_later(row) {
                 arrears.fees += (open.fees - row.fee_planned).or_zero();
@@ -187,13 +251,17 @@ impl LoanLifecycle<'_> {
 
     /// If the new instalments accrue from tomorrow, returns today's interest on principal that is due and not
     /// covered by any instalment's interest.
-    fn interest_of_overdue_on(&self, on: Day) -> Money {
+    fn interest_of_overdue_on(&self, on: Day, from: Day) -> Money {
         let tomorrow = self.first_accrual_day(on);
         if tomorrow == on || on < self.overdue_accrues_until() {
             return Money::ZERO;
         }
-        let overdue: Money =
-            self.rows.iter().filter(|row| row.due_on <= on).map(|row| row.outstanding().principal).sum();
+        let overdue: Money = self
+            .rows
+            .iter()
+            .filter(|row| (from..=on).contains(&row.due_on))
+            .map(|row| row.outstanding().principal)
+            .sum();
         let factor = accrual::late_factor(self.contract, &self.rate_on(on), on, tomorrow);
         accrual::round(self.contract, &(super::rational::exact(overdue.or_zero()) * factor))
     }

@@ -10,9 +10,9 @@
 //! the bank books only its own part: the funder's share is neither an asset nor income of the bank, and is a
 //! loss to neither party if it is never paid. Fees and penalties go to the bank, which services the loan.
 
+use super::classes::Classes;
 use super::control::{Position, Role};
 use super::lifecycle::LoanLifecycle;
-use super::lifecycle::recognised;
 use super::lifecycle::subsidised;
 use super::money::Money;
 use super::product::{Funder, Product};
@@ -53,7 +53,7 @@ struct SharedTotals {
 }
 
 impl SharedTotals {
-    fn of(state: &LoanLifecycle<'_>, as_of: Day) -> Self {
+    fn of(state: &LoanLifecycle<'_>, classes: &Classes, as_of: Day) -> Self {
         let written_off_on = state.written_off_on.unwrap_or(Day::MAX);
         let principal_written_off: Money = state.rows.iter().map(|row| row.written_off.principal).sum();
         let billed = state.rows.iter().filter(|row| row.due_on <= written_off_on);
@@ -81,8 +81,7 @@ impl SharedTotals {
             lost: principal_written_off,
             recovered,
         };
-        for row in &state.rows {
-            let interest = recognised(row, as_of.min(written_off_on));
+        for interest in state.recognised_rows(classes, as_of.min(written_off_on)) {
             totals.collected += interest.earned - interest.waived - interest.written_off - interest.unpaid;
             totals.waived += interest.waived;
             totals.written_off += interest.written_off;
@@ -102,15 +101,19 @@ pub(super) fn share_with_funders(
 ) {
     let funders = &product.funders;
     let SharedTotals { collected, waived, written_off, unpaid, lost, recovered } =
-        SharedTotals::of(state, as_of);
+        SharedTotals::of(state, &product.classes, as_of);
     // Each interest component's share is the share of the cumulative total, less the shares of the preceding
     // components.
     let collected_share = funders_share(collected, funders);
     let with_waived = funders_share(collected + waived, funders);
     let with_written_off = funders_share(collected + waived + written_off, funders);
-    let unpaid_share = funders_share(collected + waived + written_off + unpaid, funders) - with_written_off;
-    let is_suspended = !position[Role::Suspense].is_zero();
-    position[if is_suspended { Role::Suspense } else { Role::InterestIncome }] += unpaid_share;
+    let billed = collected + waived + written_off + unpaid;
+    let unpaid_share = funders_share(billed, funders) - with_written_off;
+    // A charged-off loan has no unpaid interest in the books.
+    let suspended = state.suspended(&product.classes, as_of).0.min(unpaid);
+    let suspended_share = funders_share(billed, funders) - funders_share(billed - suspended, funders);
+    position[Role::Suspense] += suspended_share;
+    position[Role::InterestIncome] += unpaid_share - suspended_share;
     position[Role::InterestIncome] += with_written_off;
     position[Role::InterestReceivable] -= unpaid_share;
     position[Role::Waived] -= with_waived - collected_share;

@@ -123,13 +123,15 @@ named! {
         ExceedsWrittenOff = 320, "exceeds_written_off";
         /// The product allows early repayment only in full.
         OnlyFullSettlement = 330, "only_full_settlement";
-        /// No instalment is due on the date to be moved.
+        /// No instalment is due on the date to be moved, or that instalment fell due and was paid.
         NoInstalmentDueThatDay = 340, "no_instalment_due_that_day";
         /// Due dates must be in ascending order.
         DueDatesMustRise = 350, "due_dates_must_rise";
+        /// A due date cannot be moved into the past.
+        DueDateMustNotBePast = 355, "due_date_must_not_be_past";
         /// The due date is outside the supported calendar.
         DueDateOutOfRange = 360, "due_date_out_of_range";
-        /// The number of instalments does not exceed the number already past.
+        /// The number of instalments does not exceed the number already past, or all instalments are past.
         PeriodsMustExceedPast = 370, "periods_must_exceed_past";
         /// An explicit list of due dates cannot be extended without a period.
         PeriodMustBeKnown = 380, "period_must_be_known";
@@ -170,6 +172,8 @@ named! {
         ExceedsLine = 520, "exceeds_line";
         /// The loan has reached the product's maximum number of draws.
         ExceedsDraws = 525, "exceeds_draws";
+        /// A loan in non-accrual accepts no further draw.
+        LoanInNonAccrual = 527, "loan_in_non_accrual";
         /// The account would go below its limit.
         ExceedsCredits = 530, "exceeds_credits";
         /// The account would go above its limit.

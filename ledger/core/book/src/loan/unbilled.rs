@@ -206,6 +206,12 @@ impl LoanLifecycle<'_> {
             return Unbilled::default();
         }
         let mut unbilled = self.gross_unbilled(as_of);
+        // Arrears that are held in suspense are a receivable, not an accrual.
+        for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > as_of) {
+            if self.is_interest_held(row, &product.classes) {
+                unbilled.recognised_early += row.due.interest - row.paid.interest - row.waived.interest;
+            }
+        }
         if !product.funders.is_empty() && self.posting_behaviour.separates_funder_interest() {
             let recognised = super::lifecycle::earned(self, as_of).interest;
             unbilled.retain_bank_share(recognised, &product.funders);

@@ -96,8 +96,8 @@ pub struct LoanView {
     pub payoff: Money,
     /// The unbilled interest of the current period up to today.
     pub accrued: Money,
-    /// The part of `outstanding` that is owed today, as included in `payoff`: without future interest and
-    /// fees.
+    /// The part of `outstanding` that is owed today, without future interest and fees. `payoff` is its total
+    /// less `overpaid` and [`Self::interest_paid_in_advance`].
     pub owed_today: Parts,
     /// The current rate.
     pub rate: Rate,
@@ -123,6 +123,11 @@ pub struct LoanView {
 }
 
 impl LoanView {
+    /// Returns the interest that was paid for future days, which an early settlement refunds.
+    pub fn interest_paid_in_advance(&self) -> Money {
+        (self.owed_today.total() - self.overpaid - self.payoff).or_zero()
+    }
+
     /// Returns the amount that an event moved, if the event was accepted.
     pub fn moved_by(&self, event: EventId) -> Option<Amount> {
         let (_, effect) = self.effects.iter().find(|(id, _)| *id == event)?;
@@ -199,7 +204,11 @@ fn write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<GivenUp> {
     let is_write_off = |event: &&Event| matches!(event.kind, EventKind::ChargeOff | EventKind::WriteOff);
     let first = loan.events.iter().filter(is_write_off).map(sort_key).min()?;
     let before: Vec<Event> = loan.events.iter().filter(|event| sort_key(event) < first).cloned().collect();
-    let folded = LoanLifecycle::fold(&loan.contract, &before, first.0).ok()?;
+    let mut folded = loan.fold(&before, first.0).ok()?;
+    if current.charged_off.is_none() {
+        folded.event_behaviour = loan.event_behaviours.of(first.1).max(loan.contract.behaviour);
+        folded.apply_unearned_interest(first.0);
+    }
     // Receipts after a charge-off pay instalments; receipts after a write-off do not.
     let paid: Parts = current.rows.iter().map(|row| row.paid).sum();
     let since = current.charged_off.as_ref().map_or(Money::ZERO, |before| (paid - before.paid).total());

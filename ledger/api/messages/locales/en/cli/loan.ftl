@@ -24,6 +24,7 @@ cli-loan-fees-written-off = fees written off
 cli-loan-interest-written-off = interest written off
 cli-loan-future-interest-and-fees = future interest and fees
 cli-loan-settlement-amount-today = settlement amount today
+cli-loan-interest-paid-in-advance = interest paid in advance
 cli-loan-owed-to-customer = owed to the customer
 cli-loan-penalties-owed = penalties owed
 cli-loan-fees-owed = fees owed

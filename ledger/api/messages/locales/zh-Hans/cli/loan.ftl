@@ -24,6 +24,7 @@ cli-loan-fees-written-off = 已核销费用
 cli-loan-interest-written-off = 已核销利息
 cli-loan-future-interest-and-fees = 未到期利息和费用
 cli-loan-settlement-amount-today = 今日结清金额
+cli-loan-interest-paid-in-advance = 预付利息
 cli-loan-owed-to-customer = 应退客户
 cli-loan-penalties-owed = 未还罚息
 cli-loan-fees-owed = 未还费用

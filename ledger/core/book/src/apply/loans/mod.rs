@@ -259,7 +259,7 @@ impl Book {
                         loans.open_with_agreement(operation, agreement, account)
                     }
                 };
-                loans.register.append_event(slot, operation, timestamp, accounts);
+                loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
                 loans.store_compact(slot, (&compact, wakes_on), &plan.change, (&before, &after), accounts);
             }
             RegisterUpdate::Folded { loan, evaluation: projection, reverses } => {
@@ -268,7 +268,7 @@ impl Book {
                 if let Some(event) = reverses.and_then(|event| loans.register.events.find(event)) {
                     loans.register.events.reverse(event);
                 }
-                loans.register.append_event(slot, operation, timestamp, accounts);
+                loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
                 loans.store_evaluation(slot, *loan, &projection, plan.today, accounts);
             }
         }

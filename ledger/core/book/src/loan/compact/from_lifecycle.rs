@@ -47,6 +47,15 @@ impl CompactState {
             arrears_key: _,
             watched,
             posting_behaviour: _,
+            event_behaviour: _,
+            // The next three are set only by events that also change the terms or the rates.
+            changed_periods: _,
+            fixed_subsidies: _,
+            subsidises_by_day: _,
+            interest_marks: _,
+            penalty_marks: _,
+            waived_penalties: _,
+            owed_at_write_off: _,
             next_key: _,
         } = lifecycle;
         let [draw] = draws.as_slice() else { return None };
@@ -59,6 +68,7 @@ impl CompactState {
             && sold.is_none()
             && !is_settled_early
             && watched.is_none()
+            && !lifecycle.depends_on_marks(&compact_terms.classes, as_of)
             && *terms == contract.terms;
         let principal = from_terms(draw.amount);
         if !is_standard || principal.get() > PRINCIPAL_MAX {

@@ -245,6 +245,11 @@ impl<'a> CompactLoan<'a> {
         days.max(0).unsigned_abs()
     }
 
+    /// Returns whether the loan is in non-accrual.
+    pub(crate) fn is_non_accrual(&self) -> bool {
+        self.compact_terms.classes.is_non_accrual(self.days_past_due())
+    }
+
     /// Returns the total penalty interest charged.
     fn total_penalty_interest(&self) -> Money {
         let mut sum = self.compact.settled_penalty_interest
@@ -293,7 +298,7 @@ impl<'a> CompactLoan<'a> {
     /// [`LoanLifecycle::unbilled`](super::lifecycle::LoanLifecycle::unbilled).
     pub(crate) fn unbilled(&self) -> Unbilled {
         let compact = &self.compact;
-        if self.is_closed() || self.compact_terms.classes.is_non_accrual(self.days_past_due()) {
+        if self.is_closed() || self.is_non_accrual() {
             return Unbilled::default();
         }
         let billed = self.rows.iter().take_while(|row| row.due <= compact.as_of);

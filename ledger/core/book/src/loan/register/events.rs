@@ -48,7 +48,7 @@ pub(super) fn encode_in_advance(in_advance: Option<InAdvance>) -> u8 {
 pub(super) fn repayment(event: &EventRecord, loan_account: AccountId) -> LoanAction {
     let choice = usize::from(event.in_advance).checked_sub(1);
     LoanAction::Repay {
-        account_id: if event.names_account == 0 { AccountId::ZERO } else { loan_account },
+        account_id: if event.names_account() { loan_account } else { AccountId::ZERO },
         amount: Amount::new(u128::from(event.amount)),
         in_advance: choice.and_then(|index| InAdvance::ALL.get(index).copied()),
     }

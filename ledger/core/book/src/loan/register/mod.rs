@@ -28,10 +28,12 @@ pub(crate) use snapshot::{LoanCounts, LoanTables};
 
 use super::compact::{CompactLoan, CompactState, CompactSummary};
 use super::event::Event;
+use super::event_behaviours::EventBehaviours;
 use super::money::Money;
 use super::order::{LoanAction, LoanId, LoanOrder, Opening, event_kind};
 use super::record::Loan;
 use crate::accounts::Accounts;
+use crate::behaviour::Behaviour;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
 use fen_terms::Day;
@@ -254,6 +256,21 @@ impl Register {
         events
     }
 
+    /// Returns the behaviour versions of a loan's events.
+    pub(crate) fn event_behaviours_of(&self, slot: LoanSlot) -> EventBehaviours {
+        let record_at = |link: u32| link.checked_sub(1).map(|event| self.events.record(event));
+        let newest_first = core::iter::successors(record_at(self.record(slot).last_event), |event| {
+            record_at(event.previous)
+        });
+        let stored: Vec<(u64, Behaviour)> =
+            newest_first.map_while(|event| Some((event.timestamp.get(), event.behaviour()?))).collect();
+        let mut behaviours = EventBehaviours::default();
+        for (sequence, behaviour) in stored.into_iter().rev() {
+            behaviours.record(sequence, behaviour);
+        }
+        behaviours
+    }
+
     /// Returns the slot of a loan's first command.
     pub(crate) fn first_event(&self, slot: LoanSlot) -> Option<u32> {
         let mut first = self.record(slot).last_event.checked_sub(1)?;
@@ -285,7 +302,7 @@ impl Register {
         &mut self,
         slot: LoanSlot,
         order: &LoanOrder,
-        timestamp: Timestamp,
+        (timestamp, behaviour): (Timestamp, Behaviour),
         accounts: &Accounts,
     ) {
         let record = self.record(slot);
@@ -312,10 +329,13 @@ impl Register {
         {
             event_record.form = record::FORM_REPAYMENT;
             event_record.amount = events::to_u64(*amount);
-            event_record.names_account = u8::from(!specified_account.is_zero());
+            event_record.flags = u8::from(!specified_account.is_zero());
             event_record.in_advance = events::encode_in_advance(*in_advance);
         } else {
             event_record.amount = u64::from(self.events.write(order));
+        }
+        if behaviour.applies_corrections_to_existing_loans() && behaviour > agreement.contract.behaviour {
+            event_record.set_behaviour(behaviour);
         }
         let event = self.events.add(event_record);
         let record = self.records.get_mut(to_usize(slot));

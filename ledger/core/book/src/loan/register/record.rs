@@ -217,13 +217,33 @@ pub(crate) struct EventRecord {
     pub(crate) form: u8,
     /// For a repayment that specifies how to allocate any excess, the index of that choice plus one.
     pub(crate) in_advance: u8,
-    /// For a repayment, whether it specifies the account.
-    pub(crate) names_account: u8,
+    /// The lowest bit says whether a repayment specifies the account. The other bits hold the command's
+    /// behaviour version, if that is 6 or later and newer than the loan's contract.
+    pub(crate) flags: u8,
     /// Whether the command was reversed.
     pub(crate) is_reversed: u8,
 }
 
 const _: () = assert!(size_of::<EventRecord>() == 48);
+const _: () = assert!(Behaviour::NEWEST.get() < 128, "an event stores its behaviour version in seven bits");
+
+impl EventRecord {
+    /// Returns whether a repayment specifies the account.
+    pub(crate) fn names_account(&self) -> bool {
+        self.flags & 1 != 0
+    }
+
+    /// Returns the stored behaviour version, if any.
+    pub(crate) fn behaviour(&self) -> Option<Behaviour> {
+        (self.flags > 1).then(|| Behaviour::new(u16::from(self.flags >> 1)))
+    }
+
+    /// Stores the behaviour version.
+    pub(crate) fn set_behaviour(&mut self, behaviour: Behaviour) {
+        let [version, _] = behaviour.get().to_le_bytes();
+        self.flags |= version << 1;
+    }
+}
 
 /// The accepted commands in order of arrival.
 pub(crate) type EventTable = PagedTable<EventRecord, { per_page::<EventRecord>() }>;

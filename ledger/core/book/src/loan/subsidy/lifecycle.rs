@@ -1,26 +1,74 @@
 //! Calculates the subsidised part of a loan's interest.
 
+use super::Subsidy;
+use crate::loan::contract::SettlementDay;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
-use crate::loan::row::RowKind;
+use crate::loan::rational::{integer, ratio};
+use crate::loan::row::{Row, RowKind};
 use fen_terms::Day;
 use num_rational::BigRational;
+use num_traits::Zero;
 
 impl LoanLifecycle<'_> {
     /// Assigns each row the subsidised part of its interest, in due date order, up to the loan's allowance.
     /// Interest that the borrower has already paid stays paid.
     pub(in crate::loan) fn subsidise(&mut self) {
         let Some(subsidy) = self.contract.subsidy else { return };
-        let fraction = subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days());
+        let latest = subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days());
+        let planned = |row: &Row| match self.fixed_subsidies.get(&row.key) {
+            Some(fixed) => *fixed,
+            None if self.has_earlier_rate(row) => {
+                part_of(row.due.interest, &self.fraction_by_day(&subsidy, row.from, row.due_on))
+            }
+            None => part_of(row.due.interest, &latest),
+        };
+        let planned: Vec<Money> = self.rows.iter().map(planned).collect();
         let mut remaining_cap = self.contract.subsidy_room;
-        for row in &mut self.rows {
+        for (row, planned) in self.rows.iter_mut().zip(planned) {
             if row.kind != RowKind::Prepayment {
                 let unpaid_interest =
                     row.due.interest - row.paid.interest - row.waived.interest - row.written_off.interest;
-                row.subsidised =
-                    part_of(row.due.interest, &fraction).min(remaining_cap).min(unpaid_interest).or_zero();
+                row.subsidised = planned.min(remaining_cap).min(unpaid_interest).or_zero();
             }
             remaining_cap -= row.subsidised;
+        }
+    }
+
+    /// Returns whether some of a row's days are subsidised at another rate than the latest.
+    fn has_earlier_rate(&self, row: &Row) -> bool {
+        self.subsidises_by_day && !self.is_interest_fixed() && self.rates.iter().any(|(on, _)| *on > row.from)
+    }
+
+    /// Returns the subsidised fraction of the interest for a range of days, weighted by each day's rate.
+    fn fraction_by_day(&self, subsidy: &Subsidy, from: Day, to: Day) -> BigRational {
+        let year_days = self.contract.terms.day_count.year_days();
+        let (mut subsidised, mut total) = (BigRational::zero(), BigRational::zero());
+        for (from, to) in self.intervals(from, to, None) {
+            let rate = self.rate_on(from);
+            let weight =
+                ratio(rate.percent.numerator(), rate.percent.denominator()) * integer(from.days_until(to));
+            subsidised += &weight * subsidy.fraction(rate, year_days);
+            total += weight;
+        }
+        if total.is_zero() { total } else { subsidised / total }
+    }
+
+    /// Fixes the subsidy of everything billed by a day, before the rate or the schedule changes.
+    pub(in crate::loan) fn fix_billed_subsidies(&mut self, on: Day) {
+        if self.contract.subsidy.is_none() || !self.event_behaviour.keeps_past_subsidy() {
+            return;
+        }
+        self.subsidises_by_day = true;
+        let billed = self.rows.iter().filter(|row| row.due_on <= on || row.kind == RowKind::Arrears);
+        self.fixed_subsidies.extend(billed.map(|row| (row.key, row.subsidised)));
+    }
+
+    /// Fixes the subsidy of a period in which the rate changed, once an early settlement has ended it.
+    pub(in crate::loan) fn fix_settled_subsidy(&mut self, on: Day) {
+        let Some(index) = self.current(on) else { return };
+        if let Some(row) = self.rows.get(index).filter(|row| self.has_earlier_rate(row)) {
+            self.fixed_subsidies.insert(row.key, self.subsidy_on(row.due.interest, index, on));
         }
     }
 
@@ -35,11 +83,20 @@ impl LoanLifecycle<'_> {
         self.rows.iter().filter(|row| row.due_on <= until).map(|row| row.subsidised).sum()
     }
 
-    /// Returns the subsidy on interest that is about to be paid, given the subsidy already used by earlier
-    /// rows.
-    pub(in crate::loan) fn subsidy_on(&self, interest: Money, rows_before: usize) -> Money {
+    /// Returns the subsidy on a row's interest up to a day, given the subsidy already used by earlier rows.
+    pub(in crate::loan) fn subsidy_on(&self, interest: Money, rows_before: usize, on: Day) -> Money {
         let Some(subsidy) = self.contract.subsidy else { return Money::ZERO };
-        let fraction = subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days());
+        let fraction = match self.rows.get(rows_before).filter(|row| self.has_earlier_rate(row)) {
+            Some(row) => {
+                let until = match self.contract.settlement_day {
+                    SettlementDay::Free => on,
+                    SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
+                    SettlementDay::BearsToNextDueDay => row.due_on,
+                };
+                self.fraction_by_day(&subsidy, row.from, until.max(row.from))
+            }
+            None => subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days()),
+        };
         let used: Money = self.rows.iter().take(rows_before).map(|row| row.subsidised).sum();
         part_of(interest, &fraction).min(self.contract.subsidy_room - used).or_zero()
     }

@@ -6,6 +6,7 @@ use super::{CompactLoanTarget, LoanPlan, Planner, RegisterUpdate, Status};
 use crate::loan::compact::{CompactLoan, CompactState};
 use crate::loan::control::Position;
 use crate::loan::event::{Event, EventKind};
+use crate::loan::event_behaviours::EventBehaviours;
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
 use crate::loan::order::{LoanId, LoanOrder, Opening};
@@ -71,7 +72,7 @@ impl Planner<'_> {
         let account = self.check_account(loan.account_id, product)?;
         let product = if loan.events.is_empty() { product } else { self.loans.product_of(&loan) };
         let exposure_before = if is_new { Money::ZERO } else { self.exposure_of(operation.loan_id) };
-        loan.events.push(self.event(operation, on, EventKind::Disburse { amount }));
+        loan.push_event(self.event(operation, on, EventKind::Disburse { amount }), self.loans.behaviour);
         loan.contract.subsidy_room = self.loans.subsidy_room(&loan, product, on)?;
         let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
         let draws = draws_of(&loan);
@@ -115,6 +116,7 @@ impl Planner<'_> {
             unbilled: Unbilled::default(),
             subsidy_held: Money::ZERO,
             behaviour: self.loans.behaviour,
+            event_behaviours: EventBehaviours::default(),
         })
     }
 
@@ -186,6 +188,12 @@ impl Planner<'_> {
         }
         if state.sold.is_some() {
             return Err(Status::LoanSold);
+        }
+        let days_past_due = state.days_past_due(self.loans.today());
+        if self.loans.behaviour.rejects_draws_in_non_accrual()
+            && self.loans.product_of(loan).classes.is_non_accrual(days_past_due)
+        {
+            return Err(Status::LoanInNonAccrual);
         }
         let specifies_terms = opening.terms != SpecifiedTerms::default();
         if specifies_terms {

@@ -1,16 +1,19 @@
 //! Product limits that are checked at disbursement: amount, region, end date, number of borrowers and
-//! exposure per borrower.
+//! exposure per borrower. The limits on rate and term also apply to a rescheduling.
 
 use super::Planner;
 use crate::bank_ids::Originator;
 use crate::customer::CustomerState;
+use crate::loan::event::EventKind;
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::product::{Product, ProductId};
+use crate::loan::record::Loan;
 use crate::loan::register::{Borrower, customer};
+use crate::loan::row::RowKind;
 use crate::loan::status::LoanStatus as Status;
 use crate::quantity::AccountId;
-use fen_terms::Day;
+use fen_terms::{Day, Period, PeriodUnit, Rate};
 
 /// The properties of a draw that limits apply to.
 pub(super) struct Draw {
@@ -57,6 +60,41 @@ impl Planner<'_> {
         let is_closed =
             borrower.into_iter().chain([specified_account]).any(|account| customers.is_closed(account));
         if is_closed { Err(Status::CustomerMayNotBorrow) } else { Ok(()) }
+    }
+
+    /// Checks that a new rate or term is within the limits of the loan's product version, or of the current
+    /// one. Registering a version with wider limits is therefore the way to grant an exception.
+    pub(super) fn check_new_terms(&self, loan: &Loan, kind: &EventKind, on: Day) -> Result<(), Status> {
+        if !self.loans.behaviour.checks_product_limits_on_reschedule() {
+            return Ok(());
+        }
+        let versions = [Some(self.loans.product_of(loan)), self.loans.product(loan.product_id)];
+        let all_exclude = |excludes: &dyn Fn(&Product) -> bool| versions.into_iter().flatten().all(excludes);
+        let (mut new_rate, mut is_term_outside) = (None, false);
+        if let EventKind::ChangeRate { rate } = *kind {
+            new_rate = Some(rate);
+        } else if let EventKind::ChangePeriods { periods } = *kind {
+            is_term_outside = all_exclude(&|product| {
+                product.periods.is_below(periods) || product.periods.is_above(periods)
+            });
+        } else if let EventKind::Restructure { periods, rate, period, .. } = *kind {
+            new_rate = rate;
+            let rows = self.loans.life(loan).rows;
+            let past = rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on <= on).count();
+            let total = periods.saturating_add(u16::try_from(past).unwrap_or(u16::MAX));
+            is_term_outside = all_exclude(&|product| {
+                product.periods.is_below(total) || is_too_long(product, periods, period)
+            });
+        }
+        if is_term_outside {
+            return Err(Status::PeriodsOutsideProduct);
+        }
+        let terms = &loan.contract.terms;
+        let rate = new_rate.map(|percent| Rate { basis: terms.rate.basis, percent });
+        if rate.is_some_and(|rate| all_exclude(&|product| product.is_outside_band(rate, terms.day_count))) {
+            return Err(Status::RateOutsideProduct);
+        }
+        Ok(())
     }
 
     /// Checks the limits that apply at disbursement.
@@ -111,6 +149,24 @@ impl Planner<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns whether a new schedule is longer than a product allows. If its period differs from the one that
+/// the product fixes, the lengths of time are compared.
+fn is_too_long(product: &Product, periods: u16, period: Option<Period>) -> bool {
+    let (Some(periods_max), Some(fixed), Some(period)) = (product.periods.max, product.terms.period, period)
+    else {
+        return product.periods.is_above(periods);
+    };
+    let twelfths_of_days = |count: u16, period: Period| {
+        let unit: u64 = match period.unit {
+            PeriodUnit::Day => 12,
+            PeriodUnit::Week => 84,
+            PeriodUnit::Month => 365,
+        };
+        unit.saturating_mul(u64::from(period.every)).saturating_mul(u64::from(count))
+    };
+    twelfths_of_days(periods, period) > twelfths_of_days(periods_max, fixed)
 }
 
 /// Checks that the amount of a loan or a draw is within the product's range.

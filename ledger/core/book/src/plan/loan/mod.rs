@@ -305,13 +305,16 @@ impl Planner<'_> {
         let mut loan = self.loans.loan_at(slot, self.accounts).into_owned();
         self.check_state(&loan, operation, (on, amount))?;
         let kind = event_kind(&operation.act, amount).ok_or(Status::RescheduleMustNameOne)?;
-        loan.events.push(self.event(operation, on, kind));
+        let within_limits = self.check_new_terms(&loan, &kind, on);
+        loan.push_event(self.event(operation, on, kind), self.loans.behaviour);
         if matches!(operation.act, LoanAction::Reschedule(_))
             && loan.contract.behaviour.recalculates_subsidy_on_reschedule()
         {
             loan.contract.subsidy_room = self.loans.subsidy_room(&loan, product, on)?;
         }
         let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
+        // A change that is impossible is reported before one that the product does not allow.
+        within_limits?;
         Ok(LoanPlan::folded(loan, &evaluation, external, None, today))
     }
 
@@ -333,6 +336,10 @@ impl Planner<'_> {
         if run.is_closed() {
             let accepts_overpayment = origination_behaviour >= Behaviour::SECOND;
             return if accepts_overpayment { Ok(None) } else { Err(Status::LoanClosed) };
+        }
+        // The compact state cannot keep amounts in suspense once a repayment has ended the non-accrual.
+        if run.is_non_accrual() && self.loans.behaviour.suspends_income_until_paid() {
+            return Ok(None);
         }
         // The payoff amount is at least the principal less the interest already paid.
         let may_settle = amount + run.compact.interest_paid >= run.compact.owed;

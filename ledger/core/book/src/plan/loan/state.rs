@@ -62,7 +62,7 @@ impl Planner<'_> {
             return Err(Status::LoanHasFunders);
         }
         self.check_waiver(loan, &state, action)?;
-        check_amounts(&state, action, amount)?;
+        check_amounts(&state, action, amount, self.loans.behaviour)?;
         self.check_amounts_as_of(loan, action, (on, amount))?;
         check_reschedule(action)
     }
@@ -80,7 +80,7 @@ impl Planner<'_> {
         if !returns_funds || !self.loans.behaviour.checks_events_in_date_order() || !is_backdated() {
             return Ok(());
         }
-        check_amounts(&LoanLifecycle::fold(&loan.contract, &events_through(loan, on), on)?, action, amount)
+        check_amounts(&loan.fold(&events_through(loan, on), on)?, action, amount, self.loans.behaviour)
     }
 
     pub(super) fn check_waiver(
@@ -105,7 +105,7 @@ impl Planner<'_> {
 /// Returns whether the loan was already fully repaid on a date. An event backdated to before then applies to
 /// an open loan.
 fn was_closed(loan: &Loan, on: Day) -> Result<bool, Status> {
-    Ok(LoanLifecycle::fold(&loan.contract, &events_through(loan, on), on)?.is_closed())
+    Ok(loan.fold(&events_through(loan, on), on)?.is_closed())
 }
 
 /// Returns a loan's events that took effect on or before a date.
@@ -114,7 +114,12 @@ fn events_through(loan: &Loan, on: Day) -> Vec<Event> {
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "the loan's history bounds only these amounts")]
-fn check_amounts(state: &LoanLifecycle<'_>, action: &LoanAction, amount: Money) -> Result<(), Status> {
+fn check_amounts(
+    state: &LoanLifecycle<'_>,
+    action: &LoanAction,
+    amount: Money,
+    behaviour: Behaviour,
+) -> Result<(), Status> {
     match action {
         LoanAction::Refund { .. } if amount > state.overpaid => Err(Status::ExceedsOverpaid),
         LoanAction::Chargeback { .. } => {
@@ -128,7 +133,11 @@ fn check_amounts(state: &LoanLifecycle<'_>, action: &LoanAction, amount: Money) 
                 let unbilled = if row.due_on > on { row.written_off.interest } else { Money::ZERO };
                 row.written_off.total() - unbilled - row.fees_deferred(on).1
             };
-            let written_off: Money = state.rows.iter().map(billed).sum();
+            let written_off: Money = if behaviour.writes_off_amount_owed() {
+                state.owed_at_write_off
+            } else {
+                state.rows.iter().map(billed).sum()
+            };
             if amount + state.recovered > written_off { Err(Status::ExceedsWrittenOff) } else { Ok(()) }
         }
         _ => Ok(()),

@@ -1,0 +1,31 @@
+//! The behaviour version under which each event of a loan was accepted.
+//!
+//! A loan is recalculated from all of its events, so a corrected rule can apply to a new event on an existing
+//! loan only if the earlier events are still folded under their own rules. The register stores the version
+//! with each event. Versions never decrease in arrival order, so this list needs only the changes.
+
+use crate::behaviour::Behaviour;
+
+/// The versions of a loan's events, each with the sequence number of the first event accepted under it.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct EventBehaviours(Vec<(u64, Behaviour)>);
+
+impl EventBehaviours {
+    /// Treats all events as accepted under one version.
+    pub(crate) fn all(behaviour: Behaviour) -> Self {
+        Self(vec![(0, behaviour)])
+    }
+
+    /// Records the version of the newest event.
+    pub(crate) fn record(&mut self, sequence: u64, behaviour: Behaviour) {
+        if behaviour.applies_corrections_to_existing_loans() && behaviour > self.of(sequence) {
+            self.0.push((sequence, behaviour));
+        }
+    }
+
+    /// Returns the version of an event, or the first version if none was recorded.
+    pub(crate) fn of(&self, sequence: u64) -> Behaviour {
+        let entry = self.0.iter().rfind(|(first, _)| *first <= sequence);
+        entry.map_or(Behaviour::FIRST, |(_, behaviour)| *behaviour)
+    }
+}

@@ -1,0 +1,131 @@
+//! Finds loans whose amounts are consistent with their events but wrong: the loan and the general ledger
+//! disagree, a non-accrual loan has income that was not paid, or a rule that has since been corrected gave a
+//! different result.
+//!
+//! A finding is not corruption. Acknowledged results never change, so the bank corrects them with new events.
+
+use super::control::{Position, Role};
+use super::event_behaviours::EventBehaviours;
+use super::lifecycle::LoanLifecycle;
+use super::loans::Loans;
+use super::money::{Money, Parts};
+use super::order::LoanId;
+use super::position::position;
+use super::product::Product;
+use super::record::Loan;
+use super::register::to_usize;
+use super::share::share;
+use super::status::LoanStatus;
+use super::unbilled::{Accruals, Unbilled};
+use crate::accounts::Accounts;
+use crate::behaviour::Behaviour;
+use crate::quantity::LedgerCode;
+use fen_terms::Day;
+
+/// An amount of a loan that differs from its correct value.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct LoanDifference {
+    /// The name of the amount.
+    pub name: &'static str,
+    /// The amount as posted.
+    pub posted: Money,
+    /// The correct amount.
+    pub correct: Money,
+}
+
+/// A loan that needs review.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct LoanFinding {
+    /// The loan.
+    pub loan_id: LoanId,
+    /// The loan's currency.
+    pub ledger: LedgerCode,
+    /// The amounts that differ.
+    pub differences: Vec<LoanDifference>,
+    /// The status with which the current rules would reject one of the loan's events, if any.
+    pub rejection: Option<LoanStatus>,
+}
+
+impl Loans {
+    /// Reviews up to `count` loans, starting at `first` in creation order.
+    pub fn findings(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<LoanFinding> {
+        let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
+        let slots = slots.filter(|slot| !self.register.record(*slot).has_moved_away());
+        let review = |slot| {
+            let as_of = self.today().max(self.register.record(slot).as_of());
+            self.review(&self.loan_at(slot, accounts), as_of)
+        };
+        slots.filter_map(review).collect()
+    }
+
+    fn review(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
+        let product = self.product_of(loan);
+        // The audit reports a loan whose events cannot be folded.
+        let mut state = loan.fold(&loan.events, as_of).ok()?;
+        state.posting_behaviour = loan.behaviour;
+        let mut differences = ledger_differences(&state, &loan.posted, product, as_of);
+        let mut rejection = None;
+        if loan.contract.behaviour < Behaviour::NEWEST {
+            let newest = EventBehaviours::all(Behaviour::NEWEST);
+            match LoanLifecycle::fold_under(&loan.contract, &loan.events, &newest, as_of) {
+                Ok(mut corrected) => {
+                    corrected.posting_behaviour = loan.behaviour;
+                    let pairs = amounts(&state, product, as_of).into_iter();
+                    let pairs = pairs.zip(amounts(&corrected, product, as_of));
+                    let compare = |((name, posted), (_, correct))| LoanDifference { name, posted, correct };
+                    differences.extend(pairs.map(compare));
+                }
+                Err(status) => rejection = Some(status),
+            }
+        }
+        differences.retain(|difference| difference.posted != difference.correct);
+        let is_found = !differences.is_empty() || rejection.is_some();
+        is_found.then_some(LoanFinding { loan_id: loan.id, ledger: product.ledger, differences, rejection })
+    }
+}
+
+/// Compares the posted position of a loan on the balance sheet with what the borrower owes and has paid.
+fn ledger_differences(
+    state: &LoanLifecycle<'_>,
+    posted: &Position,
+    product: &Product,
+    as_of: Day,
+) -> Vec<LoanDifference> {
+    if state.sold.is_some() || state.charged_off.is_some() {
+        return Vec::new();
+    }
+    let owed = state.owed_today(as_of);
+    let difference = |name, posted, correct| LoanDifference { name, posted, correct };
+    let mut differences = vec![
+        difference("principal", posted[Role::Principal], share(owed.principal, &product.funders)),
+        difference("penalties receivable", posted[Role::PenaltyReceivable], owed.penalties),
+    ];
+    if product.classes.is_non_accrual(state.days_past_due(as_of)) {
+        let cleared: Parts = state.rows.iter().map(|row| row.paid + row.waived).sum();
+        let subsidy: Money = state.rows.iter().map(|row| row.subsidised).sum();
+        let income = -(posted[Role::InterestIncome] + posted[Role::PenaltyIncome]);
+        let income_max = cleared.interest + cleared.penalties + subsidy;
+        differences.push(difference("income during non-accrual", income, income.min(income_max)));
+    }
+    differences
+}
+
+/// Returns the amounts that a corrected rule can change.
+fn amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> [(&'static str, Money); 9] {
+    let position = position(state, product, as_of);
+    let mut accruals = Accruals::default();
+    accruals.replace(&Unbilled::default(), &state.unbilled(product, as_of));
+    [
+        ("settlement amount", state.payoff(as_of)),
+        ("total still to pay", state.outstanding().total()),
+        ("interest income", accruals.as_of(as_of) - position[Role::InterestIncome]),
+        ("penalty income", -position[Role::PenaltyIncome]),
+        ("suspense", -position[Role::Suspense]),
+        ("write-off expense", position[Role::WrittenOff]),
+        ("provision", -position[Role::Provision]),
+        ("subsidy billed", position[Role::SubsidyReceivable]),
+        ("compensation billed", position[Role::CompensationReceivable]),
+    ]
+}

@@ -1,0 +1,132 @@
+//! Interest and penalties that are held in suspense until they are paid.
+//!
+//! While a loan is in non-accrual, everything billed and unpaid is suspended. An event can end the
+//! non-accrual without paying those amounts: a partial repayment, a rescheduling, a write-off. Before each
+//! event, the fold therefore marks the unpaid rows with the loan's days past due. A row whose mark reaches
+//! the product's non-accrual threshold is **held**: its unpaid interest and penalties stay in suspense, and if
+//! they are waived or written off, they leave suspense without becoming income or expense.
+//!
+//! The marks store days because the threshold belongs to the product, which the fold does not read.
+
+use super::classes::Classes;
+use super::lifecycle::{LoanLifecycle, Recognised, recognised};
+use super::money::Money;
+use super::row::{Row, RowKind};
+use fen_terms::Day;
+use std::collections::BTreeMap;
+
+fn raise(marks: &mut BTreeMap<u32, u32>, key: u32, days: u32) {
+    let mark = marks.entry(key).or_default();
+    *mark = days.max(*mark);
+}
+
+impl LoanLifecycle<'_> {
+    /// Marks the rows with billed, unpaid amounts with the loan's days past due.
+    pub(super) fn mark_unpaid_rows(&mut self, on: Day) {
+        if !self.event_behaviour.suspends_income_until_paid() || self.sold.is_some() {
+            return;
+        }
+        let days = self.days_past_due(on);
+        for row in self.rows.iter().filter(|row| days > 0 && !row.is_settled()) {
+            if row.due_on <= on {
+                raise(&mut self.interest_marks, row.key, days);
+            }
+            if row.due_on <= on || row.outstanding().penalties.is_positive() {
+                raise(&mut self.penalty_marks, row.key, days);
+            }
+        }
+    }
+
+    /// Returns the highest mark of the unsettled rows. Arrears that are moved to a new row inherit it.
+    pub(super) fn highest_mark(&self) -> u32 {
+        let marks = self.rows.iter().map(|row| {
+            let unpaid = row.outstanding();
+            let interest = self.interest_marks.get(&row.key).filter(|_| unpaid.interest.is_positive());
+            let penalties = self.penalty_marks.get(&row.key).filter(|_| unpaid.penalties.is_positive());
+            interest.max(penalties).copied().unwrap_or(0)
+        });
+        marks.max().unwrap_or(0)
+    }
+
+    /// Marks the row that received the arrears of a rescheduling.
+    pub(super) fn mark_arrears(&mut self, days: u32) {
+        if self.event_behaviour.suspends_income_until_paid() && days > 0 {
+            raise(&mut self.interest_marks, self.arrears_key, days);
+            raise(&mut self.penalty_marks, self.arrears_key, days);
+        }
+    }
+
+    /// Records that penalties of a row were waived.
+    pub(super) fn record_waived_penalty(&mut self, key: u32, amount: Money) {
+        if self.event_behaviour.suspends_income_until_paid()
+            && self.sold.is_none()
+            && let Some(days) = self.penalty_marks.get(&key)
+        {
+            self.waived_penalties.push((*days, amount));
+        }
+    }
+
+    /// Returns whether the buyer of the loan owes the borrower's full debt, so that none of it is doubtful.
+    fn is_paid_for(&self) -> bool {
+        self.sold.is_some() && self.posting_behaviour.keeps_interest_before_sale()
+    }
+
+    fn is_held(&self, marks: &BTreeMap<u32, u32>, row: &Row, classes: &Classes) -> bool {
+        !self.is_paid_for() && marks.get(&row.key).is_some_and(|days| classes.is_non_accrual(*days))
+    }
+
+    /// Returns whether a row's interest is held.
+    pub(super) fn is_interest_held(&self, row: &Row, classes: &Classes) -> bool {
+        self.is_held(&self.interest_marks, row, classes)
+    }
+
+    /// Returns whether the marks affect the position, now or on a later day without a further event.
+    pub(super) fn depends_on_marks(&self, classes: &Classes, as_of: Day) -> bool {
+        let is_held = |row: &Row| !row.is_settled() && self.is_held(&self.penalty_marks, row, classes);
+        !self.suspends_everything(classes, as_of) && self.rows.iter().any(is_held)
+    }
+
+    fn suspends_everything(&self, classes: &Classes, as_of: Day) -> bool {
+        classes.is_non_accrual(self.days_past_due(as_of)) && !self.is_paid_for()
+    }
+
+    /// Returns the interest of each row that is recognised by a day.
+    pub(super) fn recognised_rows(&self, classes: &Classes, until: Day) -> impl Iterator<Item = Recognised> {
+        self.rows.iter().map(move |row| {
+            let mut interest = recognised(row, until);
+            if self.is_interest_held(row, classes) {
+                if row.kind == RowKind::Arrears && row.due_on > until {
+                    // These arrears were billed before they were rescheduled, and remain a receivable.
+                    interest.unpaid = row.outstanding().interest;
+                    interest.earned += interest.unpaid;
+                }
+                interest.earned -= interest.written_off;
+                interest.written_off = Money::ZERO;
+            }
+            interest
+        })
+    }
+
+    /// Returns the interest and the penalties that are in suspense on a day.
+    pub(super) fn suspended(&self, classes: &Classes, as_of: Day) -> (Money, Money) {
+        let is_all = self.suspends_everything(classes, as_of);
+        let until = self.written_off_on.map_or(as_of, |day| day.min(as_of));
+        let (mut interest, mut penalties) = (Money::ZERO, Money::ZERO);
+        for (row, row_interest) in self.rows.iter().zip(self.recognised_rows(classes, until)) {
+            if is_all || self.is_interest_held(row, classes) {
+                interest += row_interest.unpaid;
+            }
+            if is_all || self.is_held(&self.penalty_marks, row, classes) {
+                penalties += row.outstanding().penalties;
+            }
+        }
+        (interest, penalties)
+    }
+
+    /// Returns the penalties that were waived, and those that were written off, while they were in suspense.
+    pub(super) fn cancelled_penalties(&self, classes: &Classes) -> (Money, Money) {
+        let waived = self.waived_penalties.iter().filter(|(days, _)| classes.is_non_accrual(*days));
+        let held = self.rows.iter().filter(|row| self.is_held(&self.penalty_marks, row, classes));
+        (waived.map(|(_, amount)| *amount).sum(), held.map(|row| row.written_off.penalties).sum())
+    }
+}

@@ -1,0 +1,67 @@
+//! Loans that exist when behaviour version 6 takes effect: earlier events keep their results, new events
+//! follow the corrected rules, and the differences are reported. `World` restores a checkpoint and audits it
+//! after every command.
+
+use crate::world::{World, date, microloan};
+use fen_book::Behaviour;
+use fen_book::loan::control::Role;
+use fen_book::loan::findings::LoanFinding;
+use fen_book::loan::order::{LoanAction, Reschedule};
+use fen_book::loan::status::LoanStatus;
+
+/// Returns 10,000.00 at 0.05 % a day, of whose five instalments none was paid, on 20 July. Its interest is
+/// 155 + 112 + 93 + 60 + 31 = 451.00, and its penalties are 1.50 x (155 + 127 + 96 + 66 + 35) = 718.50.
+fn non_accrual() -> World {
+    let mut world = World::new(&microloan());
+    world.book.behave(Behaviour::FIFTH);
+    assert_eq!(world.lend("2026-01-15", 1_000_000), LoanStatus::Created);
+    world.day_end("2026-07-19");
+    assert_eq!(world.control_balance(Role::Suspense), -116_950);
+    world
+}
+
+fn findings(world: &World) -> Vec<LoanFinding> {
+    world.book.loans().findings(world.book.accounts(), 0, u32::MAX)
+}
+
+#[test]
+fn earlier_write_off_keeps_its_result_and_is_reported_until_it_is_redone() {
+    let mut world = non_accrual();
+    assert_eq!(findings(&world), []);
+    assert_eq!(world.apply_action("2026-07-20", LoanAction::WriteOff), LoanStatus::Created);
+    let event_id = world.next_id;
+    world.book.behave(Behaviour::SIXTH);
+    world.day_end("2026-07-21");
+    assert_eq!(world.control_balance(Role::WrittenOff), 1_116_950);
+    let found = findings(&world);
+    let differences =
+        found[0].differences.iter().map(|found| (found.name, (found.posted - found.correct).get()));
+    assert_eq!(
+        differences.collect::<Vec<_>>(),
+        [("interest income", 45_100), ("penalty income", 71_850), ("write-off expense", 116_950)]
+    );
+
+    assert_eq!(world.apply_action("2026-07-22", LoanAction::Reverse { event_id }), LoanStatus::Created);
+    assert_eq!(world.apply_action("2026-07-20", LoanAction::WriteOff), LoanStatus::Created);
+    assert_eq!(world.control_balance(Role::WrittenOff), 1_000_000);
+    assert_eq!(world.control_balance(Role::InterestIncome), 0);
+    assert_eq!(findings(&world), []);
+}
+
+#[test]
+fn each_event_of_a_loan_follows_its_own_version() {
+    let first_due_on = Some(date("2026-08-20"));
+    let restructure =
+        LoanAction::Reschedule(Reschedule { first_due_on, periods: Some(5), ..Reschedule::default() });
+    for (behaviour, suspense) in [(Behaviour::FIFTH, 0), (Behaviour::SIXTH, -116_950)] {
+        let mut world = non_accrual();
+        world.book.behave(behaviour);
+        assert_eq!(world.apply_action("2026-07-20", restructure.clone()), LoanStatus::Created);
+        world.book.behave(Behaviour::SIXTH);
+        // This event recalculates the loan, including the restructuring.
+        assert_eq!(world.repay("2026-07-20", 100), LoanStatus::Created);
+        world.day_end("2026-07-21");
+        assert_eq!(world.control_balance(Role::Suspense), suspense, "{behaviour}");
+        assert_eq!(findings(&world).is_empty(), behaviour == Behaviour::SIXTH);
+    }
+}
