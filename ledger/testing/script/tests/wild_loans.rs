@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod loan_invariants;
+
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{
     Account, AccountFlags, AccountId, Book, Code, Command, LedgerCode, Prefetch, Reply, Timestamp,

@@ -1,0 +1,322 @@
+//! The loan invariants of `docs/loans.md`, as functions of what a client can observe before and after a
+//! step. None of them calls the code that calculates a loan.
+
+use super::scenario::{Observation, Operation};
+use fen_book::loan::contract::{InterestOn, SettlementDay};
+use fen_book::loan::control::Role;
+use fen_book::loan::money::Money;
+use fen_book::loan::product::Product;
+use fen_book::loan::row::{Row, RowKind};
+use fen_book::loan::status::LoanStatus;
+use fen_book::loan::view::{LoanState, LoanView};
+use fen_terms::{Accrual, Amortisation, Day, InterestMethod, Percent, RateBasis};
+
+/// The tolerance for amounts that are rounded in different places, in minor units.
+const ROUNDING: i128 = 3;
+
+/// One step and the state around it.
+pub(crate) struct Transition<'a> {
+    pub(crate) product: &'a Product,
+    pub(crate) before: &'a Observation,
+    pub(crate) after: &'a Observation,
+    /// The accepted event, or `None` for a day-end.
+    pub(crate) operation: Option<&'a Operation>,
+    /// The latest effective date of the events accepted before this step.
+    pub(crate) latest_event_on: Day,
+    /// Whether the loan was fully repaid at some earlier step.
+    pub(crate) was_settled: bool,
+}
+
+type Check = Result<(), String>;
+
+macro_rules! require {
+    ($condition:expr, $($message:tt)+) => {
+        let holds: bool = $condition;
+        if !holds {
+            return Err(format!($($message)+));
+        }
+    };
+}
+
+/// An invariant with its name.
+type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
+
+/// The invariants that relate two states. L8 is checked at disbursement, and the recovery of L7 at the end.
+pub(crate) const INVARIANTS: [Invariant; 9] = [
+    ("L1", one_set_of_numbers),
+    ("L1", settled_loan_stays_settled),
+    ("L2", past_is_fixed),
+    ("L3", past_days_are_charged_once),
+    ("L3", future_days_are_charged_once),
+    ("L4", no_income_without_cause),
+    ("L5", only_repayment_cures),
+    ("L6", terms_stay_within_product),
+    ("L7", write_off_takes_what_is_owed),
+];
+
+impl Transition<'_> {
+    /// Returns whether the step is one of these events, effective today.
+    fn is_today(&self, ops: &[&str]) -> bool {
+        self.operation.is_some_and(|event| ops.contains(&event.op) && event.on == self.after.view.as_of)
+    }
+
+    fn is_flat(&self) -> bool {
+        self.product.terms.interest == Some(InterestMethod::Flat)
+    }
+
+    /// Returns an upper bound on the interest that a settlement charges for the settlement day itself.
+    fn settlement_day_interest(&self) -> i128 {
+        let is_charged = self.product.settlement_day == SettlementDay::BearsInterest;
+        let of = |view: &LoanView| {
+            interest(view, if self.is_flat() { view.drawn } else { view.outstanding.principal }, 2)
+        };
+        if is_charged { of(&self.before.view).max(of(&self.after.view)) } else { 0 }
+    }
+}
+
+/// Returns the simple interest on an amount at the loan's rate, with 360 days in a year.
+fn interest(view: &LoanView, amount: Money, days: i32) -> i128 {
+    let year = if view.rate.basis == RateBasis::Daily { 1 } else { 360 };
+    let (numerator, denominator) = (view.rate.percent.numerator(), view.rate.percent.denominator());
+    amount.get() * i128::from(days) * i128::from(numerator) / (i128::from(denominator) * 100 * year)
+}
+
+fn bank_share(product: &Product, amount: Money) -> i128 {
+    let of = |share: Percent| {
+        amount.get() * i128::from(share.numerator()) / (i128::from(share.denominator()) * 100)
+    };
+    amount.get() - product.funders.iter().map(|funder| of(funder.share)).sum::<i128>()
+}
+
+fn is_paid_ahead(view: &LoanView) -> bool {
+    view.rows.iter().any(|row| row.due_on > view.as_of && row.paid.total().is_positive())
+}
+
+fn income(state: &Observation) -> i128 {
+    -(state.ledger[Role::InterestIncome] + state.ledger[Role::PenaltyIncome]).get()
+}
+
+fn one_set_of_numbers(step: &Transition<'_>) -> Check {
+    let Observation { view, ledger, portfolio } = step.after;
+    require!(ledger[Role::Overpaid] == -view.overpaid, "the overpayment differs from the ledger");
+    for row in &view.rows {
+        let open = row.outstanding();
+        let lowest = open.principal.min(open.interest).min(open.fees).min(open.penalties);
+        require!(lowest >= Money::ZERO, "the row due on {} is overpaid: {open:?}", row.due_on);
+    }
+    if view.given_up.is_some() || view.owner.is_some() {
+        require!(ledger[Role::Principal].is_zero(), "a derecognised loan has principal in the ledger");
+        return Ok(());
+    }
+    let (owed, principal) = (view.owed_today, ledger[Role::Principal].get());
+    require!(
+        principal == bank_share(step.product, owed.principal),
+        "principal: {owed:?}, ledger {principal}"
+    );
+    require!(portfolio.open.principal == owed.principal, "the portfolio has {:?}", portfolio.open);
+    require!(ledger[Role::PenaltyReceivable] == owed.penalties, "penalties: {owed:?}, {ledger:?}");
+    if step.product.fees.instalment.is_none() {
+        require!(ledger[Role::FeeReceivable] == owed.fees, "fees: {owed:?}, {ledger:?}");
+    }
+    // The ledger accrues the subsidy too, accrues nothing in non-accrual, and follows the scheduled principal
+    // while a settlement follows the actual one.
+    let was_paid_early = view.rows.iter().any(|row| row.paid_early.principal.is_positive());
+    if step.product.subsidy.is_none() && !view.standing.is_non_accrual && !was_paid_early {
+        let booked = (ledger[Role::InterestReceivable] + ledger[Role::InterestAccrued]).get();
+        let shown = bank_share(step.product, owed.interest - view.interest_paid_in_advance());
+        let tolerance = ROUNDING + step.settlement_day_interest();
+        require!((booked - shown).abs() <= tolerance, "interest: shown {shown}, ledger {booked}");
+    }
+    Ok(())
+}
+
+fn settled_loan_stays_settled(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    let is_harmless = step.operation.is_none() || step.is_today(&["repay", "prepay", "reschedule", "waive"]);
+    if is_harmless && matches!(before.state, LoanState::Closed | LoanState::Overpaid) {
+        require!(after.outstanding == before.outstanding, "a settled loan owes {:?}", after.outstanding);
+    }
+    Ok(())
+}
+
+fn past_is_fixed(step: &Transition<'_>) -> Check {
+    let Some(event) = step.operation else { return Ok(()) };
+    // Backdating before another event replays that event, which may have had the purpose of moving arrears.
+    if event.op == "reverse" || event.on < step.latest_event_on {
+        return Ok(());
+    }
+    let moves_arrears = event.option("first_due_on").is_some()
+        || event.option("reamortise").is_some()
+        || event.option("from").is_some_and(|from| Day::parse(from) < Some(event.on));
+    let billed = |view: &LoanView| -> Vec<(Day, Money, Money, Money)> {
+        let rows = view.rows.iter().filter(|row| row.due_on < event.on);
+        let amounts = |row: &Row| (row.due_on, row.due.principal, row.due.interest, row.subsidised);
+        rows.filter(|row| row.kind != RowKind::Extra).map(amounts).collect()
+    };
+    let (before, after) = (billed(&step.before.view), billed(&step.after.view));
+    let subsidy = |rows: &[(Day, Money, Money, Money)]| rows.iter().map(|row| row.3).sum::<Money>();
+    require!(subsidy(&before) == subsidy(&after), "the billed subsidy changed: {before:?} to {after:?}");
+    require!(moves_arrears || before == after, "billed rows changed: {before:?} to {after:?}");
+    if step.is_today(&["reschedule"]) {
+        let days = [step.before, step.after].map(|state| state.view.standing.days_past_due);
+        require!(days[1] <= days[0], "days past due rose: {days:?}");
+    }
+    Ok(())
+}
+
+/// A rescheduling does not change what the days so far have cost, and closing days adds their interest once.
+fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    // A change of rate or term recalculates flat interest for the whole current period.
+    if step.is_flat() || before.given_up.is_some() {
+        return Ok(());
+    }
+    let change = (after.payoff - after.overpaid - before.payoff + before.overpaid).get();
+    // A documented limitation: once a bullet loan accrues daily, a settlement follows the actual principal.
+    let is_prepaid_bullet =
+        step.product.terms.amortisation == Some(Amortisation::Bullet) && is_paid_ahead(before);
+    if step.is_today(&["reschedule"]) && is_prepaid_bullet {
+        require!(change <= ROUNDING, "the settlement amount rose by {change}");
+    } else if step.is_today(&["reschedule"]) {
+        // A day of a whole period and a day of a prorated one differ by the lengths of the months.
+        let is_by_period = step.product.terms.accrual == Some(Accrual::PerPeriod);
+        let accrued =
+            before.accrued.max(after.accrued).get() + (before.paid.interest - paid_on_billed(before)).get();
+        let proration = if is_by_period { accrued / 6 } else { 0 };
+        let tolerance = ROUNDING + step.settlement_day_interest() + proration;
+        require!(change.abs() <= tolerance, "the settlement amount changed by {change}");
+    } else if step.operation.is_none() && !is_paid_ahead(before) && before.overpaid.is_zero() {
+        let cost = change + (after.paid.total() - before.paid.total()).get();
+        let days = before.as_of.days_until(after.as_of);
+        // No product charges more than 1.5 times the rate, and a month has at least 28 days.
+        let cost_max = interest(before, before.outstanding.principal, days) * 17 / 10;
+        let in_time = after.rows.iter().filter(|row| row.due_on >= after.as_of);
+        let in_time = in_time.map(|row| row.outstanding().principal - row.credited_open()).sum();
+        let borrower_percent = if step.product.subsidy.is_some() { 42 } else { 85 };
+        let cost_min = interest(before, in_time, days) * borrower_percent / 100;
+        let tolerance = ROUNDING * i128::from(days) + step.settlement_day_interest();
+        let is_within = (cost_min - tolerance..=cost_max + tolerance).contains(&cost);
+        require!(is_within, "{days} days cost {cost}, not {cost_min} to {cost_max}");
+    }
+    Ok(())
+}
+
+fn paid_on_billed(view: &LoanView) -> Money {
+    view.rows.iter().filter(|row| row.due_on <= view.as_of).map(|row| row.paid.interest).sum()
+}
+
+/// Every future instalment charges the current rate on the scheduled principal for its own days, whether or
+/// not it was paid in advance.
+fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
+    let view = &step.after.view;
+    let is_scheduled = step.product.interest_on == InterestOn::Schedule && !step.is_flat();
+    if !is_scheduled || view.state != LoanState::Active || !step.is_today(&["reschedule"]) {
+        return Ok(());
+    }
+    let rows = || view.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
+    // An early settlement ends the interest on the principal that was scheduled at the time.
+    if step.was_settled
+        || rows().any(|row| !row.interest_settled.is_zero() && row.paid.principal.is_positive())
+    {
+        return Ok(());
+    }
+    let mut balance: Money = rows().map(Row::principal_scheduled).sum();
+    for row in rows() {
+        let days = row.from.max(view.as_of).days_until(row.due_on);
+        let (expected, charged) = (interest(view, balance, days), row.due.interest.get());
+        // Months have 28 to 31 days, and a holiday moves a due date without changing a whole period.
+        let slack = if step.product.holidays.is_some() { interest(view, balance, 4) } else { 0 } + ROUNDING;
+        let is_enough = charged >= expected * 90 / 100 - slack;
+        let is_not_more = row.from <= view.as_of || charged <= expected * 110 / 100 + slack;
+        require!(is_enough && is_not_more, "{}: {charged} for {days} days, not about {expected}", row.due_on);
+        balance -= row.principal_scheduled();
+    }
+    Ok(())
+}
+
+fn no_income_without_cause(step: &Transition<'_>) -> Check {
+    let (before, after) = (step.before, step.after);
+    let released = (after.ledger[Role::Suspense] - before.ledger[Role::Suspense]).get();
+    // A rescheduling can allocate more of an advance payment to interest, which is then paid.
+    let newly_paid = (after.view.paid.interest - before.view.paid.interest).or_zero().get();
+    let gain = income(after) - income(before) - newly_paid;
+    if step.is_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
+        let paid = after.view.paid - before.view.paid;
+        let paid = paid.interest.or_zero().get() + paid.penalties.get();
+        require!(released <= paid + ROUNDING, "{released} left suspense, but {paid} was paid");
+    } else if step.is_today(&["reschedule", "write_off", "waive", "disburse"])
+        && before.view.overpaid.is_zero()
+    {
+        // Only a loan that accrues can gain: from proration, the settlement day, or rounding.
+        let allowed = if before.view.standing.is_non_accrual {
+            0
+        } else {
+            let accrued = interest(&before.view, before.view.drawn, 5);
+            ROUNDING
+                + step.settlement_day_interest()
+                + if step.is_today(&["reschedule"]) { accrued } else { 0 }
+        };
+        let is_exempt =
+            step.is_flat() && step.is_today(&["reschedule"]) && !before.view.standing.is_non_accrual;
+        require!(is_exempt || gain <= allowed, "income rose by {gain} without a payment");
+    }
+    Ok(())
+}
+
+fn only_repayment_cures(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    if step.is_today(&["reschedule", "disburse"]) && before.outstanding.principal.is_positive() {
+        let is_no_better =
+            after.standing.class >= before.standing.class && after.standing.stage >= before.standing.stage;
+        require!(is_no_better, "{:?} became {:?}", before.standing, after.standing);
+    }
+    if step.is_today(&["disburse"]) {
+        require!(!before.standing.is_non_accrual, "a non-accrual loan took a draw");
+        let is_overdue = before.overdue.principal.is_positive();
+        require!(
+            !is_overdue || after.watched_until.is_some(),
+            "a draw by an overdue borrower is not watched"
+        );
+    }
+    Ok(())
+}
+
+fn terms_stay_within_product(step: &Transition<'_>) -> Check {
+    let (view, product) = (&step.after.view, step.product);
+    let exceeds = |one: Percent, other: Percent| {
+        u128::from(one.numerator()) * u128::from(other.denominator())
+            > u128::from(other.numerator()) * u128::from(one.denominator())
+    };
+    let rate = view.rate.percent;
+    let is_outside = product.rate.max.is_some_and(|max| exceeds(rate, max))
+        || product.rate.min.is_some_and(|min| exceeds(min, rate));
+    require!(!is_outside, "the rate is {rate}");
+    let left =
+        view.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of).count();
+    let is_bullet = product.terms.amortisation == Some(Amortisation::Bullet);
+    require!(
+        is_bullet || product.periods.max.is_none_or(|max| left <= usize::from(max)),
+        "{left} instalments"
+    );
+    Ok(())
+}
+
+fn write_off_takes_what_is_owed(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    if step.is_today(&["write_off"]) && before.given_up.is_none() {
+        let (taken, owed) = (
+            after.given_up.map(|loss| loss.parts.total()),
+            (before.payoff + before.overpaid).min(before.outstanding.total()),
+        );
+        let is_equal =
+            taken.is_some_and(|taken| (taken - owed).get().abs() <= step.settlement_day_interest());
+        require!(is_equal, "{taken:?} written off, {owed:?} owed");
+    }
+    Ok(())
+}
+
+/// Checks the statuses of recovering everything that was written off, and then one minor unit more.
+pub(crate) fn everything_is_recoverable(statuses: [LoanStatus; 2]) -> Check {
+    require!(statuses == [LoanStatus::Created, LoanStatus::ExceedsWrittenOff], "recoveries: {statuses:?}");
+    Ok(())
+}

@@ -1,0 +1,123 @@
+//! Pairs of event sequences that must give the same loan.
+
+use super::scenario::{Operation, Options, Setup};
+use super::steps::{Kind, Rng, Step, example, random_rate};
+use super::{CheckedLoan, STATES, numbered};
+use fen_book::Behaviour;
+use fen_book::loan::control::Role;
+use fen_book::loan::row::RowKind;
+use fen_book::loan::status::LoanStatus;
+
+/// The example products that have interest and several instalments.
+const EXAMPLES: [usize; 5] = [0, 1, 2, 4, 5];
+
+fn prepared(setup: &Setup, state: &[Kind]) -> CheckedLoan {
+    let mut loan = CheckedLoan::disburse(setup, Behaviour::NEWEST).ok().unwrap();
+    for step in numbered(state, 1) {
+        loan.step(&step);
+    }
+    loan
+}
+
+fn reschedule(loan: &mut CheckedLoan, options: Options) -> LoanStatus {
+    loan.submit(&Operation { op: "reschedule", amount: None, on: loan.scenario.today, options })
+}
+
+fn repay(loan: &mut CheckedLoan, amount: i128) {
+    let operation =
+        Operation { op: "repay", amount: Some(amount), on: loan.scenario.today, options: Vec::new() };
+    assert_eq!(loan.submit(&operation), LoanStatus::Created);
+}
+
+/// Returns the amounts of every row, the settlement amount and the control accounts, except the provision,
+/// which the watch period may raise.
+fn amounts(loan: &CheckedLoan) -> Vec<i128> {
+    assert!(loan.violations.is_empty(), "{}\n{}", loan.violations[0].message, loan.violations[0].script);
+    let (view, ledger) = (&loan.state.view, &loan.state.ledger);
+    let rows = view
+        .rows
+        .iter()
+        .flat_map(|row| [row.due.principal, row.due.interest, row.subsidised, row.outstanding().total()]);
+    let roles = Role::ALL.iter().filter(|role| !matches!(role, Role::Provision | Role::ProvisionExpense));
+    rows.chain([view.payoff])
+        .chain(roles.map(|role| ledger[*role]))
+        .map(fen_book::loan::money::Money::get)
+        .collect()
+}
+
+fn assert_close(loan: &CheckedLoan, expected: &[i128], tolerance: i128) {
+    let actual = amounts(loan);
+    let is_close = actual.len() == expected.len()
+        && actual.iter().zip(expected).all(|(actual, expected)| (actual - expected).abs() <= tolerance);
+    assert!(is_close, "{actual:?}\nis not\n{expected:?}\n{}", loan.scenario.script);
+}
+
+/// Returns a rate within the product's limits that differs from the current one.
+fn other_rate(loan: &CheckedLoan) -> String {
+    let (rng, view) = (&mut Rng(0), &loan.state.view);
+    let is_allowed = |rate: &&str| {
+        let percent = fen_terms::Percent::parse(rate).unwrap();
+        percent != view.rate.percent && !loan.scenario.product.is_rate_outside(percent)
+    };
+    std::iter::repeat_with(|| random_rate(rng, view)).find(is_allowed).unwrap().to_owned()
+}
+
+#[test]
+fn changes_that_cancel_out_change_nothing() {
+    for (index, state) in EXAMPLES.into_iter().flat_map(|index| STATES.map(|state| (index, state))) {
+        let mut loan = prepared(&example(index), state);
+        let (before, view) = (amounts(&loan), loan.state.view.clone());
+        let instalments = || view.rows.iter().filter(|row| row.kind == RowKind::Instalment);
+        let next = instalments().map(|row| row.due_on).find(|day| *day > view.as_of).unwrap();
+        let (due, later) = (next.to_string(), next.plus_days(10).unwrap().to_string());
+        let rate = view.rate.percent.to_string();
+        // The same terms, and then a due date that is moved there and back.
+        for options in [
+            vec![("rate", rate.clone())],
+            vec![("periods", instalments().count().to_string())],
+            vec![("from", due.clone()), ("to", due.clone())],
+            vec![("from", due.clone()), ("to", later.clone())],
+            vec![("from", later), ("to", due)],
+        ] {
+            let is_there = options.len() == 2 && options[0].1 < options[1].1;
+            assert_eq!(reschedule(&mut loan, options), LoanStatus::Created, "{}", loan.scenario.script);
+            if !is_there {
+                assert_close(&loan, &before, 0);
+            }
+        }
+        // The instalments are solved again, so each may round differently, and the last takes the sum.
+        for rate in [other_rate(&loan), rate] {
+            assert_eq!(reschedule(&mut loan, vec![("rate", rate)]), LoanStatus::Created);
+        }
+        assert_close(&loan, &before, 12);
+    }
+}
+
+#[test]
+fn split_payment_changes_at_most_rounding() {
+    for (index, state) in EXAMPLES.into_iter().flat_map(|index| STATES.map(|state| (index, state))) {
+        let [mut whole, mut split] = [(); 2].map(|()| prepared(&example(index), state));
+        let amount = whole.state.view.payoff.get() / 3;
+        repay(&mut whole, amount);
+        repay(&mut split, amount / 7);
+        repay(&mut split, amount - amount / 7);
+        assert_close(&split, &amounts(&whole), 1);
+    }
+}
+
+#[test]
+fn advance_payment_and_rate_change_commute() {
+    for index in [0, 1, 2, 4] {
+        let [mut paid_first, mut changed_first] = [(); 2].map(|()| prepared(&example(index), STATES[0]));
+        let (rate, amount) = (other_rate(&paid_first), paid_first.state.view.payoff.get() / 2);
+        repay(&mut paid_first, amount);
+        for loan in [&mut paid_first, &mut changed_first] {
+            assert_eq!(reschedule(loan, vec![("rate", rate.clone())]), LoanStatus::Created);
+        }
+        repay(&mut changed_first, amount);
+        for loan in [&mut paid_first, &mut changed_first] {
+            loan.step(&Step::of(Kind::Wait(45), 0));
+        }
+        assert_close(&paid_first, &amounts(&changed_first), 0);
+    }
+}

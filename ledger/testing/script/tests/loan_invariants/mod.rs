@@ -1,0 +1,257 @@
+//! Checks the loan invariants after every step of random event sequences, and of ordered triples of event
+//! kinds from each state. A failure is shrunk and printed as a golden script.
+//!
+//! `FEN_LOAN_SEEDS=FIRST..END` runs that range of random sequences. `FEN_LOAN_TRIPLES=N` runs every `N`th
+//! triple, so 1 runs all of them.
+
+mod invariants;
+mod metamorphic;
+mod scenario;
+mod steps;
+
+use fen_book::Behaviour;
+use fen_book::loan::status::LoanStatus;
+use invariants::{INVARIANTS, Transition, everything_is_recoverable};
+use scenario::{Observation, Operation, Scenario, Setup};
+use steps::{KINDS, Kind, Rng, Step, example, random_setup};
+
+/// A violated invariant.
+struct Violation {
+    invariant: &'static str,
+    message: String,
+    script: String,
+}
+
+/// A scenario whose invariants are checked after every step.
+struct CheckedLoan {
+    scenario: Scenario,
+    state: Observation,
+    latest_event_on: fen_terms::Day,
+    was_settled: bool,
+    violations: Vec<Violation>,
+}
+
+impl CheckedLoan {
+    fn disburse(setup: &Setup, behaviour: Behaviour) -> Result<Self, Violation> {
+        let mut scenario = Scenario::new(setup, behaviour);
+        let (on, options) = (setup.starts_on, setup.terms.clone());
+        let status = scenario.submit(&Operation { op: "disburse", amount: Some(setup.amount), on, options });
+        let Some(state) = scenario.observe() else {
+            return Err(Violation { invariant: "L8", message: status.to_string(), script: scenario.script });
+        };
+        Ok(Self { scenario, state, latest_event_on: on, was_settled: false, violations: Vec::new() })
+    }
+
+    fn record(&mut self, invariant: &'static str, result: Result<(), String>) {
+        if let Err(message) = result {
+            self.violations.push(Violation { invariant, message, script: self.scenario.script.clone() });
+        }
+    }
+
+    fn step(&mut self, step: &Step) {
+        if let Kind::Wait(days) = step.kind {
+            self.scenario.wait(days);
+            self.check(None);
+        } else if let Some(operation) = step.operation(&self.scenario, &self.state.view) {
+            self.submit(&operation);
+        }
+    }
+
+    fn submit(&mut self, operation: &Operation) -> LoanStatus {
+        let status = self.scenario.submit(operation);
+        if status == LoanStatus::Created {
+            self.check(Some(operation));
+            self.latest_event_on = self.latest_event_on.max(operation.on);
+        }
+        // The book rejects a plan whose debits and credits differ with this status.
+        let is_unbalanced = status == LoanStatus::DateOutOfRange && operation.on == self.scenario.today;
+        self.record("L1", if is_unbalanced { Err("the postings do not balance".to_owned()) } else { Ok(()) });
+        status
+    }
+
+    fn check(&mut self, operation: Option<&Operation>) {
+        let after = self.scenario.observe().unwrap();
+        let (product, latest_event_on) = (&self.scenario.product, self.latest_event_on);
+        let transition = Transition {
+            product,
+            before: &self.state,
+            after: &after,
+            operation,
+            latest_event_on,
+            was_settled: self.was_settled,
+        };
+        for (invariant, result) in INVARIANTS.map(|(name, check)| (name, check(&transition))) {
+            self.record(invariant, result);
+        }
+        let book = &self.scenario.book;
+        let errors = book.loans().audit(book.accounts());
+        self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
+        self.was_settled |= after.view.outstanding.principal.is_zero();
+        self.state = after;
+    }
+
+    /// Recovers a written-off loan in full, and returns all violations.
+    fn finish(mut self) -> Vec<Violation> {
+        let script = &self.scenario.script;
+        let is_written_off_only = !script.contains("charge-off") && script.contains("write-off");
+        if let Some(loss) =
+            self.state.view.given_up.filter(|loss| is_written_off_only && loss.parts.total().is_positive())
+        {
+            let on = self.scenario.today;
+            let statuses = [loss.parts.total().get(), 1].map(|amount| {
+                self.submit(&Operation { op: "recover", amount: Some(amount), on, options: Vec::new() })
+            });
+            self.record("L7", everything_is_recoverable(statuses));
+        }
+        self.violations
+    }
+}
+
+/// The behaviour version at disbursement, and the one under which the steps run.
+type Versions = (Behaviour, Behaviour);
+
+const NEWEST: Versions = (Behaviour::NEWEST, Behaviour::NEWEST);
+
+fn run(setup: &Setup, steps: &[Step], (first, then): Versions) -> Vec<Violation> {
+    match CheckedLoan::disburse(setup, first) {
+        Ok(mut loan) => {
+            loan.scenario.book.behave(then);
+            for step in steps {
+                loan.step(step);
+            }
+            loan.finish()
+        }
+        Err(violation) => vec![violation],
+    }
+}
+
+/// Runs the steps. If an invariant fails, removes every step that the failure does not need and describes it.
+fn failure(setup: &Setup, steps: &[Step], versions: Versions) -> Option<String> {
+    let mut violation = run(setup, steps, versions).into_iter().next()?;
+    let mut steps = steps.to_vec();
+    for index in (0..steps.len()).rev() {
+        let mut fewer = steps.clone();
+        fewer.remove(index);
+        let found = run(setup, &fewer, versions).into_iter().next();
+        if let Some(found) = found.filter(|found| found.invariant == violation.invariant) {
+            (violation, steps) = (found, fewer);
+        }
+    }
+    Some(format!("{}: {}\n{}", violation.invariant, violation.message, violation.script))
+}
+
+fn seeds() -> std::ops::Range<u64> {
+    let range = std::env::var("FEN_LOAN_SEEDS").unwrap_or_else(|_| "0..100".to_owned());
+    let (first, end) = range.split_once("..").expect("FEN_LOAN_SEEDS has the form FIRST..END");
+    first.parse().unwrap()..end.parse().unwrap()
+}
+
+#[test]
+fn invariants_hold_after_random_events() {
+    let mut failures = Vec::new();
+    for seed in seeds() {
+        let rng = &mut Rng(seed);
+        let setup = random_setup(rng);
+        let steps: Vec<Step> = (0..10).map(|_| Step::random(rng)).collect();
+        // Every third loan exists before the corrected rules take effect, unless it could not be disbursed.
+        let is_existing = seed % 3 == 0 && CheckedLoan::disburse(&setup, Behaviour::FIFTH).is_ok();
+        let versions = if is_existing { (Behaviour::FIFTH, Behaviour::NEWEST) } else { NEWEST };
+        failures.extend(failure(&setup, &steps, versions).map(|text| format!("seed {seed}: {text}")));
+    }
+    assert!(
+        failures.is_empty(),
+        "{} of the seeds {:?} failed:\n{}",
+        failures.len(),
+        seeds(),
+        failures.join("\n")
+    );
+}
+
+/// The steps that lead to each state: current, paid ahead, overdue and non-accrual.
+const STATES: [&[Kind]; 4] = [
+    &[Kind::Wait(31), Kind::RepayDue, Kind::Wait(9)],
+    &[Kind::Wait(9), Kind::RepayAhead],
+    &[Kind::Wait(45)],
+    &[Kind::Wait(130)],
+];
+
+fn numbered(kinds: &[Kind], seed: u64) -> Vec<Step> {
+    let rng = &mut Rng(seed);
+    kinds.iter().map(|kind| Step::of(*kind, rng.next())).collect()
+}
+
+#[test]
+fn invariants_hold_after_ordered_triples_from_each_state() {
+    let stride = std::env::var("FEN_LOAN_TRIPLES").map_or(389, |text| text.parse().unwrap());
+    let count = KINDS.len();
+    let mut failures = Vec::new();
+    for number in (0..STATES.len() * count.pow(3)).step_by(stride) {
+        let triple = [0, 1, 2].map(|place| KINDS[number / count.pow(place) % count]);
+        let kinds = [STATES[number / count.pow(3)], &triple].concat();
+        let steps = numbered(&kinds, u64::try_from(number).unwrap());
+        failures
+            .extend(failure(&example(number), &steps, NEWEST).map(|text| format!("triple {number}: {text}")));
+    }
+    assert!(failures.is_empty(), "{} triples failed:\n{}", failures.len(), failures.join("\n"));
+}
+
+/// Behaviour version 5 has the defects that the invariants were written for, so it serves as their mutation.
+#[test]
+fn invariants_detect_the_defects_of_behaviour_version_5() {
+    use Kind::{
+        ChangePeriods, ChangeRate, Draw, MoveDueDate, RepayAhead, RepayDue, Restructure, Wait, WriteOff,
+    };
+    let mut daily = example(1);
+    let holidays =
+        [("period.unit", "day"), ("holidays.roll", "following"), ("holidays.weekend", "saturday,sunday")];
+    daily.overrides.extend(holidays.map(|(key, value)| (key, value.to_owned())));
+    let defects: [(&str, &str, Setup, &[Kind]); 12] = [
+        (
+            "a new rate changes the billed subsidy",
+            "L2",
+            example(0),
+            &[Wait(31), RepayDue, Wait(9), ChangeRate],
+        ),
+        ("a moved due date charges days twice", "L3", example(3), &[Wait(130), MoveDueDate]),
+        ("a moved due date charges days not at all", "L3", example(4), &[Wait(40), RepayDue, MoveDueDate]),
+        ("a new rate misses advance payments", "L3", example(4), &[Wait(5), RepayAhead, ChangeRate]),
+        ("a moved due date cures a loan", "L5", example(1), &[Wait(130), MoveDueDate]),
+        ("a non-accrual loan takes a draw", "L5", example(1), &[Wait(130), Draw]),
+        ("a restructuring releases suspense", "L4", example(1), &[Wait(130), Restructure]),
+        ("a write-off releases suspense", "L4", example(1), &[Wait(130), WriteOff]),
+        ("a new rate exceeds the product's limit", "L6", example(1), &[ChangeRate]),
+        ("a new term exceeds the product's limit", "L6", example(1), &[ChangePeriods]),
+        ("accrued interest cannot be recovered", "L7", example(1), &[Wait(9), WriteOff]),
+        ("two due dates roll onto one day", "L8", daily, &[]),
+    ];
+    for (defect, invariant, setup, kinds) in defects {
+        let detects = |steps: &Vec<Step>| {
+            let violations = run(&setup, steps, (Behaviour::FIFTH, Behaviour::FIFTH));
+            violations.iter().any(|violation| violation.invariant == invariant)
+        };
+        let steps = (0..20).map(|seed| numbered(kinds, seed)).find(detects);
+        let steps = steps.unwrap_or_else(|| panic!("{invariant} does not detect that {defect}"));
+        assert_eq!(failure(&setup, &steps, NEWEST), None, "{defect}");
+    }
+}
+
+/// The view is not versioned, so this defect is put back by hand.
+#[test]
+fn principal_net_of_advance_interest_violates_l1() {
+    let mut loan = CheckedLoan::disburse(&example(4), Behaviour::NEWEST).ok().unwrap();
+    loan.step(&Step::of(Kind::RepayAhead, 0));
+    assert!(loan.violations.is_empty());
+    let mut after = loan.scenario.observe().unwrap();
+    let in_advance = after.view.interest_paid_in_advance();
+    after.view.owed_today.principal -= in_advance;
+    let (product, latest_event_on) = (&loan.scenario.product, loan.latest_event_on);
+    let transition = Transition {
+        product,
+        before: &loan.state,
+        after: &after,
+        operation: None,
+        latest_event_on,
+        was_settled: false,
+    };
+    assert!(INVARIANTS.iter().any(|(name, check)| *name == "L1" && check(&transition).is_err()));
+}

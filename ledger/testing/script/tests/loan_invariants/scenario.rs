@@ -1,0 +1,183 @@
+//! A scenario: one loan on a book of its own, and the steps that happen to it. Every step is recorded as a
+//! line of a golden script.
+
+use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::control::{Position, Role, control_account};
+use fen_book::loan::money::Money;
+use fen_book::loan::portfolio::ProductPortfolio;
+use fen_book::loan::product::Product;
+use fen_book::loan::status::LoanStatus;
+use fen_book::loan::view::LoanView;
+use fen_book::{
+    Account, AccountId, Behaviour, Book, BusinessDate, Code, Command, LedgerCode, Prefetch, Reply, Timestamp,
+};
+use fen_json::command::{ExecCommand, parse_command};
+use fen_json::loans::LoanEvent;
+use fen_terms::Day;
+use serde_json::{Value, json};
+use std::fmt::Write;
+use std::path::Path;
+
+const LOAN: u128 = 5;
+
+/// Named values, as they are written in a script: `key=value`, with dots for nested keys.
+pub(crate) type Options = Vec<(&'static str, String)>;
+
+/// The product and the loan of a scenario.
+#[derive(Clone, Debug)]
+pub(crate) struct Setup {
+    /// The example product, and the terms that replace its own.
+    pub(crate) example: &'static str,
+    pub(crate) overrides: Options,
+    /// The terms that the loan specifies.
+    pub(crate) terms: Options,
+    pub(crate) amount: i128,
+    pub(crate) starts_on: Day,
+}
+
+/// A loan event.
+#[derive(Clone, Debug)]
+pub(crate) struct Operation {
+    pub(crate) op: &'static str,
+    pub(crate) amount: Option<i128>,
+    pub(crate) on: Day,
+    pub(crate) options: Options,
+}
+
+impl Operation {
+    pub(crate) fn option(&self, key: &str) -> Option<&str> {
+        self.options.iter().find(|(name, _)| *name == key).map(|(_, value)| value.as_str())
+    }
+}
+
+/// Everything that the invariants may read: the public views and the control accounts.
+pub(crate) struct Observation {
+    pub(crate) view: LoanView,
+    pub(crate) ledger: Position,
+    pub(crate) portfolio: ProductPortfolio,
+}
+
+pub(crate) struct Scenario {
+    pub(crate) book: Book,
+    clock: u64,
+    pub(crate) product: Product,
+    pub(crate) today: Day,
+    /// The number of events submitted, which is also the id of the last one.
+    pub(crate) events: u32,
+    pub(crate) script: String,
+}
+
+fn set(object: &mut Value, options: &Options) {
+    for (path, text) in options {
+        let (parents, key) = path.rsplit_once('.').unwrap_or(("", path));
+        let parents = parents.split('.').filter(|name| !name.is_empty());
+        let parent = parents.fold(&mut *object, |value, name| &mut value[name]);
+        match text.as_str() {
+            "none" => drop(parent.as_object_mut().and_then(|fields| fields.remove(key))),
+            "yes" | "no" => parent[key] = json!(text == "yes"),
+            list if list.contains(',') => parent[key] = json!(list.split(',').collect::<Vec<_>>()),
+            _ => parent[key] = json!(text),
+        }
+    }
+}
+
+fn format_options(options: &Options) -> String {
+    options.iter().fold(String::new(), |text, (key, value)| match *key {
+        "event_id" => format!("{text} event=e{value}"),
+        "product_id" | "account_id" => text,
+        _ => format!("{text} {key}={value}"),
+    })
+}
+
+fn parse(line: &Value) -> ExecCommand {
+    let text = line.to_string();
+    let command = parse_command(&fen_json::parse(&text).unwrap());
+    command.unwrap_or_else(|error| panic!("{text}: {}: {}", error.field, error.reason))
+}
+
+impl Scenario {
+    /// Creates a book with the product, ready for the disbursement.
+    pub(crate) fn new(setup: &Setup, behaviour: Behaviour) -> Self {
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ops/examples/products");
+        let text = std::fs::read_to_string(directory.join(setup.example).with_extension("toml")).unwrap();
+        let mut line = serde_json::to_value(text.parse::<toml::Table>().unwrap()).unwrap();
+        line["op"] = json!("put_product");
+        set(&mut line, &setup.overrides);
+        let ExecCommand::PutProducts(products) = parse(&line) else { panic!("expected a product") };
+        let product = products.into_iter().next().unwrap();
+        let (today, example, overrides) = (setup.starts_on, setup.example, format_options(&setup.overrides));
+        let script =
+            format!("day {today}\nopen Anna CNY overdraft=yes\nproduct p from={example}{overrides}\n");
+        let mut scenario = Self { book: Book::new(), clock: 1_000, product, today, events: 0, script };
+        scenario.book.behave(behaviour);
+        let (id, ledger) = (AccountId::new(1), LedgerCode::new(156));
+        scenario.apply(&Command::CreateAccounts(&[Account {
+            id,
+            ledger,
+            code: Code::new(1),
+            ..Account::default()
+        }]));
+        let reply = scenario.run(&LoanCommand::PutProduct(Box::new(scenario.product.clone())));
+        assert!(scenario.book.loans().product(scenario.product.id).is_some(), "{reply:?}: {setup:?}");
+        scenario
+    }
+
+    fn apply(&mut self, command: &Command<'_>) -> Reply {
+        self.clock += u64::try_from(command.stamp_count()).unwrap();
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
+    }
+
+    fn run(&mut self, command: &LoanCommand) -> LoanReply {
+        let Reply::Loans(reply) = self.apply(&Command::Loans(&command.encode())) else {
+            panic!("expected a loan reply")
+        };
+        reply
+    }
+
+    /// Submits an event and returns its status.
+    pub(crate) fn submit(&mut self, operation: &Operation) -> LoanStatus {
+        self.events += 1;
+        let Operation { op, amount, on, options } = operation;
+        let mut line =
+            json!({"op": op, "id": self.events, "loan_id": LOAN.to_string(), "effective_on": on.to_string()});
+        set(&mut line, options);
+        let mut words = format!("{} loan", op.replace('_', "-"));
+        if *op == "disburse" {
+            (line["product_id"], line["account_id"]) = (json!(self.product.id.to_string()), json!(1));
+            words.push_str(" of=p to=Anna");
+        }
+        if let Some(kind) = operation.option("kind") {
+            write!(words, " {kind}").unwrap();
+        }
+        if let Some(amount) = amount {
+            line["amount"] = json!(amount.to_string());
+            write!(words, " {}.{:02}", amount / 100, amount % 100).unwrap();
+        }
+        let named: Options = options.iter().filter(|(key, _)| *key != "kind").cloned().collect();
+        let ExecCommand::Loans(_, events) = parse(&line) else { panic!("expected a loan event") };
+        let orders = LoanCommand::Orders(events.into_iter().map(LoanEvent::into_command).collect());
+        writeln!(self.script, "{words} id=e{} on={on}{}", self.events, format_options(&named)).unwrap();
+        let LoanReply::Orders(outcomes) = self.run(&orders) else { panic!("expected outcomes") };
+        outcomes[0].status
+    }
+
+    /// Closes a number of business days.
+    pub(crate) fn wait(&mut self, days: i64) {
+        let through = self.today.plus_days(days - 1).unwrap();
+        writeln!(self.script, "day-end {through}").unwrap();
+        let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max: 0 };
+        while matches!(self.run(&command), LoanReply::DayEnd(reply) if !reply.is_done) {}
+        self.today = through.plus_days(1).unwrap();
+    }
+
+    pub(crate) fn observe(&self) -> Option<Observation> {
+        let view = self.book.loans().view(LOAN, self.book.accounts())?;
+        let mut ledger = Position::default();
+        for role in Role::ALL {
+            let account = self.book.account(control_account(self.product.id, *role)).unwrap();
+            ledger[*role] = Money::from_minor(account.debits_posted.get())
+                - Money::from_minor(account.credits_posted.get());
+        }
+        Some(Observation { view, ledger, portfolio: self.book.portfolio().products.remove(0) })
+    }
+}

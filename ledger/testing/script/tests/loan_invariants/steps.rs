@@ -1,0 +1,233 @@
+//! Random products and steps. A step stores its kind and a seed, and derives its amounts and dates from the
+//! loan's state when it runs, so that other steps can be removed when a failure is shrunk.
+
+use super::scenario::{Operation, Options, Scenario, Setup};
+use fen_book::loan::row::RowKind;
+use fen_book::loan::view::LoanView;
+use fen_terms::{Day, RateBasis};
+
+/// A `SplitMix64` generator.
+pub(crate) struct Rng(pub(crate) u64);
+
+impl Rng {
+    pub(crate) fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    }
+
+    fn between(&mut self, low: i64, high: i64) -> i64 {
+        low + i64::try_from(self.next() % u64::try_from(high - low + 1).unwrap()).unwrap()
+    }
+
+    fn one_in(&mut self, count: u64) -> bool {
+        self.next().is_multiple_of(count)
+    }
+
+    fn choose<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[usize::try_from(self.next() >> 40).unwrap() % choices.len()]
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Kind {
+    Wait(i64),
+    RepayDue,
+    RepayPart,
+    RepayAhead,
+    Prepay,
+    Settle,
+    Draw,
+    Charge,
+    Waive,
+    Chargeback,
+    Reverse,
+    ChangeRate,
+    ChangePeriods,
+    MoveDueDate,
+    Restructure,
+    Reamortise,
+    ChargeOff,
+    WriteOff,
+    Sell,
+}
+
+/// All kinds of events, and one day-end.
+pub(crate) const KINDS: [Kind; 19] = {
+    use Kind::{
+        ChangePeriods, ChangeRate, Charge, ChargeOff, Chargeback, Draw, MoveDueDate, Prepay, Reamortise,
+        RepayAhead, RepayDue, RepayPart, Restructure, Reverse, Sell, Settle, Wait, Waive, WriteOff,
+    };
+    [
+        Wait(20),
+        RepayDue,
+        RepayPart,
+        RepayAhead,
+        Prepay,
+        Draw,
+        Charge,
+        Waive,
+        Chargeback,
+        Reverse,
+        ChangeRate,
+        ChangePeriods,
+        MoveDueDate,
+        Restructure,
+        Reamortise,
+        Settle,
+        ChargeOff,
+        WriteOff,
+        Sell,
+    ]
+};
+
+/// The number of leading [`KINDS`] after which a loan continues normally.
+const CONTINUING_KINDS: usize = 15;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Step {
+    pub(crate) kind: Kind,
+    pub(crate) seed: u64,
+    pub(crate) backdated_days: i64,
+}
+
+impl Step {
+    pub(crate) fn of(kind: Kind, seed: u64) -> Self {
+        Self { kind, seed, backdated_days: 0 }
+    }
+
+    pub(crate) fn random(rng: &mut Rng) -> Self {
+        let kind = if rng.one_in(3) {
+            Kind::Wait(rng.choose(&[1, 9, 17, 31, 45, 100]))
+        } else if rng.one_in(4) {
+            rng.choose(&KINDS)
+        } else {
+            rng.choose(&KINDS[..CONTINUING_KINDS])
+        };
+        Self { kind, seed: rng.next(), backdated_days: if rng.one_in(6) { rng.between(1, 40) } else { 0 } }
+    }
+
+    /// Returns the event for the loan's current state, or `None` if the step is not an event or does not
+    /// apply.
+    pub(crate) fn operation(&self, scenario: &Scenario, view: &LoanView) -> Option<Operation> {
+        let rng = &mut Rng(self.seed);
+        let on = scenario.today.plus_days(-self.backdated_days)?;
+        let due: i128 =
+            view.rows.iter().filter(|row| row.due_on <= on).map(|row| row.outstanding().total().get()).sum();
+        let (payoff, percent) = (view.payoff.get(), i128::from(rng.between(5, 70)));
+        let later = |rng: &mut Rng| on.plus_days(rng.between(1, 70)).unwrap().to_string();
+        let penalty = || vec![("kind", "penalty".to_owned())];
+        let (op, amount, options): (_, _, Options) = match self.kind {
+            Kind::Wait(_) => return None,
+            Kind::RepayDue => ("repay", Some(due), vec![]),
+            Kind::RepayPart => ("repay", Some(due * percent / 100), vec![]),
+            Kind::RepayAhead => ("repay", Some(due + (payoff - due) * percent / 100), vec![]),
+            Kind::Prepay => ("prepay", Some(due + (payoff - due) * percent / 100), vec![]),
+            Kind::Settle => ("prepay", Some(payoff), vec![]),
+            Kind::Draw => ("disburse", Some(view.drawn.get() * percent / 100), vec![]),
+            Kind::Charge => {
+                ("charge", Some(percent * 100), vec![("kind", rng.choose(&["fee", "penalty"]).into())])
+            }
+            Kind::Waive => ("waive", Some(view.outstanding.penalties.get() * percent / 100), penalty()),
+            Kind::Chargeback => ("chargeback", Some(view.paid.total().get() * percent / 100), vec![]),
+            Kind::Reverse if scenario.events < 2 => return None,
+            Kind::Reverse => {
+                ("reverse", None, vec![("event_id", rng.between(2, scenario.events.into()).to_string())])
+            }
+            Kind::ChangeRate => ("reschedule", None, vec![("rate", random_rate(rng, view).to_owned())]),
+            Kind::ChangePeriods => {
+                ("reschedule", None, vec![("periods", rng.choose(&[4, 7, 9, 14, 40]).to_string())])
+            }
+            Kind::MoveDueDate => {
+                let open =
+                    view.rows.iter().filter(|row| row.kind == RowKind::Instalment && !row.is_settled());
+                let from = open.map(|row| row.due_on).nth(usize::from(rng.one_in(3)))?;
+                let to = from.max(on).plus_days(rng.between(-10, 60))?;
+                ("reschedule", None, vec![("from", from.to_string()), ("to", to.to_string())])
+            }
+            Kind::Restructure => {
+                let mut options =
+                    vec![("first_due_on", later(rng)), ("periods", rng.choose(&[3, 6, 8, 40]).to_string())];
+                options.extend(rng.one_in(3).then(|| ("rate", random_rate(rng, view).to_owned())));
+                ("reschedule", None, options)
+            }
+            Kind::Reamortise => ("reschedule", None, vec![("reamortise", "yes".to_owned())]),
+            Kind::ChargeOff => ("charge_off", None, vec![]),
+            Kind::WriteOff => ("write_off", None, vec![]),
+            Kind::Sell => ("sell", None, vec![("owner", "9".to_owned())]),
+        };
+        amount.is_none_or(|amount| amount > 0).then_some(Operation { op, amount, on, options })
+    }
+}
+
+/// Returns a rate that is usually, but not always, within the limits of the example products.
+pub(crate) fn random_rate(rng: &mut Rng, view: &LoanView) -> &'static str {
+    match view.rate.basis {
+        RateBasis::Annual => rng.choose(&["2", "4", "4.5", "6", "8", "15", "30"]),
+        RateBasis::Daily => rng.choose(&["0.02", "0.03", "0.05", "0.12"]),
+    }
+}
+
+/// The example products, each with an amount and the terms that it leaves to the loan.
+const EXAMPLES: [(&str, i128, &[(&str, &str)]); 8] = [
+    ("consumer-loan", 10_000_000, &[("annual_rate", "12"), ("periods", "9")]),
+    ("microloan", 1_000_000, &[("daily_rate", "0.04"), ("periods", "7")]),
+    ("start-up", 9_000_000, &[("annual_rate", "5"), ("periods", "8")]),
+    ("receivable", 100_000_000, &[("annual_rate", "9")]),
+    ("home-renovation", 10_000_000, &[]),
+    ("technology", 200_000_000, &[("annual_rate", "5")]),
+    ("tuition", 3_000_000, &[]),
+    ("overdue-receivable", 500_000, &[]),
+];
+
+fn options(pairs: &[(&'static str, &str)]) -> Options {
+    pairs.iter().map(|(key, value)| (*key, (*value).to_owned())).collect()
+}
+
+/// Returns an example product without automatic collection, so that only events repay the loan. Long
+/// schedules are shortened, because each step recalculates them.
+pub(crate) fn example(index: usize) -> Setup {
+    let (example, amount, terms) = EXAMPLES[index % EXAMPLES.len()];
+    let mut overrides = options(&[("auto_debit", "no")]);
+    if matches!(example, "home-renovation" | "technology") {
+        overrides.push(("periods", "12".to_owned()));
+    }
+    Setup { example, overrides, terms: options(terms), amount, starts_on: Day::parse("2026-01-15").unwrap() }
+}
+
+/// Returns an example product, or one of the first three with random terms.
+pub(crate) fn random_setup(rng: &mut Rng) -> Setup {
+    let is_unchanged = rng.one_in(3);
+    let mut setup = example(usize::try_from(rng.between(0, if is_unchanged { 7 } else { 2 })).unwrap());
+    setup.starts_on = setup.starts_on.plus_days(rng.between(0, 364)).unwrap();
+    setup.amount += i128::from(rng.between(0, 99_999));
+    if is_unchanged {
+        return setup;
+    }
+    let (accrual, day_count) =
+        rng.choose(&[("daily", "act/365"), ("daily", "act/360"), ("per_period", "30/360")]);
+    let can_follow_balance = setup.example != "consumer-loan";
+    setup.overrides = options(&[
+        ("auto_debit", rng.choose(&["no", "no", "yes"])),
+        ("amortisation", rng.choose(&["equal_instalment", "equal_principal", "interest_only"])),
+        ("interest", rng.choose(&["declining", "declining", "declining", "declining", "flat"])),
+        ("interest_accrual", accrual),
+        ("day_count", day_count),
+        ("interest_on", if can_follow_balance && rng.one_in(3) { "balance" } else { "schedule" }),
+        ("prepayment", rng.choose(&["keep_instalments", "shorten_term", "smaller_instalments"])),
+        ("in_advance", rng.choose(&["next_instalments", "next_instalments", "last_instalments", "spread"])),
+        ("settlement_day_bears_interest", rng.choose(&["no", "no", "yes"])),
+        ("penalty_multiple", rng.choose(&["0", "1", "1.5"])),
+    ]);
+    if rng.one_in(4) {
+        let roll = rng.choose(&["following", "modified_following", "preceding"]);
+        setup.overrides.extend(options(&[("holidays.roll", roll), ("holidays.weekend", "saturday,sunday")]));
+        if accrual == "daily" && rng.one_in(2) {
+            setup
+                .overrides
+                .extend(options(&[("period.unit", "day"), ("period.every", rng.choose(&["1", "2"]))]));
+        }
+    }
+    setup
+}
