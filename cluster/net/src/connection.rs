@@ -1,7 +1,7 @@
 //! Code shared by both ends of a connection: the byte stream and its write half.
 
 use crate::NetError;
-use crate::frame::{Frame, StreamKind, Writer};
+use crate::frame::{Frame, HEADER_BYTES, StreamKind, Writer};
 use tokio::io::AsyncWrite;
 use tokio::sync::mpsc::Receiver;
 
@@ -18,10 +18,14 @@ pub(crate) async fn write_all<W: AsyncWrite + Unpin>(
 ) -> Result<(), NetError> {
     let mut writer = Writer::new(stream, lane);
     while let Some(frame) = queue.recv().await {
+        let (mut frames, mut bytes) = (1_usize, frame.body.size());
         writer.write(&frame).await?;
         while let Ok(frame) = queue.try_recv() {
+            (frames, bytes) = (frames + 1, bytes + frame.body.size());
             writer.write(&frame).await?;
         }
+        metrics::counter!("fen_peer_sent_frames_total").increment(frames as u64);
+        metrics::counter!("fen_peer_sent_bytes_total").increment((frames * HEADER_BYTES + bytes) as u64);
         writer.flush().await?;
     }
     Ok(())

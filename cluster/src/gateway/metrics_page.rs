@@ -58,6 +58,8 @@ fn describe() {
         "fen_apply_seconds",
         "Time for a group's state machine to apply one entry batch"
     );
+    metrics::describe_counter!("fen_peer_sent_frames_total", "Frames that this node has sent to other nodes");
+    metrics::describe_counter!("fen_peer_sent_bytes_total", "Size of those frames, before encryption");
     metrics::describe_counter!("fen_archive_bytes_total", "Bytes of log that this node has archived");
     metrics::describe_counter!("fen_archive_faults_total", "Archiving rounds that failed");
     metrics::describe_counter!(
