@@ -6,6 +6,10 @@
 //!
 //! Used by `fen dev`, the load generator and tests. A production cluster runs one node per machine.
 
+mod spread;
+
+pub use spread::{SHARED_CPU_TIMING, set_timing};
+
 use crate::certificates::{self, CaDirectory, CertificateError, write_private};
 use crate::config::{
     AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, Limits, SecurityConfig, TimingConfig,

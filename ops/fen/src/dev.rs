@@ -7,7 +7,9 @@
 use crate::connect::{ClusterArgs, block_on};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
-use fen_cluster::local::{Hosts, Layout, LocalCluster, LocalError, open_consoles};
+use fen_cluster::local::{
+    Hosts, Layout, LocalCluster, LocalError, SHARED_CPU_TIMING, open_consoles, set_timing,
+};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
@@ -19,10 +21,16 @@ const RESTART_DELAY: Duration = Duration::from_secs(2);
 /// Interval between checks of the node processes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// A cluster with more nodes than this gets longer Raft timeouts, because its nodes wait for CPUs.
+const DEFAULT_TIMING_NODES_MAX: u16 = 9;
+/// How long a new cluster may take to spread its replicas and leaders.
+const SPREAD_TIMEOUT: Duration = Duration::from_mins(1);
+
 /// Run a test cluster on this machine.
 #[derive(Args, Debug)]
-#[command(after_help = "Example:
+#[command(after_help = "Examples:
   fen dev --data fen-dev
+  fen dev --data fen-large --nodes 12 --shards 12
   fen cluster status --endpoint 127.0.0.1:7001 --certificates fen-dev
 
 Ctrl-C stops the cluster; the same command continues with its data. To try a failure, kill a node: it is restarted after two seconds.")]
@@ -30,10 +38,10 @@ pub(crate) struct Arguments {
     /// The folder for data, configuration and certificates. Created if missing.
     #[arg(long, value_name = "DIR", default_value = "fen-dev")]
     data: PathBuf,
-    /// How many nodes.
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
+    /// How many nodes, up to 24.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=24))]
     nodes: u16,
-    /// How many shards.
+    /// How many shards. Their replicas and leaders are spread evenly over the nodes.
     #[arg(long, default_value_t = 1)]
     shards: u32,
     /// The first node's client port; further nodes follow. Ports between nodes begin 100 higher.
@@ -47,6 +55,7 @@ pub(crate) struct Arguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let &Arguments { nodes, port, plaintext: is_plaintext, .. } = arguments;
+    let is_new = !arguments.data.join("node-1.toml").exists();
     let files = Layout { nodes, port, is_plaintext, hosts: Hosts::Loopback }
         .files(&arguments.data)
         .map_err(failure)?;
@@ -55,9 +64,18 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     if !is_plaintext {
         open_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET)).map_err(failure)?;
     }
+    if is_new && nodes > DEFAULT_TIMING_NODES_MAX {
+        set_timing(&files, &SHARED_CPU_TIMING).map_err(failure)?;
+    }
     let mut cluster = LocalCluster::start(&program, &files).map_err(failure)?;
     block_on(until_stopped(async {
         cluster.bootstrap(arguments.shards).await.map_err(failure)?;
+        if is_new
+            && arguments.shards > 1
+            && !cluster.spread(arguments.shards, SPREAD_TIMEOUT).await.map_err(failure)?
+        {
+            eprintln!("fen: the shards are not yet spread evenly; see `fen cluster status`");
+        }
         let certificates = if is_plaintext {
             String::new()
         } else {
