@@ -97,6 +97,8 @@ pub struct Capacity {
     pub shards: (u32, u32),
     /// The minimum and maximum account count of the runs.
     pub accounts: (u64, u64),
+    /// The mean fraction of cross-shard transfers in the runs, whose cost the figures below include.
+    pub cross_shard_share: f64,
     /// CPU time per transfer.
     pub cpu_per_transfer: CostLine,
     /// A node's memory usage under load, excluding accounts: the program, queues, filters and in-flight
@@ -133,7 +135,8 @@ impl Sample {
             return Err(LoadError::Parameter(message.to_owned()));
         }
         let replicas = f64::from(report.replicas.max(1));
-        let client_cpu = if report.replicas > 1 { report.cpu_client_seconds } else { 0.0 };
+        let has_servers = report.replicas > 1 || report.connections.is_some();
+        let client_cpu = if has_servers { report.cpu_client_seconds } else { 0.0 };
         let accounts = report.rss_bytes_per_account * to_f64(report.accounts);
         let disk = |is_recycled: bool| {
             let parts = report.disk_parts.iter();
@@ -148,6 +151,12 @@ impl Sample {
             disk_per_transfer: ratio(disk(false), to_f64(report.done + report.warm_up)),
         })
     }
+}
+
+/// Returns a run's fraction of cross-shard transfers. Unless it was configured, both accounts were on random shards.
+fn cross_shard_share(report: &RunReport) -> f64 {
+    let random = 1.0 - f64::from(report.shards.max(1)).recip();
+    report.crossing_percent.map_or(random, |percent| f64::from(percent) / 100.0)
 }
 
 impl Capacity {
@@ -181,6 +190,8 @@ impl Capacity {
             is_replicated: first.replicas > 1,
             shards: (shards.clone().min().unwrap_or(1), shards.max().unwrap_or(1)),
             accounts: (accounts.clone().min().unwrap_or(0), accounts.max().unwrap_or(0)),
+            cross_shard_share: reports.iter().map(cross_shard_share).sum::<f64>()
+                / to_f64(reports.len() as u64),
             cpu_per_transfer: line(|sample| sample.cpu_per_transfer),
             memory_of_node: line(|sample| sample.memory),
             disk_of_node: line(|sample| sample.recycled_disk),

@@ -28,7 +28,7 @@ use crate::drive::{LoadConfig, drive, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
 use crate::target::Cluster;
-use crate::workload::{AccountDistribution, IdScheme, TransferMix, Workload};
+use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
 use faults::{FaultInjector, Rng};
 use fen_cluster::local::{Hosts, Layout, LocalCluster};
 use sandbox::Sandbox;
@@ -160,6 +160,7 @@ fn runner(
         kinds: TransferMix::Plain,
         base: 0,
         crossing: None,
+        fields: RecordFields::Zero,
         refused_percent: 0,
     };
     let cluster = Cluster::connect_local(&processes)?;

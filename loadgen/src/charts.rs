@@ -93,6 +93,33 @@ pub fn line(chart: &ChartLine<'_>) -> String {
     svg + "</svg>\n"
 }
 
+/// Draws measurements over the number of nodes, beside a dashed line for the linear ideal. Each point is the
+/// number of nodes, the measured value and the ideal value.
+pub fn against_ideal(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
+    let top = ceiling(points.iter().map(|[_, measured, ideal]| measured.max(*ideal)).fold(0.0, f64::max));
+    let nodes_max = points.iter().map(|point| point[0]).fold(1.0, f64::max);
+    let x_of = |nodes: f64| LEFT + nodes / nodes_max * (WIDTH - LEFT - 40.0);
+    let y_of = |value: f64| HEIGHT - BOTTOM - value.max(0.0) / top * (HEIGHT - BOTTOM - TOP);
+    let mut svg = svg_header(title);
+    grid(&mut svg, top, unit);
+    for (class, column) in [("ideal", 2), ("line", 1)] {
+        let path = points.iter().map(|point| format!("{:.1},{:.1}", x_of(point[0]), y_of(point[column])));
+        let path = path.collect::<Vec<_>>().join(" ");
+        let _infallible = writeln!(svg, "<polyline class=\"{class}\" points=\"{path}\"/>");
+    }
+    for [nodes, measured, _] in points {
+        let (x, y, below) = (x_of(*nodes), y_of(*measured), HEIGHT - 8.0);
+        let _infallible = writeln!(
+            svg,
+            "<circle class=\"bar\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"4\"/>\
+             <text x=\"{x:.1}\" y=\"{below}\" class=\"mid\">{nodes} nodes</text>"
+        );
+    }
+    let (x, y) = (LEFT + 8.0, TOP + 14.0);
+    let _infallible = writeln!(svg, "<text x=\"{x}\" y=\"{y}\">solid: measured; dashed: linear ideal</text>");
+    svg + "</svg>\n"
+}
+
 /// Draws a bar chart with one bar per name.
 pub fn bars(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
     let top = ceiling(values.iter().map(|(_, value)| *value).fold(0.0, f64::max));

@@ -163,7 +163,7 @@ impl Expected {
 mod tests {
     use super::*;
     use crate::stream::CommandStream as _;
-    use crate::workload::{AccountDistribution, IdScheme, TransferMix};
+    use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix};
     use fen_ledger::{Ledger, Timestamp};
 
     fn ledger_with(workload: &Workload) -> Ledger {
@@ -185,6 +185,7 @@ mod tests {
             base: 0,
             crossing: None,
             refused_percent: 0,
+            fields: RecordFields::Filled,
         };
         let ledger = ledger_with(&workload);
         let (mut rejections, mut expected) = (RejectionCounts::default(), Expected::new(workload));
@@ -224,6 +225,7 @@ mod tests {
             base,
             crossing: None,
             refused_percent: 0,
+            fields: RecordFields::Filled,
         };
         let (ours, others) = (workload(3, 0), workload(4, 1 << 20));
         let ledger = ledger_with(&ours);

@@ -9,6 +9,7 @@
 use crate::deployment::Deployment;
 use crate::drive::{self, DriveResult, LoadConfig, SentBatches};
 use crate::error::{LoadError, LoadResult};
+use crate::plan::Plan;
 use crate::rejections::RejectionCounts;
 use crate::target::Cluster;
 use crate::timing::{Timing, TimingSnapshot};
@@ -35,6 +36,7 @@ pub struct ClientTask {
     pub certificates: Option<PathBuf>,
     workload: Workload,
     clients: u32,
+    reserved_connections: u32,
     under_way: u32,
     sent: SentBatches,
     rate: Option<u64>,
@@ -108,26 +110,26 @@ fn client_error(message: &str) -> LoadError {
     LoadError::Process(format!("client process failed: {message}"))
 }
 
-/// Drives a load with `count` processes of `program`, each running the load's number of threads.
+/// Drives a load with the plan's number of processes of `program`, each running the load's number of threads.
 ///
 /// # Errors
 /// Returns an error if the ledger is in-process, or if a client process fails to start or to finish.
 pub fn drive(
     program: &Path,
     site: &Deployment,
-    count: u32,
+    plan: &Plan,
     load: &LoadConfig<'_>,
-    workload: &Workload,
     watch: &dyn ProgressWatch,
 ) -> LoadResult<DriveResult> {
     let Some((addresses, certificates)) = site.addresses() else {
         return Err(LoadError::Parameter("client processes require a cluster: use --replicas 3".to_owned()));
     };
-    let count = u64::from(count);
+    let count = u64::from(plan.processes);
     let task = |index: u64| ClientTask {
         addresses: addresses.clone(),
         certificates: certificates.map(Path::to_path_buf),
-        workload: *workload,
+        workload: plan.workload(),
+        reserved_connections: plan.reserved_connections(),
         clients: load.clients,
         under_way: load.in_flight,
         sent: SentBatches { first: load.first + index, end: load.end, stride: count },
@@ -225,7 +227,7 @@ pub fn run_client(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadRes
     std::io::stdin().read_line(&mut line).map_err(|error| client_error(&error.to_string()))?;
     let task: ClientTask =
         serde_json::from_str(&line).map_err(|error| client_error(&format!("invalid task: {error}")))?;
-    let cluster = Cluster::connect(&|| client(&task))?;
+    let cluster = Cluster::connect_clients(task.reserved_connections, &|| client(&task))?;
     let load = LoadConfig {
         stream: &task.workload,
         clients: task.clients,

@@ -86,7 +86,7 @@ pub fn rows(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
 pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, String, String)> {
     let machine =
         |report: &RunReport| format!("{} x {}", report.machine.processors, report.machine.processor);
-    let parameters: [(&'static str, String, String); 14] = [
+    let parameters: [(&'static str, String, String); 17] = [
         ("scenario", first.scenario.clone(), second.scenario.clone()),
         ("commit", first.commit.clone(), second.commit.clone()),
         ("build", first.build.clone(), second.build.clone()),
@@ -103,6 +103,13 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
             "ids, distribution",
             format!("{}, {}", first.ids, first.hot),
             format!("{}, {}", second.ids, second.hot),
+        ),
+        ("filled fields", first.filled_fields.to_string(), second.filled_fields.to_string()),
+        ("all due", first.all_due.to_string(), second.all_due.to_string()),
+        (
+            "connections",
+            first.connections.unwrap_or(0).to_string(),
+            second.connections.unwrap_or(0).to_string(),
         ),
         ("machine", machine(first), machine(second)),
     ];

@@ -87,6 +87,40 @@ pub struct Usage {
     /// The multiplier on single-node CPU time per transfer that covers the gateway, consensus and encryption.
     /// Runs with several replicas already include this overhead.
     pub processor_overhead: f64,
+    /// The fraction of transfers between customers on different shards. Postings to and from the bank's own
+    /// accounts never cross shards.
+    pub cross_shard_share: f64,
+    /// The CPU time of a cross-shard transfer, relative to a local one.
+    pub cross_shard_cpu_factor: f64,
+    /// The CPU time of a local transfer in a large cluster, relative to a small one.
+    pub scale_out_cpu_factor: f64,
+}
+
+/// A cross-shard transfer is sent to, and stored on, two shards.
+const CROSS_SHARD_RECORDS: f64 = 2.0;
+
+impl Usage {
+    /// Returns the multiplier from the runs' cross-shard share to the assumed one, for a resource of which a
+    /// cross-shard transfer needs `factor` times as much as a local one.
+    fn cross_shard_multiplier(&self, capacity: &Capacity, factor: f64) -> f64 {
+        let cost_at = |share: f64| 1.0 + share * (factor - 1.0);
+        cost_at(self.cross_shard_share) / cost_at(capacity.cross_shard_share)
+    }
+
+    /// Returns the CPU seconds of an average transfer, per replica.
+    pub(crate) fn cpu_per_transfer(&self, capacity: &Capacity) -> f64 {
+        let overhead = if capacity.is_replicated { 1.0 } else { self.processor_overhead };
+        let cross_shard = self.cross_shard_multiplier(capacity, self.cross_shard_cpu_factor);
+        capacity.cpu_per_transfer.at(self.shards_per_node)
+            * overhead
+            * cross_shard
+            * self.scale_out_cpu_factor
+    }
+
+    /// Returns the disk bytes of an average transfer, per replica.
+    pub(crate) fn disk_per_transfer(&self, capacity: &Capacity) -> f64 {
+        capacity.disk_per_transfer.mean * self.cross_shard_multiplier(capacity, CROSS_SHARD_RECORDS)
+    }
 }
 
 impl Default for Usage {
@@ -101,6 +135,9 @@ impl Default for Usage {
             reserved_gibibytes: 2.0,
             shards_per_node: 8.0,
             processor_overhead: 3.0,
+            cross_shard_share: 0.5,
+            cross_shard_cpu_factor: 4.0,
+            scale_out_cpu_factor: 1.0,
         }
     }
 }
@@ -152,14 +189,13 @@ pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
         usage.reserved_gibibytes * GIBIBYTE + capacity.memory_of_node.at(usage.shards_per_node);
     let usable_memory = (node.memory_gibibytes * GIBIBYTE - reserved_memory).max(0.0) * usage.fill;
     let nodes_for_memory = ratio(memory, usable_memory);
-    let overhead = if capacity.is_replicated { 1.0 } else { usage.processor_overhead };
-    let cpu = capacity.cpu_per_transfer.at(usage.shards_per_node) * overhead;
+    let cpu = usage.cpu_per_transfer(capacity);
     let nodes_for_processor = ratio(peak_per_second * usage.replicas * cpu, node.processors * usage.fill);
     // Each replica needs its own machine, and machines are indivisible.
     let nodes = nodes_for_memory.max(nodes_for_processor).ceil().max(usage.replicas);
     let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
     let retained_transfers = transfers_per_year * usage.retention_years;
-    let disk_gigabytes = retained_transfers * capacity.disk_per_transfer.mean * usage.replicas / 1e9;
+    let disk_gigabytes = retained_transfers * usage.disk_per_transfer(capacity) * usage.replicas / 1e9;
     let usable_disk = (node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9).max(0.0);
     let nodes_for_disk = ratio(disk_gigabytes, usable_disk);
     let extra_disk_gigabytes = (disk_gigabytes - nodes * usable_disk).max(0.0);
@@ -167,7 +203,8 @@ pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
         measured if measured > 0.0 => measured,
         _ => WIRE_BYTES * (usage.replicas - 1.0).max(0.0),
     };
-    let network_gigabytes = transfers_per_year * bytes_per_transfer / 1e9;
+    let cross_shard = usage.cross_shard_multiplier(capacity, CROSS_SHARD_RECORDS);
+    let network_gigabytes = transfers_per_year * bytes_per_transfer * cross_shard / 1e9;
     let per_account = |yuan: f64| ratio(yuan, usage.accounts);
     let nodes_yuan = per_account(nodes * node.yuan_per_year);
     let disk_yuan = per_account(extra_disk_gigabytes * prices.disk_yuan_per_gigabyte_month * 12.0);
@@ -283,6 +320,19 @@ pub fn assumptions(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
         ("usage: replicas", usage.replicas, |_, p| p.usage.replicas *= 2.0),
         ("usage: retention, years", usage.retention_years, |_, p| p.usage.retention_years *= 2.0),
         ("usage: shards per node", usage.shards_per_node, |_, p| p.usage.shards_per_node *= 2.0),
+        ("usage: cross-shard share", usage.cross_shard_share, |_, p| {
+            p.usage.cross_shard_share = (p.usage.cross_shard_share * 2.0).min(1.0);
+        }),
+        (
+            "scale-out: CPU of a cross-shard transfer relative to a local one",
+            usage.cross_shard_cpu_factor,
+            |_, p| {
+                p.usage.cross_shard_cpu_factor *= 2.0;
+            },
+        ),
+        ("scale-out: CPU in a large cluster relative to a small one", usage.scale_out_cpu_factor, |_, p| {
+            p.usage.scale_out_cpu_factor *= 2.0;
+        }),
     ];
     if !capacity.is_replicated {
         all.push(("usage: CPU overhead relative to a single node", usage.processor_overhead, |_, p| {
@@ -319,6 +369,8 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
         ("usage.accounts", usage.accounts),
         ("usage.replicas", usage.replicas),
         ("usage.fill", usage.fill),
+        ("usage.cross_shard_cpu_factor", usage.cross_shard_cpu_factor),
+        ("usage.scale_out_cpu_factor", usage.scale_out_cpu_factor),
     ];
     for (name, value) in positive {
         if value.is_nan() || value <= 0.0 {
@@ -326,6 +378,9 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
                 "{name} must be greater than zero (memory must exceed the reserved amount)"
             )));
         }
+    }
+    if !(0.0..=1.0).contains(&usage.cross_shard_share) {
+        return Err(invalid("usage.cross_shard_share must be 0 to 1".to_owned()));
     }
     Ok(prices)
 }
@@ -335,11 +390,16 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
 /// # Errors
 /// Returns an error if the file cannot be read or its last line is not a report.
 pub fn read_report(path: &Path) -> LoadResult<RunReport> {
+    read_last_line(path, "fen bench --json")
+}
+
+/// Parses the last line of a file as the JSON report of a command.
+pub(crate) fn read_last_line<T: serde::de::DeserializeOwned>(path: &Path, command: &str) -> LoadResult<T> {
     let text = read(path)?;
     let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
     serde_json::from_str(last).map_err(|error| {
         LoadError::Parameter(format!(
-            "{}: the last line is not a report of `fen bench --json`: {error}",
+            "{}: the last line is not a report of `{command}`: {error}",
             path.display()
         ))
     })
@@ -364,7 +424,12 @@ mod tests {
             node,
             disk_yuan_per_gigabyte_month: 1.0,
             network_yuan_per_gigabyte: 0.0,
-            usage: Usage { accounts: 64.0 * GIBIBYTE / 256.0, fill: 0.5, ..Usage::default() },
+            usage: Usage {
+                accounts: 64.0 * GIBIBYTE / 256.0,
+                fill: 0.5,
+                cross_shard_share: 0.0,
+                ..Usage::default()
+            },
         }
     }
 
@@ -375,6 +440,7 @@ mod tests {
             is_replicated: false,
             shards: (1, 1),
             accounts: (1, 1),
+            cross_shard_share: 0.0,
             cpu_per_transfer: CostLine { base: 1e-6, ..CostLine::default() },
             memory_of_node: CostLine::default(),
             disk_of_node: CostLine::default(),
@@ -392,6 +458,17 @@ mod tests {
         assert!((cost.disk_yuan - retained_transfers * 100.0 * 3.0 / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
         let sum = cost.nodes_yuan + cost.disk_yuan + cost.network_yuan;
         assert!((cost.yuan_per_account_year - sum).abs() < 1e-12);
+    }
+
+    #[test]
+    fn cross_shard_transfers_are_charged_once() {
+        let (local, mut mixed) = (cost(&capacity(), &prices()), prices());
+        mixed.usage.cross_shard_share = 0.5;
+        // Half of the transfers cost four times the CPU and twice the disk.
+        let charged = cost(&capacity(), &mixed);
+        assert!((charged.nodes_for_processor / local.nodes_for_processor - 2.5).abs() < 1e-9);
+        assert!((charged.disk_gigabytes / local.disk_gigabytes - 1.5).abs() < 1e-9);
+        assert_eq!(cost(&Capacity { cross_shard_share: 0.5, ..capacity() }, &mixed), local);
     }
 
     #[test]

@@ -6,10 +6,10 @@
 
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{Usage, process_cpu};
-use crate::plan::Plan;
+use crate::plan::{Hosting, Plan};
 use crate::report::RunReport;
 use crate::run_dir::RunDir;
-use crate::target::{Cluster, Target};
+use crate::target::{CONNECTIONS, Cluster, Target};
 use crate::workload::account_id;
 use fen_api::Client;
 use fen_cluster::local::{Hosts, Layout, LocalCluster};
@@ -52,6 +52,8 @@ pub enum Deployment {
         cluster: Cluster,
         /// Their data directory.
         data_dir: RunDir,
+        /// Whether they use TLS, with the certificates in the data directory.
+        has_tls: bool,
     },
     /// An existing cluster.
     External {
@@ -75,7 +77,7 @@ impl Deployment {
     /// Returns an error if the data directory, the ledger, a process or the cluster fails.
     pub fn open(plan: &Plan, host: RunHost<'_>) -> LoadResult<Self> {
         if let Some(external) = host.external {
-            let cluster = Cluster::connect(external.client)?;
+            let cluster = Cluster::connect_clients(plan.reserved_connections(), external.client)?;
             let (addresses, certificates) = (external.addresses.to_vec(), external.certificates);
             return Ok(Self::External {
                 cluster,
@@ -84,16 +86,17 @@ impl Deployment {
             });
         }
         let data_dir = RunDir::open(plan.data.as_deref())?;
-        if plan.replicas == 1 {
+        if plan.is_embedded() {
             return Ok(Self::InProcess(Ledger::open(data_dir.path())?, data_dir));
         }
         let port = Layout::free_port(plan.replicas)
             .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
-        let layout = Layout { nodes: plan.replicas, port, is_plaintext: true, hosts: Hosts::Loopback };
+        let has_tls = plan.hosting == Hosting::TlsServers;
+        let layout = Layout { nodes: plan.replicas, port, is_plaintext: !has_tls, hosts: Hosts::Loopback };
         let processes = LocalCluster::start(host.program, &layout.files(data_dir.path())?)?;
-        let cluster = Cluster::connect_local(&processes)?;
+        let cluster = Cluster::connect_clients(plan.reserved_connections(), &|| Ok(processes.client()?))?;
         cluster.block_on(processes.bootstrap(plan.shards))?;
-        Ok(Self::Nodes { processes: Mutex::new(processes), cluster, data_dir })
+        Ok(Self::Nodes { processes: Mutex::new(processes), cluster, data_dir, has_tls })
     }
 
     /// Returns the target of the load.
@@ -109,7 +112,9 @@ impl Deployment {
     pub fn addresses(&self) -> Option<(Vec<String>, Option<&Path>)> {
         match self {
             Self::InProcess(..) => None,
-            Self::Nodes { processes, .. } => Some((locked(processes).endpoints(), None)),
+            Self::Nodes { processes, data_dir, has_tls, .. } => {
+                Some((locked(processes).endpoints(), has_tls.then(|| data_dir.path())))
+            }
             Self::External { addresses, certificates, .. } => {
                 Some((addresses.clone(), certificates.as_deref()))
             }
@@ -122,14 +127,20 @@ impl Deployment {
     /// Returns an error if the cluster does not respond.
     pub fn report(&self, plan: &Plan) -> LoadResult<RunReport> {
         let mut report = plan.report(self.data_dir().unwrap_or(Path::new(".")));
+        let connections = if plan.own_connections { plan.clients } else { CONNECTIONS };
+        report.connections = (!matches!(self, Self::InProcess(..))).then_some(connections * plan.processes);
         report.setting = match self {
             Self::InProcess(..) => {
                 "client and ledger in one process; one node, on disk before it is answered".to_owned()
             }
-            Self::Nodes { .. } => format!(
-                "{} processes of a node each and the client on one machine; on a majority's disks before it is \
-                 answered",
-                plan.replicas
+            Self::Nodes { has_tls, .. } => format!(
+                "{} and the client on one machine, {} TLS; durable on a quorum before the response",
+                if plan.replicas == 1 {
+                    "one server".to_owned()
+                } else {
+                    format!("{} servers", plan.replicas)
+                },
+                if *has_tls { "with" } else { "without" }
             ),
             Self::External { cluster, addresses, .. } => {
                 (report.shards, report.replicas) = cluster.topology()?;

@@ -174,8 +174,8 @@ pub fn drive(
     std::thread::scope(|scope| {
         let count = load.clients.min(THREADS_MAX);
         let threads: Vec<_> = (0..count)
-            .map(|thread| (load.clients - thread).div_ceil(count))
-            .map(|clients| scope.spawn(move || drive.run_clients(clients)))
+            .map(|thread| (0..load.clients).filter(|client| client % count == thread).collect::<Vec<_>>())
+            .map(|clients| scope.spawn(move || drive.run_clients(&clients)))
             .collect();
         for thread in threads {
             total.merge(
@@ -207,6 +207,8 @@ struct Driver<'a> {
 }
 
 struct PendingBatch {
+    /// The number of the client that sent the batch.
+    client: u32,
     batch: u64,
     /// The submission time or, at a fixed rate, the scheduled time.
     started: Instant,
@@ -225,37 +227,42 @@ impl Driver<'_> {
         (batch < self.load.end).then_some(batch)
     }
 
-    /// Runs `clients` clients on the current thread.
-    fn run_clients(&self, clients: u32) -> LoadResult<DriveResult> {
+    /// Runs the clients with these numbers on the current thread.
+    fn run_clients(&self, clients: &[u32]) -> LoadResult<DriveResult> {
         let mut result = DriveResult::default();
         match self.load.rate {
-            None => self.closed_loop(clients * self.load.in_flight, &mut result)?,
-            Some(rate) => self.at_rate(rate.max(1), &mut result)?,
+            None => self.closed_loop(clients, &mut result)?,
+            Some(rate) => self.at_rate(clients, rate.max(1), &mut result)?,
         }
         result.client_cpu = thread_cpu();
         Ok(result)
     }
 
-    fn closed_loop(&self, in_flight_max: u32, result: &mut DriveResult) -> LoadResult<()> {
+    fn closed_loop(&self, clients: &[u32], result: &mut DriveResult) -> LoadResult<()> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
-        let in_flight_max = usize::try_from(in_flight_max).unwrap_or(usize::MAX);
+        // One entry for each command that a client may still send.
+        let mut ready: VecDeque<u32> = (0..self.load.in_flight).flat_map(|_| clients).copied().collect();
         loop {
-            while in_flight.len() < in_flight_max
+            while let Some(client) = ready.pop_front()
                 && let Some(batch) = self.claim_next()
             {
                 let body = self.load.stream.body(batch);
                 let started = Instant::now();
-                let pending = self.target.submit(body)?;
-                in_flight.push_back(PendingBatch { batch, started, pending });
+                let pending = self.target.submit_as(client, body)?;
+                in_flight.push_back(PendingBatch { client, batch, started, pending });
             }
-            let Some(PendingBatch { batch, started, pending }) = in_flight.pop_front() else { return Ok(()) };
+            let Some(PendingBatch { client, batch, started, pending }) = in_flight.pop_front() else {
+                return Ok(());
+            };
+            ready.push_back(client);
             self.record_reply(result, batch, started, &pending.wait()?)?;
         }
     }
 
-    fn at_rate(&self, rate: u64, result: &mut DriveResult) -> LoadResult<()> {
+    fn at_rate(&self, clients: &[u32], rate: u64, result: &mut DriveResult) -> LoadResult<()> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
-        while let Some(batch) = self.claim_next() {
+        for &client in clients.iter().cycle() {
+            let Some(batch) = self.claim_next() else { break };
             let started = self.start + scheduled_offset((batch - self.load.first) / self.load.stride, rate);
             while let Some(first) = in_flight.front()
                 && let Some(reply) = first.pending.wait_until(started)?
@@ -264,10 +271,10 @@ impl Driver<'_> {
                 in_flight.pop_front();
             }
             std::thread::sleep(started.saturating_duration_since(Instant::now()));
-            let pending = self.target.submit(self.load.stream.body(batch))?;
-            in_flight.push_back(PendingBatch { batch, started, pending });
+            let pending = self.target.submit_as(client, self.load.stream.body(batch))?;
+            in_flight.push_back(PendingBatch { client, batch, started, pending });
         }
-        for PendingBatch { batch, started, pending } in in_flight {
+        for PendingBatch { batch, started, pending, .. } in in_flight {
             self.record_reply(result, batch, started, &pending.wait()?)?;
         }
         Ok(())

@@ -18,10 +18,11 @@ td:first-child { opacity: .7; white-space: nowrap; }
 svg { width: 100%; height: auto; } svg text { font-size: 12px; fill: currentColor; }
 .start { text-anchor: start; } .mid { text-anchor: middle; } .end { text-anchor: end; }
 .grid { stroke: var(--grid); } .line { fill: none; stroke: var(--line); stroke-width: 1.8; }
+.ideal { fill: none; stroke: currentColor; stroke-dasharray: 6 4; opacity: .6; }
 .area { fill: var(--line); opacity: .15; } .bar { fill: var(--line); opacity: .8; }
 ";
 
-fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
@@ -91,7 +92,7 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     page + "</body></html>\n"
 }
 
-fn head(name: &str) -> String {
+pub(crate) fn head(name: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
          <meta name=\"viewport\" content=\"width=device-width\">\

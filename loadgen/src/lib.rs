@@ -29,15 +29,18 @@ pub mod html;
 pub mod loans;
 pub mod machine;
 pub mod measure;
+mod payment_file;
 pub mod plan;
 pub mod receivables;
 pub mod rejections;
 pub mod report;
 pub mod run_dir;
+pub mod scale;
 pub mod scenario;
 pub mod sizing;
 pub mod stream;
 pub mod target;
+mod teardown;
 pub mod timing;
 pub mod workload;
 

@@ -185,7 +185,7 @@ pub fn day(march_offset: u64) -> Day {
 }
 
 /// Returns the interest rate of a loan.
-fn rate(terms: Terms) -> Rate {
+pub(crate) fn rate(terms: Terms) -> Rate {
     Rate::daily(Percent::new(terms.daily_rate, 100).expect("a rate in basis points is valid"))
 }
 

@@ -3,7 +3,14 @@
 use rustix::time::{ClockId, clock_gettime};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+/// A process is idle while it uses at most this much CPU time and writes at most this much per interval.
+const IDLE_CPU_MAX: Duration = Duration::from_millis(20);
+const IDLE_BYTES_MAX: u64 = 1 << 20;
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const IDLE_DURATION: Duration = Duration::from_secs(1);
+const BACKGROUND_TIMEOUT: Duration = Duration::from_mins(2);
 
 fn cpu(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
@@ -108,6 +115,36 @@ impl Usage {
             written: written.and_then(|field| field.trim().parse().ok()).unwrap_or(0),
         }
     }
+}
+
+/// Returns the CPU time of a process, in steps of 10 ms, or zero if it has exited.
+pub(crate) fn process_ticks(process: u32) -> Duration {
+    ticks(&std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default())
+}
+
+/// Waits until `processes` processes have finished their background work, such as indexing, compaction and
+/// checkpoints. `usage` returns their combined usage. Returns the time until the work ended, and the usage then.
+///
+/// The work has ended once the processes have been nearly idle for a second. The wait is bounded, and skipped
+/// in a debug build, which is not measured.
+pub fn wait_for_background_work(processes: u32, usage: impl Fn() -> Usage) -> (Duration, Usage) {
+    let started = Instant::now();
+    let (mut busy_until, mut previous) = (started, usage());
+    let mut settled = previous;
+    while !cfg!(debug_assertions)
+        && busy_until.elapsed() < IDLE_DURATION
+        && started.elapsed() < BACKGROUND_TIMEOUT
+    {
+        std::thread::sleep(IDLE_POLL_INTERVAL);
+        let now = usage();
+        let is_busy = now.cpu.saturating_sub(previous.cpu) > IDLE_CPU_MAX * processes
+            || now.written.saturating_sub(previous.written) > IDLE_BYTES_MAX;
+        if is_busy {
+            (busy_until, settled) = (Instant::now(), now);
+        }
+        previous = now;
+    }
+    (busy_until - started, settled)
 }
 
 /// Parses user and system time from `/proc/N/stat`: fields 14 and 15, in hundredths of a second. The name in

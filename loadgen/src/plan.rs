@@ -3,7 +3,7 @@
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::report::RunReport;
-use crate::workload::{AccountDistribution, CrossShardMix, IdScheme, TransferMix, Workload};
+use crate::workload::{AccountDistribution, CrossShardMix, IdScheme, RecordFields, TransferMix, Workload};
 use fen_book::agreement::command::AGREEMENT_ORDERS_MAX;
 use fen_book::loan::command::ORDERS_MAX;
 use fen_ledger::EVENTS_MAX;
@@ -12,6 +12,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The city's population without local household registration in 2024.
 pub(crate) const POPULATION: u64 = 11_679_400;
+
+/// The maximum number of transfers in a run.
+const TRANSFERS_MAX: u64 = 100_000_000_000;
 
 /// The type of payment file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -89,10 +92,26 @@ impl Scenario {
         }
     }
 
+    /// Returns whether the scenario measures the transfers of a [`Workload`].
+    pub const fn posts_transfers(self) -> bool {
+        matches!(self, Self::Transfers | Self::Singles | Self::Mixed | Self::Restart | Self::Failover)
+    }
+
     /// Returns whether the scenario involves loans.
     pub const fn has_loans(self) -> bool {
         matches!(self, Self::Disburse | Self::Repay | Self::DayEnd | Self::Batch | Self::Shenzhen)
     }
+}
+
+/// The processes that hold the ledger.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Hosting {
+    /// One replica is a library in the client's process. Several are servers.
+    Embedded,
+    /// Servers, even for one replica.
+    Servers,
+    /// Servers with mutual TLS, for clients and between nodes.
+    TlsServers,
 }
 
 /// The parameters of a run.
@@ -102,6 +121,14 @@ pub struct Plan {
     pub scenario: Scenario,
     /// The number of replicas.
     pub replicas: u16,
+    /// The processes that hold the ledger.
+    pub hosting: Hosting,
+    /// Whether each client has its own connection. Otherwise they share four, and small requests are merged.
+    pub own_connections: bool,
+    /// The contents of the user-data fields and the code.
+    pub fields: RecordFields,
+    /// In the day-end scenario, whether all loans fall due on one day instead of a thirtieth on each.
+    pub all_due: bool,
     /// The number of shards.
     pub shards: u32,
     /// The number of accounts.
@@ -165,6 +192,10 @@ impl Plan {
         Self {
             scenario,
             replicas: if scenario == Scenario::Failover { 3 } else { 1 },
+            hosting: Hosting::Embedded,
+            own_connections: scenario.posts_transfers(),
+            fields: if scenario.posts_transfers() { RecordFields::Filled } else { RecordFields::Zero },
+            all_due: false,
             shards: 1,
             accounts: if scenario == Scenario::Interest { 1_000_000 } else { 10_000 },
             loans,
@@ -185,6 +216,26 @@ impl Plan {
         }
     }
 
+    /// Returns the same plan with a measured phase of fixed duration instead of a fixed number of transfers.
+    pub fn lasting(self, duration: Duration) -> Self {
+        Self { transfers: TRANSFERS_MAX, duration_max: Some(duration), ..self }
+    }
+
+    /// Returns the duration of the measured phase, if it is fixed.
+    pub(crate) fn duration(&self) -> Option<Duration> {
+        self.duration_max.filter(|_| self.transfers == TRANSFERS_MAX)
+    }
+
+    /// Returns whether the ledger runs in the client's process.
+    pub fn is_embedded(&self) -> bool {
+        self.replicas == 1 && self.hosting == Hosting::Embedded
+    }
+
+    /// Returns the number of connections that are each reserved for one client of a client process.
+    pub(crate) fn reserved_connections(&self) -> u32 {
+        if self.own_connections { self.clients } else { 0 }
+    }
+
     /// Returns the workload to send.
     pub fn workload(&self) -> Workload {
         let kinds = if self.scenario == Scenario::Mixed { TransferMix::TwoPhase } else { TransferMix::Plain };
@@ -201,6 +252,7 @@ impl Plan {
             base: self.base(),
             crossing: cross_shard,
             refused_percent: rejected_percent,
+            fields: self.fields,
         }
     }
 
@@ -249,7 +301,7 @@ impl Plan {
             return invalid(format!("--accounts {}: 2 to 100,000,000 can be driven", self.accounts));
         }
         let generates_own_load = has_loans || self.scenario == Scenario::Interest;
-        if (self.transfers == 0 && !generates_own_load) || self.transfers > 100_000_000_000 {
+        if (self.transfers == 0 && !generates_own_load) || self.transfers > TRANSFERS_MAX {
             return invalid(format!("--transfers {}: 1 to 100,000,000,000 can be sent", self.transfers));
         }
         if self.rejected_percent > 100 || self.cross_shard_percent.is_some_and(|percent| percent > 100) {
@@ -267,6 +319,9 @@ impl Plan {
             return invalid(
                 "in the decisions scenario each client waits for every response: omit --under-way".to_owned(),
             );
+        }
+        if self.all_due && self.scenario != Scenario::DayEnd {
+            return invalid("--all-due applies only to day-end".to_owned());
         }
         self.check_cluster()?;
         if self.rate.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
@@ -286,7 +341,9 @@ impl Plan {
         if !(1..=64).contains(&self.shards) {
             return invalid("--shards: 1 to 64 can be started");
         }
-        if self.replicas == 1 && (self.shards > 1 || self.scenario == Scenario::Failover) {
+        if (self.is_embedded() && self.shards > 1)
+            || (self.replicas == 1 && self.scenario == Scenario::Failover)
+        {
             return invalid("shards and failover require a cluster: pass --replicas 3");
         }
         if self.cross_shard_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
@@ -297,6 +354,9 @@ impl Plan {
         }
         let is_transfer_scenario =
             matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
+        if self.duration().is_some() && !is_transfer_scenario {
+            return invalid("--duration applies only to transfers, singles, mixed and scale");
+        }
         if self.processes > 1 && !is_transfer_scenario {
             return invalid(
                 "multiple client processes are supported only for transfers, singles and mixed: omit \
@@ -328,6 +388,8 @@ impl Plan {
             rate: self.rate,
             ids: self.ids.name().to_owned(),
             hot: self.hot.name().to_owned(),
+            filled_fields: self.fields == RecordFields::Filled,
+            all_due: self.all_due,
             machine: Machine::detect(data_dir),
             ..RunReport::default()
         }

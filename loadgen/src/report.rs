@@ -48,6 +48,15 @@ pub struct RunReport {
     pub ids: String,
     /// The distribution from which accounts were selected.
     pub hot: String,
+    /// Whether the user-data fields and the code were filled with random values.
+    #[serde(default)]
+    pub filled_fields: bool,
+    /// Whether all loans fell due on one day.
+    #[serde(default)]
+    pub all_due: bool,
+    /// The number of connections from all clients, or `None` if the ledger was embedded.
+    #[serde(default)]
+    pub connections: Option<u32>,
     /// Transfers created during the warm-up.
     pub warm_up: u64,
     /// Transfers created during the measured phase.
@@ -83,8 +92,15 @@ pub struct RunReport {
     /// The ledger's memory per account, before any transfer. In loan scenarios, the memory per borrower for
     /// the account and the loan together, including all associated data.
     pub rss_bytes_per_account: f64,
-    /// CPU time of the process during the measured phase.
+    /// CPU time of the ledger and the clients during the measured phase. In the transfer scenarios, it is counted
+    /// until background work has ended.
     pub cpu_seconds: f64,
+    /// The part of that CPU time that was used after the last response.
+    #[serde(default)]
+    pub cpu_background_seconds: f64,
+    /// The time from the last response until background work ended.
+    #[serde(default)]
+    pub background_seconds: f64,
     /// The clients' share of that CPU time.
     pub cpu_client_seconds: f64,
     /// The time without any response after a leader was lost.
@@ -240,7 +256,7 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
         (
             "parameters",
             format!(
-                "{}, batch {}, {}{} clients with {} in flight{}, ids by {}, seed {}",
+                "{}, batch {}, {}{} clients with {} in flight{}, ids by {}, {} fields, seed {}",
                 population(report),
                 with_separators(u64::from(report.batch)),
                 if report.processes > 1 {
@@ -252,11 +268,13 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
                 report.under_way,
                 report.rate.map_or(String::new(), |rate| format!(" at {} commands/s", with_separators(rate))),
                 report.ids,
+                if report.filled_fields { "filled" } else { "zero" },
                 report.seed
             ),
         ),
         ("setting", report.setting.clone()),
     ];
+    lines.extend(report.connections.map(|connections| ("connections", connections.to_string())));
     if let Some(rate) = report.per_second {
         let done = with_separators(report.done);
         let unit = rate_unit(report);
@@ -292,6 +310,13 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
     if report.cpu_seconds > 0.0 {
         let (total, client) = (report.cpu_seconds, report.cpu_client_seconds);
         lines.push(("processor", format!("{total:.2} s, including {client:.2} s in the clients")));
+    }
+    if report.background_seconds > 0.0 {
+        let (seconds, cpu) = (report.background_seconds, report.cpu_background_seconds);
+        lines.push((
+            "background",
+            format!("{cpu:.2} s of that in the {seconds:.2} s after the last response"),
+        ));
     }
     for (status, count) in &report.refused {
         lines.push(("refused", format!("{} {status}", with_separators(*count))));
@@ -333,7 +358,8 @@ fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)>
 
 fn population(report: &RunReport) -> String {
     if report.loans > 0 {
-        return format!("{} borrowers with an account and a loan each", with_separators(report.loans));
+        let due = if report.all_due { ", all due on one day" } else { "" };
+        return format!("{} borrowers with an account and a loan each{due}", with_separators(report.loans));
     }
     let cross_shard =
         report.crossing_percent.map_or(String::new(), |percent| format!(", {percent} % cross-shard"));
@@ -380,7 +406,7 @@ fn format_memory(report: &RunReport) -> String {
     }
 }
 
-fn format_machine(machine: &Machine) -> String {
+pub(crate) fn format_machine(machine: &Machine) -> String {
     let Machine { processor, processors, memory_bytes, kernel, file_system } = machine;
     format!("{processors} x {processor}, {}, Linux {kernel}, {file_system}", format_size(*memory_bytes))
 }

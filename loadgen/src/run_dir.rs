@@ -89,7 +89,8 @@ impl RunDir {
     }
 }
 
-/// Installs a handler that removes the temporary directories and exits on Ctrl-C or SIGTERM.
+/// Installs a handler that removes the temporary directories, and the nodes and cgroups of a scale-out run,
+/// and exits on Ctrl-C or SIGTERM.
 fn install_signal_handler() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -99,6 +100,9 @@ fn install_signal_handler() {
             if wait_for_interruption().is_err() {
                 return;
             }
+            // The lock is held until the exit, so that the run cannot create anything more.
+            let mut resources = crate::teardown::registry();
+            resources.run();
             for path in TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).iter() {
                 let try_remove = |_: &usize| std::fs::remove_dir_all(path).is_ok() || !path.exists();
                 let _removal = (0..REMOVE_ATTEMPTS_MAX).find(try_remove);

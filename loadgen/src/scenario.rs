@@ -4,7 +4,7 @@ mod city;
 mod decisions;
 pub mod files;
 mod kill;
-mod lending;
+pub(crate) mod lending;
 mod posting;
 mod receivables;
 pub mod restart;
@@ -46,7 +46,7 @@ pub fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn crate::ProgressWatch) 
     if plan.scenario.has_loans() {
         return lending::runner::run(plan, host, progress);
     }
-    if plan.scenario == Scenario::Restart && plan.replicas == 1 {
+    if plan.scenario == Scenario::Restart && plan.is_embedded() {
         return restart::run(plan, host.program, progress);
     }
     posting::run(plan, host, progress)

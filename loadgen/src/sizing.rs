@@ -31,10 +31,9 @@ pub fn sizing(capacity: &Capacity, prices: &Prices, payments_per_day: f64) -> Si
     prices.usage.accounts = ratio(payments_per_day, prices.usage.transfers_per_account_day);
     let (usage, node) = (&prices.usage, &prices.node);
     let nodes = cost(capacity, &prices).nodes;
-    let overhead = if capacity.is_replicated { 1.0 } else { usage.processor_overhead };
-    let seconds = capacity.cpu_per_transfer.at(usage.shards_per_node) * overhead * usage.replicas;
+    let seconds = usage.cpu_per_transfer(capacity) * usage.replicas;
     let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
-    let disk_gigabytes_per_day = payments_per_day * usage.replicas * capacity.disk_per_transfer.mean / 1e9;
+    let disk_gigabytes_per_day = payments_per_day * usage.replicas * usage.disk_per_transfer(capacity) / 1e9;
     let free = node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9;
     Sizing {
         payments_per_day,
@@ -61,6 +60,7 @@ mod tests {
             is_replicated: true,
             shards: (1, 1),
             accounts: (1, 1),
+            cross_shard_share: 0.0,
             cpu_per_transfer: CostLine { base: 1e-6, ..CostLine::default() },
             memory_of_node: CostLine::default(),
             disk_of_node: CostLine::default(),
@@ -81,7 +81,12 @@ mod tests {
             node,
             disk_yuan_per_gigabyte_month: 1.0,
             network_yuan_per_gigabyte: 0.0,
-            usage: Usage { transfers_per_account_day: 10.0, peak_over_mean: 8.64, ..Usage::default() },
+            usage: Usage {
+                transfers_per_account_day: 10.0,
+                peak_over_mean: 8.64,
+                cross_shard_share: 0.0,
+                ..Usage::default()
+            },
         };
         let sizing = sizing(&capacity, &prices, 100e6);
         // 100 million a day is 1,157 per second, or 10,000 at peak; each takes a microsecond on each of three

@@ -16,9 +16,10 @@ use fen_ledger::{
     LoanReply, Outcome, Reply, Transfer, TransferId,
 };
 use std::time::{Duration, Instant};
+use tokio::runtime::Handle;
 
-/// The number of connections to a cluster, so that a command of a mebibyte does not block others.
-const CONNECTIONS: usize = 4;
+/// The number of shared connections to a cluster, so that a command of a mebibyte does not block others.
+pub(crate) const CONNECTIONS: u32 = 4;
 
 /// How long a cluster's replicas may take to converge on one log position, and how often they are polled.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -113,6 +114,14 @@ pub trait Target: Sync {
         Ok(Pending(self.connection().submit(body)?))
     }
 
+    /// Like [`Target::submit`], but uses the connection of the client with this number, if it has its own.
+    ///
+    /// # Errors
+    /// Returns an error if the ledger or the cluster fails.
+    fn submit_as(&self, _client: u32, body: Body) -> LoadResult<Pending> {
+        self.submit(body)
+    }
+
     /// Executes a loan command and waits for the reply.
     ///
     /// # Errors
@@ -176,7 +185,11 @@ impl Target for Ledger {
 }
 
 /// A cluster, accessed through the client protocol.
-pub struct Cluster(Network);
+pub struct Cluster {
+    /// The connections that are each reserved for one client.
+    reserved: Vec<Network>,
+    shared: Network,
+}
 
 impl Cluster {
     /// Connects to a cluster with clients created by `client`.
@@ -184,7 +197,25 @@ impl Cluster {
     /// # Errors
     /// Returns an error if no thread can be started or if `client` fails.
     pub fn connect(client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
-        Ok(Self(Network::reach(CONNECTIONS, client)?))
+        Self::connect_clients(0, client)
+    }
+
+    /// Like [`Cluster::connect`], and also gives each of `clients` clients its own connection, on which no other
+    /// client's requests are sent or merged.
+    ///
+    /// # Errors
+    /// Same as [`Cluster::connect`].
+    pub fn connect_clients(clients: u32, client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
+        let shared = Network::reach(CONNECTIONS as usize, client)?;
+        let reserved = shared.block_on(async {
+            (0..clients).map(|_| Ok(Network::on(Handle::current(), client()?))).collect::<LoadResult<_>>()
+        })?;
+        Ok(Self { reserved, shared })
+    }
+
+    /// Returns the runtime of the connections.
+    pub(crate) fn runtime(&self) -> Handle {
+        self.block_on(async { Handle::current() })
     }
 
     /// Connects to a cluster of local processes.
@@ -197,12 +228,12 @@ impl Cluster {
 
     /// Runs a future to completion.
     pub(crate) fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
-        self.0.block_on(future)
+        self.shared.block_on(future)
     }
 
     /// Returns the next connection, round-robin.
     pub(crate) fn client(&self) -> &Client {
-        self.0.client()
+        self.shared.client()
     }
 
     /// Returns the node that leads a group.
@@ -263,7 +294,11 @@ impl Cluster {
 
 impl Target for Cluster {
     fn connection(&self) -> &dyn Connection {
-        &self.0
+        &self.shared
+    }
+
+    fn submit_as(&self, client: u32, body: Body) -> LoadResult<Pending> {
+        Ok(Pending(self.reserved.get(client as usize).unwrap_or(&self.shared).submit(body)?))
     }
 
     /// With several shards, a cross-shard transfer is stored in parts, so the number of transfers is not

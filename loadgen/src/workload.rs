@@ -110,6 +110,46 @@ impl AccountDistribution {
     }
 }
 
+/// The contents of the user-data fields and the code.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum RecordFields {
+    /// Random values, as in TigerBeetle's benchmark. They are indexed and do not compress.
+    Filled,
+    /// Zero user data and a constant code, which is Fen's cheapest case.
+    Zero,
+}
+
+impl RecordFields {
+    /// Returns the name used on the command line and in reports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Filled => "filled",
+            Self::Zero => "zero",
+        }
+    }
+}
+
+/// Returns random values for the three user-data fields.
+fn user_data(random: &mut Random) -> (u128, u64, u32) {
+    let wide = (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64());
+    (wide, random.next_u64(), u32::try_from(random.next_u64() >> 32).unwrap_or(0))
+}
+
+/// Returns the account with random user data.
+pub(crate) fn fill_account(account: Account, random: &mut Random) -> Account {
+    let (user_data_128, user_data_64, user_data_32) = user_data(random);
+    Account { user_data_128, user_data_64, user_data_32, ..account }
+}
+
+/// Returns the transfer with random user data and a random code. Codes 9,000 to 9,999 have a meaning to the
+/// ledger and are skipped.
+pub(crate) fn fill_transfer(transfer: Transfer, random: &mut Random) -> Transfer {
+    let (user_data_128, user_data_64, user_data_32) = user_data(random);
+    let code = u16::try_from(1 + random.below(u64::from(u16::MAX) - 1_000)).unwrap_or(1);
+    let code = Code::new(if code < 9_000 { code } else { code + 1_000 });
+    Transfer { user_data_128, user_data_64, user_data_32, code, ..transfer }
+}
+
 /// The mix of transfer kinds in a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TransferMix {
@@ -195,6 +235,13 @@ pub fn account(number: u64) -> Account {
     Account { id: account_id(number), ledger: YUAN, code: CODE, ..Account::default() }
 }
 
+/// Returns the zero-based shard of an account in a newly initialised cluster, where shards own equal slot ranges.
+pub(crate) fn initial_shard(account: AccountId, shards: u32) -> u32 {
+    let Home::Slot(slot) = home(account) else { return 0 };
+    // Shard k starts at slot 4,096 k / shards, rounded down.
+    ((u32::from(slot.number()) + 1) * shards - 1) / u32::from(SLOTS)
+}
+
 /// The share of cross-shard transfers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CrossShardMix {
@@ -205,11 +252,8 @@ pub struct CrossShardMix {
 }
 
 impl CrossShardMix {
-    /// Returns an account's shard in a newly initialised cluster, where shards own equal slot ranges.
     fn shard_of(self, account: u64) -> u32 {
-        let Home::Slot(slot) = home(account_id(account)) else { return 0 };
-        // Shard k starts at slot 4,096 k / shards, rounded down.
-        ((u32::from(slot.number()) + 1) * self.shards - 1) / u32::from(SLOTS)
+        initial_shard(account_id(account), self.shards)
     }
 
     /// Returns the first account from `credit` on that is on a suitable shard for this transfer.
@@ -253,6 +297,8 @@ pub struct Workload {
     pub crossing: Option<CrossShardMix>,
     /// The percentage of plain transfers that are rejected for insufficient funds.
     pub refused_percent: u8,
+    /// The contents of the user-data fields and the code. All other fields are the same for both choices.
+    pub fields: RecordFields,
 }
 
 impl Workload {
@@ -265,7 +311,13 @@ impl Workload {
         } else {
             AccountFlags::NONE
         };
-        Account { flags, ..account(self.base + number) }
+        let plain = Account { flags, ..account(self.base + number) };
+        match self.fields {
+            RecordFields::Filled => {
+                fill_account(plain, &mut Random::for_batch(self.seed.rotate_left(32), number))
+            }
+            RecordFields::Zero => plain,
+        }
     }
 
     /// Returns the id of account `number`.
@@ -297,7 +349,7 @@ impl Workload {
 
     /// Returns the transfer records of a batch.
     pub fn transfers(&self, number: u64) -> Vec<Transfer> {
-        let mut pending = TransferId::ZERO;
+        let (mut pending, mut random) = (TransferId::ZERO, Random::for_batch(!self.seed, number));
         self.generate_batch(number)
             .map(|(id, generated)| {
                 let GeneratedTransfer { debit, credit, .. } = generated;
@@ -305,7 +357,16 @@ impl Workload {
                     GeneratedTransfer { debit: self.base + debit, credit: self.base + credit, ..generated };
                 let transfer = offset.transfer(id, pending);
                 pending = id;
-                transfer
+                match (self.fields, generated.kind) {
+                    (RecordFields::Zero, _) => transfer,
+                    (RecordFields::Filled, TransferKind::Plain | TransferKind::Pending) => {
+                        fill_transfer(transfer, &mut random)
+                    }
+                    // A post or void inherits the user data and the code from its pending transfer.
+                    (RecordFields::Filled, TransferKind::Post { .. } | TransferKind::Void { .. }) => {
+                        Transfer { code: Code::new(0), ..transfer }
+                    }
+                }
             })
             .collect()
     }
@@ -328,7 +389,7 @@ pub struct BatchTransfers {
 
 /// Builds a version 7 UUID for a clock that issues a thousand per millisecond: the millisecond, a counter
 /// within it, then bits that identify the machine.
-fn uuid_v7(sequence: u64, machine: u64) -> u128 {
+pub(crate) fn uuid_v7(sequence: u64, machine: u64) -> u128 {
     let (millisecond, counter) = (u128::from(sequence / 1_000), u128::from(sequence % 1_000));
     (millisecond << 80) | (7 << 76) | (counter << 64) | (2 << 62) | u128::from(machine & (u64::MAX >> 2))
 }
@@ -422,6 +483,7 @@ mod tests {
             base: 0,
             crossing: None,
             refused_percent: 0,
+            fields: RecordFields::Filled,
         }
     }
 
@@ -435,6 +497,23 @@ mod tests {
                 (0..20).flat_map(|number| workload.transfers(number)).map(|t| t.id.get()).collect();
             assert_eq!(ids.len(), 10_000, "ids are unique");
         }
+    }
+
+    #[test]
+    fn filled_records_differ_only_in_user_data_and_code() {
+        let (filled, zero) =
+            (workload().transfers(2), Workload { fields: RecordFields::Zero, ..workload() }.transfers(2));
+        for (filled, zero) in filled.iter().zip(&zero) {
+            let cleared =
+                Transfer { user_data_128: 0, user_data_64: 0, user_data_32: 0, code: CODE, ..*filled };
+            assert_eq!(cleared, *zero);
+            assert!(filled.code.get() != 0 && !(9_000..10_000).contains(&filled.code.get()));
+        }
+        let distinct = |field: fn(&Transfer) -> u128| filled.iter().map(field).collect::<HashSet<_>>().len();
+        assert_eq!(distinct(|transfer| transfer.user_data_128), 500);
+        assert_eq!(distinct(|transfer| transfer.user_data_64.into()), 500);
+        assert_eq!(distinct(|transfer| transfer.user_data_32.into()), 500);
+        assert!(distinct(|transfer| transfer.code.get().into()) > 480);
     }
 
     #[test]

@@ -22,6 +22,7 @@ use fen_loadgen::deployment::RunHost;
 use fen_loadgen::loans::Borrowers;
 use fen_loadgen::run_dir::RunDir;
 use fen_loadgen::scenario::{self, Plan, Scenario};
+use fen_loadgen::workload::RecordFields;
 use serde::Serialize;
 use server::{SETTINGS, Server};
 use std::path::{Path, PathBuf};
@@ -37,7 +38,7 @@ use std::process::ExitCode;
   cargo run --release -p fen-compare
   cargo run --release -p fen-compare -- --only day-end --loans 2000000 --rounds 5
   cargo run --release -p fen-compare -- --json > compare.json
-  cargo build --release -p fen && cargo run --release -p fen-compare -- --tigerbeetle ./tigerbeetle --transfers 5000000
+  cargo build --release -p fen && cargo run --release -p fen-compare -- --tigerbeetle ./tigerbeetle
 
 PostgreSQL comes from Debian's package `postgresql`. It is started with the printed settings and fsync on, and is stopped
 afterwards. Exit status: 0 on success or if PostgreSQL is not installed (with a message), 1 if a side's ledger fails
@@ -50,7 +51,7 @@ struct Arguments {
     /// Rounds of each, Fen and PostgreSQL by turns.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
     rounds: u16,
-    /// Transfers in batches, a round.
+    /// Transfers in batches, per round. With --tigerbeetle: the number in its first attempt, which is raised as needed.
     #[arg(long, default_value_t = 1_000_000)]
     transfers: u64,
     /// Transfers one by one, a round.
@@ -69,6 +70,12 @@ struct Arguments {
     /// The program `fen`, for clusters [default: the one beside this program]
     #[arg(long, value_name = "PATH", requires = "tigerbeetle")]
     fen: Option<PathBuf>,
+    /// With --tigerbeetle: the minimum duration of each run.
+    #[arg(long, default_value_t = 30, requires = "tigerbeetle", value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+    /// With --tigerbeetle: the grid cache of each of its replicas [default: what fits in three quarters of the memory, 1024 to 8192]
+    #[arg(long, value_name = "MIB", requires = "tigerbeetle")]
+    cache_grid_mib: Option<u64>,
     /// One JSON object instead of a table.
     #[arg(long)]
     json: bool,
@@ -162,6 +169,8 @@ fn compare_with_tigerbeetle(arguments: &Arguments, program: &Path) -> CompareRes
         fen: &fen,
         rounds: arguments.rounds,
         transfers: arguments.transfers,
+        seconds: arguments.seconds,
+        cache_grid_mib: arguments.cache_grid_mib,
         json: arguments.json,
     })
 }
@@ -206,7 +215,8 @@ impl Benchmark {
         };
         let defaults = Plan::of(scenario);
         let loans = if self == Self::DayEnd { arguments.loans } else { defaults.loans };
-        Plan { transfers, loans, accounts: arguments.accounts, ..defaults }
+        // The SQL tables have no user data, so Fen's records have none either.
+        Plan { transfers, loans, accounts: arguments.accounts, fields: RecordFields::Zero, ..defaults }
     }
 
     fn measure_fen(self, arguments: &Arguments) -> CompareResult<f64> {

@@ -1,8 +1,12 @@
 //! Runs the same workloads on TigerBeetle, through its own `benchmark` command, and on Fen.
 //!
-//! The TigerBeetle binary is built separately, and nothing of it is stored here. Each run has its own data
-//! files, listens on loopback, and stops its replicas by process id. Both sides get the same number of
-//! accounts, transfers and clients, and both are durable before they reply.
+//! There is one profile, which is the same on both sides: servers on loopback, even for one replica; random user
+//! data and codes; one connection and one request in flight per client; at least the requested duration; and CPU
+//! time counted until background work has ended. Both sides are durable before they reply.
+//!
+//! TigerBeetle's benchmark takes a number of transfers, not a duration, so a run that ends too early is
+//! discarded and repeated with more. The binary is built separately, and nothing of it is stored here. Each run
+//! has its own data files and stops its replicas by process id.
 
 use crate::Spread;
 use crate::disk;
@@ -10,6 +14,9 @@ use crate::error::{CompareResult, Error};
 use comfy_table::{CellAlignment, Table, presets};
 use fen_loadgen::NoProgress;
 use fen_loadgen::deployment::RunHost;
+use fen_loadgen::machine::Machine;
+use fen_loadgen::measure::{Usage, to_f64, wait_for_background_work};
+use fen_loadgen::plan::Hosting;
 use fen_loadgen::run_dir::RunDir;
 use fen_loadgen::scenario::{self, Plan, Scenario};
 use fen_loadgen::workload::IdScheme;
@@ -17,9 +24,19 @@ use serde::Serialize;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
 
 /// Number of replicas in the replicated workloads.
 const REPLICAS: u16 = 3;
+
+/// The memory that a TigerBeetle replica needs in addition to its grid cache, in MiB.
+const REPLICA_MIB: u64 = 3_072;
+/// The smallest and the largest default grid cache, in MiB. The smallest is TigerBeetle's own default.
+const CACHE_GRID_MIB: (u64, u64) = (1_024, 8_192);
+/// Maximum number of attempts to find a number of transfers that keeps TigerBeetle busy for long enough.
+const ATTEMPTS_MAX: u32 = 5;
+/// The interval at which the CPU time of TigerBeetle's replicas is sampled.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A workload that both programs run.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +44,7 @@ struct BenchWorkload {
     name: &'static str,
     replicas: u16,
     accounts: u64,
-    /// The share of the requested transfers to run, per thousand.
+    /// The share of the requested transfers in TigerBeetle's first attempt, per thousand.
     transfers_per_mille: u64,
     batch: u32,
     clients: u32,
@@ -43,12 +60,12 @@ const WORKLOADS: [BenchWorkload; 5] = [
         name: "3 replicas, 2 clients",
         replicas: REPLICAS,
         clients: 2,
-        target_ratio: 10.0,
+        target_ratio: 8.0,
         ..BASELINE
     },
     BASELINE,
     BenchWorkload { name: "1 replica, 1 M accounts", accounts: 1_000_000, ..BASELINE },
-    BenchWorkload { name: "1 replica, random ids", ids: IdScheme::Random, ..BASELINE },
+    BenchWorkload { name: "1 replica, random ids", ids: IdScheme::Random, target_ratio: 12.0, ..BASELINE },
     BenchWorkload {
         name: "3 replicas, single transfers of 32 clients",
         replicas: REPLICAS,
@@ -68,13 +85,15 @@ const BASELINE: BenchWorkload = BenchWorkload {
     batch: BATCH,
     clients: 4,
     ids: IdScheme::Time,
-    target_ratio: 12.0,
+    target_ratio: 8.0,
 };
 
 /// The measurements of one run on one side.
 struct Measurement {
     per_second: f64,
     p99_ms: f64,
+    /// The CPU time of all servers per transfer, in microseconds.
+    cpu_us: f64,
 }
 
 #[derive(Serialize, Debug)]
@@ -82,8 +101,11 @@ struct TigerBeetleComparison {
     work: &'static str,
     fen: Spread,
     fen_p99_ms: Spread,
+    fen_cpu_us: Spread,
     tigerbeetle: Spread,
     tigerbeetle_p99_ms: Spread,
+    tigerbeetle_cpu_us: Spread,
+    tigerbeetle_cache_grid_mib: u64,
     /// Fen's throughput relative to TigerBeetle's, per round.
     ratio: Spread,
     aim: f64,
@@ -96,7 +118,12 @@ pub(crate) struct CompareOptions<'a> {
     /// The path of the `fen` binary, used to start nodes.
     pub(crate) fen: &'a Path,
     pub(crate) rounds: u16,
+    /// The number of transfers in TigerBeetle's first attempt.
     pub(crate) transfers: u64,
+    /// The minimum duration of a run.
+    pub(crate) seconds: u64,
+    /// The grid cache of each TigerBeetle replica, if it is not to be derived from the machine's memory.
+    pub(crate) cache_grid_mib: Option<u64>,
     pub(crate) json: bool,
 }
 
@@ -106,12 +133,12 @@ pub(crate) fn compare(options: &CompareOptions<'_>) -> CompareResult<()> {
     let mut results = Vec::new();
     for work in WORKLOADS {
         let (mut fen, mut tigerbeetle_runs) = (Vec::new(), Vec::new());
+        let mut transfers = work.transfers(options);
         for round in 1..=options.rounds {
             eprintln!("{}: round {round} of {}", work.name, options.rounds);
             disk::wait_until_idle();
             fen.push(work.measure_fen(options)?);
-            disk::wait_until_idle();
-            tigerbeetle_runs.push(work.measure_tigerbeetle(options)?);
+            tigerbeetle_runs.push(work.measure_tigerbeetle(options, &mut transfers)?);
         }
         let ratios = fen
             .iter()
@@ -122,7 +149,12 @@ pub(crate) fn compare(options: &CompareOptions<'_>) -> CompareResult<()> {
         };
         let p99_latencies =
             |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.p99_ms).collect());
+        let cpu_times =
+            |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.cpu_us).collect());
         results.push(TigerBeetleComparison {
+            fen_cpu_us: cpu_times(&fen),
+            tigerbeetle_cpu_us: cpu_times(&tigerbeetle_runs),
+            tigerbeetle_cache_grid_mib: work.cache_grid_mib(options),
             work: work.name,
             ratio: Spread::of(ratios.collect()),
             fen: rates(&fen),
@@ -142,6 +174,7 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
             "commit": fen_loadgen::commit(),
             "rounds": options.rounds,
             "transfers": options.transfers,
+            "seconds": options.seconds,
             "tigerbeetle_version": version,
             "answers": results,
         });
@@ -150,14 +183,28 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
     }
     let mut table = Table::new();
     table.load_preset(presets::ASCII_MARKDOWN);
-    table.set_header(["transfers/s", "Fen", "p99 ms", "TigerBeetle", "p99 ms", "times", "aim"]);
+    table.set_header([
+        "transfers/s",
+        "Fen",
+        "p99 ms",
+        "CPU us",
+        "TigerBeetle",
+        "p99 ms",
+        "CPU us",
+        "cache MiB",
+        "times",
+        "aim",
+    ]);
     for result in results {
         table.add_row([
             result.work.to_owned(),
             result.fen.format(0),
             format!("{:.1}", result.fen_p99_ms.median),
+            format!("{:.2}", result.fen_cpu_us.median),
             result.tigerbeetle.format(0),
             format!("{:.0}", result.tigerbeetle_p99_ms.median),
+            format!("{:.2}", result.tigerbeetle_cpu_us.median),
+            result.tigerbeetle_cache_grid_mib.to_string(),
             result.ratio.format(1),
             format!("{:.0}", result.aim),
         ]);
@@ -167,8 +214,9 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
     }
     println!("{table}");
     println!(
-        "median (min to max) of {} alternating rounds; {version}, measured by its own benchmark",
-        options.rounds
+        "median (min to max) of {} alternating rounds of at least {} s; servers on both sides, filled user \
+         data, a connection per client; {version}, measured by its own benchmark",
+        options.rounds, options.seconds
     );
 }
 
@@ -182,12 +230,13 @@ impl BenchWorkload {
         let plan = Plan {
             replicas: self.replicas,
             accounts: self.accounts,
-            transfers: self.transfers(options),
+            hosting: Hosting::Servers,
             clients: self.clients,
             in_flight: 1,
             ids: self.ids,
             ..Plan::of(scenario)
         };
+        let plan = plan.lasting(Duration::from_secs(options.seconds));
         let report = scenario::run(&plan, RunHost { program: options.fen, external: None }, &NoProgress)?;
         if !report.verified {
             return Err(Error::Verification(format!(
@@ -195,29 +244,79 @@ impl BenchWorkload {
                 report.faults.join("; ")
             )));
         }
-        #[allow(clippy::cast_precision_loss, reason = "the counts of a run are far below 2^52")]
-        let per_second = report.done as f64 / report.seconds;
-        Ok(Measurement { per_second, p99_ms: report.latency_ms.map_or(f64::NAN, |latency| latency.p99) })
+        Ok(Measurement {
+            per_second: to_f64(report.done) / report.seconds,
+            p99_ms: report.latency_ms.map_or(f64::NAN, |latency| latency.p99),
+            cpu_us: (report.cpu_seconds - report.cpu_client_seconds) * 1e6 / to_f64(report.done),
+        })
     }
 
-    fn measure_tigerbeetle(&self, options: &CompareOptions<'_>) -> CompareResult<Measurement> {
+    /// Returns the grid cache of each replica. By default, the replicas fill three quarters of the memory.
+    fn cache_grid_mib(&self, options: &CompareOptions<'_>) -> u64 {
+        let share_mib =
+            (Machine::detect(Path::new(".")).memory_bytes >> 20) * 3 / 4 / u64::from(self.replicas);
+        let default = share_mib.saturating_sub(REPLICA_MIB).clamp(CACHE_GRID_MIB.0, CACHE_GRID_MIB.1);
+        options.cache_grid_mib.unwrap_or(default / 256 * 256)
+    }
+
+    /// Measures TigerBeetle, raising `transfers` until a run lasts long enough.
+    fn measure_tigerbeetle(
+        &self,
+        options: &CompareOptions<'_>,
+        transfers: &mut u64,
+    ) -> CompareResult<Measurement> {
+        for _attempt in 0..ATTEMPTS_MAX {
+            disk::wait_until_idle();
+            let (measurement, duration) = self.run_tigerbeetle(options, *transfers)?;
+            if duration.as_secs() >= options.seconds {
+                return Ok(measurement);
+            }
+            // Aim a fifth beyond the minimum.
+            let scaled =
+                u128::from(*transfers) * u128::from(options.seconds) * 1_200 / duration.as_millis().max(1);
+            *transfers = u64::try_from(scaled).unwrap_or(u64::MAX).max(transfers.saturating_add(1));
+            eprintln!("TigerBeetle finished in {duration:.1?}; repeating with {transfers} transfers");
+        }
+        Err(Error::Server(format!("no run of TigerBeetle lasted {} s", options.seconds)))
+    }
+
+    /// Runs TigerBeetle's benchmark once. Returns its measurements and the duration of its transfers.
+    fn run_tigerbeetle(
+        &self,
+        options: &CompareOptions<'_>,
+        transfers: u64,
+    ) -> CompareResult<(Measurement, Duration)> {
         let dir = RunDir::open(None)?;
+        let cluster =
+            Cluster::start(options.program, dir.path(), self.replicas, self.cache_grid_mib(options))?;
         let mut command = Command::new(options.program);
-        command.current_dir(dir.path()).arg("benchmark");
+        command.current_dir(dir.path()).args(["benchmark", "--query-count=0"]);
         command.arg(format!("--account-count={}", self.accounts));
-        command.arg(format!("--transfer-count={}", self.transfers(options)));
+        command.arg(format!("--transfer-count={transfers}"));
         command.arg(format!("--transfer-batch-count={}", self.batch));
         command.arg(format!("--clients={}", self.clients));
         command.arg(if self.ids == IdScheme::Random { "--id-order=random" } else { "--id-order=tbid" });
-        let cluster = if self.replicas > 1 {
-            Some(Cluster::start(options.program, dir.path(), self.replicas)?)
-        } else {
-            None
-        };
-        if let Some(cluster) = &cluster {
-            command.arg(format!("--addresses={}", cluster.addresses));
-        }
-        parse_benchmark_output(&stdout_of(&mut command)?)
+        command.arg(format!("--addresses={}", cluster.addresses));
+        let processes: Vec<u32> = cluster.replicas.iter().map(Child::id).collect();
+        let mut samples = Vec::new();
+        let output = std::thread::scope(|scope| {
+            let benchmark = scope.spawn(|| stdout_of(&mut command));
+            while !benchmark.is_finished() {
+                samples.push((Instant::now(), Usage::of_all(&processes).cpu));
+                std::thread::sleep(SAMPLE_INTERVAL);
+            }
+            benchmark.join().map_err(|_| Error::Server("the benchmark's thread panicked".to_owned()))?
+        })?;
+        let ended = Instant::now();
+        let (per_second, p99_ms) = parse_benchmark_output(&output)?;
+        let duration = Duration::try_from_secs_f64(to_f64(transfers) / per_second)
+            .map_err(|_| Error::Server(format!("TigerBeetle reported {per_second} transfers per second")))?;
+        // The transfers are the benchmark's last phase. As for Fen, start-up and account creation are not counted.
+        let before =
+            samples.iter().find(|(at, _)| ended - *at <= duration).map_or(Duration::ZERO, |(_, cpu)| *cpu);
+        let (_, settled) = wait_for_background_work(u32::from(self.replicas), || Usage::of_all(&processes));
+        let cpu_us = settled.cpu.saturating_sub(before).as_secs_f64() * 1e6 / to_f64(transfers);
+        Ok((Measurement { per_second, p99_ms, cpu_us }, duration))
     }
 }
 
@@ -228,7 +327,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn start(program: &Path, dir: &Path, replicas: u16) -> CompareResult<Self> {
+    fn start(program: &Path, dir: &Path, replicas: u16, cache_grid_mib: u64) -> CompareResult<Self> {
         let start_error = |error: std::io::Error| Error::Server(format!("{}: {error}", program.display()));
         // Bind all ports at once so that they differ, then release them before the replicas start.
         let listeners: Vec<TcpListener> = (0..replicas)
@@ -251,6 +350,7 @@ impl Cluster {
                 .current_dir(dir)
                 .arg("start")
                 .arg(format!("--addresses={}", cluster.addresses))
+                .arg(format!("--cache-grid={cache_grid_mib}MiB"))
                 .arg(file)
                 .stdin(Stdio::null())
                 .stdout(Stdio::null())
@@ -285,13 +385,13 @@ fn stdout_of(command: &mut Command) -> CompareResult<String> {
 }
 
 /// Parses the throughput and 99th percentile latency from the output of `benchmark`.
-fn parse_benchmark_output(output: &str) -> CompareResult<Measurement> {
+fn parse_benchmark_output(output: &str) -> CompareResult<(f64, f64)> {
     let number = |label: &str| {
         let line = output.lines().find_map(|line| line.trim().strip_prefix(label))?;
         line.trim_start_matches([' ', '=']).split(' ').next()?.parse().ok()
     };
     match (number("load accepted"), number("batch latency p99")) {
-        (Some(per_second), Some(p99_ms)) => Ok(Measurement { per_second, p99_ms }),
+        (Some(per_second), Some(p99_ms)) => Ok((per_second, p99_ms)),
         _ => Err(Error::Server(format!(
             "no throughput found in the output of TigerBeetle's benchmark: {}",
             output.trim()
@@ -307,8 +407,8 @@ mod tests {
     fn benchmark_output_is_parsed() {
         let output = "123 batches in 5.69 s\ntransfer batch size = 8189 txs\nload accepted = 176812 tx/s\n\
                       batch latency p1   = 7 ms\nbatch latency p99  = 232 ms\nbatch latency p100 = 301 ms\n";
-        let parsed = parse_benchmark_output(output).unwrap();
-        assert!((parsed.per_second - 176_812.0).abs() < 0.5 && (parsed.p99_ms - 232.0).abs() < 0.5);
+        let (per_second, p99_ms) = parse_benchmark_output(output).unwrap();
+        assert!((per_second - 176_812.0).abs() < 0.5 && (p99_ms - 232.0).abs() < 0.5);
         assert!(parse_benchmark_output("nothing").is_err());
     }
 }

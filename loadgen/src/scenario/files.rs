@@ -16,16 +16,14 @@ use crate::drive::{DriveResult, LoadConfig, drive, open_accounts, open_all};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, Borrowers, Expected, PRODUCT, day};
 use crate::measure::{process_cpu, reset_peak, resident};
+use crate::payment_file::{FileResult, FileSubmission, process_error};
 pub use crate::plan::FileKind;
 use crate::report::{FileRun, RunReport, rate};
-use crate::workload::{AccountDistribution, IdScheme, TransferMix, Workload};
+use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
 use crate::{NoProgress, ProgressWatch};
 use fen_api::Network;
-use fen_book::batches::{BatchOrder, BatchProgress};
 use fen_ledger::{BusinessDate, LoanCommand};
-use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger};
-use fen_payments::rules::Rules;
 use fen_payments::run_at_low_priority;
 use fen_payments::values::{format_decimal, format_id};
 use std::fs::File;
@@ -117,6 +115,7 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, reporter: &dyn ProgressWatch) 
         base: plan.base(),
         crossing: None,
         refused_percent: 0,
+        fields: RecordFields::Zero,
     };
     let network;
     let books: &dyn fen_connection::Connection = match &site {
@@ -136,10 +135,6 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, reporter: &dyn ProgressWatch) 
     Ok(report)
 }
 
-fn process_error(error: &dyn std::fmt::Display) -> LoadError {
-    LoadError::Process(error.to_string())
-}
-
 /// A generated payment file.
 struct GeneratedFile {
     kind: FileKind,
@@ -147,13 +142,6 @@ struct GeneratedFile {
     path: PathBuf,
     bytes: u64,
     on: u64,
-}
-
-/// The timings and outcome of processing a file.
-struct FileResult {
-    check: Duration,
-    total: Duration,
-    progress: BatchProgress,
 }
 
 impl FileBench<'_> {
@@ -319,34 +307,9 @@ impl FileBench<'_> {
 
     fn process_file(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
         let GeneratedFile { kind, name, path, on, .. } = generated;
-        let text = kind.rules();
-        let rules = Rules::parse(&text).map_err(|reason| process_error(&reason))?;
-        let chain_max = self.books.batch_limits().chain;
-        let submission = Submission {
-            by: "bench",
-            message_id: Some(name),
-            today: day(*on),
-            now: (day(*on), 0),
-            only_new: false,
-            chain_max,
-        };
-        let file_store = FileStore::new(self.directory.join("desk"));
-        let started = Instant::now();
-        let validated = file_store.store(self.books, path, (&rules, &text), &submission, &mut |_| {});
-        let validated = validated.map_err(|error| process_error(&error))?;
-        let check = started.elapsed();
-        let reply = self.books.registry(&BatchOrder::Enter(Box::new(validated.file)));
-        let entry = reply.map_err(|error| process_error(&error))?.entry;
-        let entry =
-            entry.ok_or_else(|| LoadError::Process("the registry did not accept the file".to_owned()))?;
-        let stored = file_store.find(&entry).map_err(|error| process_error(&error))?;
-        let mut seen = 0;
-        let finished = stored.execute(self.books, &entry, day(*on), &mut |progress| {
-            self.reporter.done(progress.position.saturating_sub(seen));
-            seen = progress.position;
-        });
-        let finished = finished.map_err(|error| process_error(&error))?;
-        Ok(FileResult { check, total: started.elapsed(), progress: finished.progress })
+        let (rules, store) = (&kind.rules(), &self.directory.join("desk"));
+        let file = FileSubmission { path, name, rules, today: day(*on), store };
+        file.process(self.books, &|count| self.reporter.done(count))
     }
 }
 

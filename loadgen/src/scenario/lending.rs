@@ -3,7 +3,8 @@
 //! Each borrower has a deposit account and one loan ([`crate::loans`]). `disburse` disburses all loans on one
 //! day. `repay` has every borrower pay the first instalment on its due date. `day-end` spreads the loans over
 //! thirty due dates, has one borrower in a hundred spend the money, and closes half of April with background
-//! transfers running. `shenzhen` combines all of this into a full month ([`super::city`]).
+//! transfers running; with `all_due`, every loan falls due on one day, and it closes that day and its eve.
+//! `shenzhen` combines all of this into a full month ([`super::city`]).
 
 pub(crate) mod runner;
 
@@ -17,7 +18,7 @@ use crate::measure::{process_cpu, ratio, to_f64};
 use crate::report::{DayEnd, RunReport, rate, rounded};
 use crate::target::Target;
 use crate::timing::Timing;
-use crate::workload::{AccountDistribution, IdScheme, TransferMix, Workload};
+use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
 use crate::{NoProgress, ProgressWatch};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::product_status::ProductStatus;
@@ -68,6 +69,7 @@ pub(super) fn customers(plan: &Plan) -> Workload {
         base: plan.base(),
         crossing: None,
         refused_percent: 0,
+        fields: RecordFields::Zero,
     }
 }
 
@@ -210,9 +212,32 @@ impl Lending<'_> {
         Ok(())
     }
 
+    /// Disburses all loans on one day, has the insolvent borrowers spend them, and advances to the eve of
+    /// their due date.
+    fn disburse_for_one_due_date(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
+        self.begin_day(DISBURSEMENT_DAY)?;
+        let before = self.site.usage().resident;
+        self.progress.step("disburse", self.plan.loans);
+        let commands = |action| self.commands(action, DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers));
+        report.warm_up =
+            self.send(&commands(BorrowerAction::Disburse { round: 0 }), tally, self.progress)?.created;
+        self.send(&commands(BorrowerAction::Spend), tally, &NoProgress)?;
+        self.close(DISBURSEMENT_DAY + DUE_DAYS - 1)?;
+        self.measure_memory(report, before);
+        Ok(())
+    }
+
     fn close_days(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
-        self.run_march(tally, report)?;
-        self.progress.step("day-ends", MEASURED_DAYS);
+        // The April days to close, and the number of March days whose loans are then collected.
+        let (days, collected_days) = if self.plan.all_due {
+            self.disburse_for_one_due_date(tally, report)?;
+            // One day-end makes the instalments due, and the next collects them.
+            (DISBURSEMENT_DAY..=DISBURSEMENT_DAY + 1, DUE_DAYS)
+        } else {
+            self.run_march(tally, report)?;
+            (1..=MEASURED_DAYS, MEASURED_DAYS)
+        };
+        self.progress.step("day-ends", days.end() + 1 - days.start());
         let meter = CpuMeter::start(self.site);
         let (closed, background) = self.with_background(BACKGROUND_RATE, tally, |_| {
             let close = |april_day| {
@@ -220,10 +245,10 @@ impl Lending<'_> {
                 self.progress.done(1);
                 closed
             };
-            (1..=MEASURED_DAYS).map(close).collect::<LoadResult<Vec<ClosedDay>>>()
+            days.map(close).collect::<LoadResult<Vec<ClosedDay>>>()
         })?;
         (report.cpu_seconds, report.cpu_client_seconds) = meter.end(self.site, &background);
-        tally.record_collections(MEASURED_DAYS);
+        tally.record_collections(collected_days);
         summarize_day_ends(report, &closed);
         report.latency_ms = Some(background.timing.latency());
         report.refused = background.outcomes.counts_by_status();
@@ -287,7 +312,7 @@ pub(super) fn with_background_load<T>(
 }
 
 /// Closes business days up to and including `through`.
-pub(super) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResult<ClosedDay> {
+pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResult<ClosedDay> {
     let command = LoanCommand::DayEnd { through, loans_max: 0 };
     let (started, mut closed) = (Instant::now(), ClosedDay::default());
     loop {
@@ -309,7 +334,7 @@ pub(super) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
 }
 
 /// Returns the business date for a number of days since 1 March.
-fn business_date(march_day: u64) -> BusinessDate {
+pub(crate) fn business_date(march_day: u64) -> BusinessDate {
     BusinessDate::new(day(march_day).number())
 }
 
@@ -338,7 +363,7 @@ impl CpuMeter {
 
 /// Statistics of one day-end.
 #[derive(Clone, Copy, Default, Debug)]
-pub(super) struct ClosedDay {
+pub(crate) struct ClosedDay {
     pub(super) elapsed: Duration,
     pub(super) loans: u64,
     pub(super) chunks: u64,
@@ -385,6 +410,16 @@ mod tests {
     use crate::scenario::Scenario;
     use crate::scenario::lending::runner::run;
     use std::path::Path;
+
+    #[test]
+    fn every_loan_is_collected_when_all_are_due_on_one_day() {
+        let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
+        let data = Some(data_dir.path().to_owned());
+        let plan = Plan { loans: 300, all_due: true, data, ..Plan::of(Scenario::DayEnd) };
+        let report = run(&plan, RunHost { program: Path::new("fen"), external: None }, &NoProgress).unwrap();
+        assert_eq!(report.faults, Vec::<String>::new());
+        assert_eq!(report.day_end.map(|closed| (closed.days, closed.loans)), Some((2, 600)));
+    }
 
     #[test]
     fn small_runs_of_loans_are_verified() {

@@ -7,7 +7,7 @@ use crate::clients;
 use crate::deployment::{Deployment, RunHost};
 use crate::drive::{DriveResult, LoadConfig, drive, open_accounts};
 use crate::error::LoadResult;
-use crate::measure::{loopback_bytes, process_cpu, ratio, to_f64};
+use crate::measure::{loopback_bytes, process_cpu, ratio, to_f64, wait_for_background_work};
 use crate::report::{RunReport, rate, rounded};
 use crate::workload::Workload;
 
@@ -30,33 +30,38 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
         let records = to_f64(plan.accounts) * f64::from(plan.replicas);
         report.rss_bytes_per_account = rounded(ratio(to_f64(growth_bytes), records));
     }
-    let warm_up = LoadConfig { end: plan.warm_up_batches(), ..load(plan, &workload) };
-    progress.step("warm-up", plan.transfers / 10);
+    let duration_max = plan.duration().map(|duration| duration / 10).or(plan.duration_max);
+    let warm_up = LoadConfig { end: plan.warm_up_batches(), duration_max, ..load(plan, &workload) };
+    // The number of transfers in a run of fixed duration is not known in advance.
+    let total = if plan.duration().is_some() { 0 } else { plan.transfers };
+    progress.step("warm-up", total / 10);
     let warm_up = drive(site.target(), &warm_up, progress)?;
     let first = warm_up.batches().count() as u64;
     let load = LoadConfig { first, end: first + plan.batches(), ..load(plan, &workload) };
 
-    progress.step(plan.scenario.name(), plan.transfers);
+    progress.step(plan.scenario.name(), total);
     let (before, client_before, sent_before) = (site.usage(), process_cpu(), loopback_bytes());
     let result = match (&site, plan.scenario) {
         (Deployment::Nodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
             let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
             kill::kill_mid_load(plan, &mut processes, cluster, &load, &mut report, progress)?
         }
-        (site, _) if plan.processes > 1 => {
-            clients::drive(host.program, site, plan.processes, &load, &workload, progress)?
-        }
+        (site, _) if plan.processes > 1 => clients::drive(host.program, site, plan, &load, progress)?,
         (site, _) => drive(site.target(), &load, progress)?,
     };
     let usage = site.usage();
     fill_report(&mut report, &warm_up, &result);
     let own_cpu = process_cpu().saturating_sub(client_before);
-    report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
+    let sent = loopback_bytes().zip(sent_before).map(|(after, before)| after.saturating_sub(before));
+    progress.step("background", 1);
+    let (background, settled) = wait_for_background_work(u32::from(plan.replicas), || site.usage());
+    report.cpu_seconds = settled.cpu.saturating_sub(before.cpu).as_secs_f64();
+    report.cpu_background_seconds = settled.cpu.saturating_sub(usage.cpu).as_secs_f64();
+    report.background_seconds = background.as_secs_f64();
     if site.has_separate_client() {
         let clients = if plan.processes > 1 { own_cpu + result.client_cpu } else { own_cpu };
         report.cpu_client_seconds = clients.as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
-        let sent = loopback_bytes().zip(sent_before).map(|(after, before)| after.saturating_sub(before));
         report.network_bytes_per_record =
             sent.map(|sent| rounded(ratio(to_f64(sent), to_f64(result.created))));
     }

@@ -54,7 +54,7 @@ fn command(program: &Path, plan: &Plan, part: RestartRole, data_dir: &Path) -> C
     for (name, number) in numbers {
         command.args([name, &number.to_string()]);
     }
-    command.args(["--ids", plan.ids.name(), "--hot", plan.hot.name()]);
+    command.args(["--ids", plan.ids.name(), "--hot", plan.hot.name(), "--fields", plan.fields.name()]);
     command
 }
 

@@ -4,6 +4,8 @@
 //! **Invariants.** Throughput is printed only if the ledger holds exactly what was acknowledged; otherwise
 //! the exit code is 1. Missing prerequisites are reported before anything runs.
 
+mod scale;
+
 use crate::connect::ClusterArgs;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::progress;
@@ -11,20 +13,27 @@ use clap::{Args, ValueEnum};
 use fen_api::Client;
 use fen_loadgen::clients::ClientTask;
 use fen_loadgen::deployment::{ExternalCluster, RunHost};
+use fen_loadgen::plan::Hosting;
 use fen_loadgen::scenario::files::FileKind;
 use fen_loadgen::scenario::restart::{self, RestartRole};
 use fen_loadgen::scenario::{self, Plan, Scenario};
-use fen_loadgen::workload::{AccountDistribution, IdScheme};
+use fen_loadgen::workload::{AccountDistribution, IdScheme, RecordFields};
 use fen_loadgen::{LoadError, ProgressWatch, RunReport, clients, compare, html};
 use indicatif::ProgressBar;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+/// The highest number of clients that get their own connections by default. More could exceed the limits on a
+/// node's connections and on open files.
+const OWN_CONNECTIONS_MAX: u32 = 256;
+
 /// Run a load test: measure a ledger, then check its books.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen bench transfers --accounts 1000000 --report transfers.html
+  fen bench transfers --server --duration 30 --under-way 1
+  fen bench scale --nodes 3,6,12,24 --workload loans --report scale.html
   fen bench singles --clients 32 --replicas 3
   fen bench restart --transfers 10000000 --json
   fen bench transfers --replicas 3 --shards 4 --crossing 10 --processes 2
@@ -49,9 +58,11 @@ shenzhen     a month of a city: a salary day, evenings of shopping, 900,000 loan
              borrowers, day-ends, and with --replicas 3 a leader killed on salary day; scaled by --loans
 receivables  pass on parts of what 1,000 buyers owe
 decisions    decide loans by a model of 1,200 features and 300 trees, and pay each out in the same call
+scale        the same load per shard on clusters of --nodes processes, one shard each; --accounts and --rate
+             are per shard, and --duration is the length of each measurement
 compare      compare two reports
 
-With one replica the ledger runs in this process; with more, each node is a process on this machine. Books are durable, in a temporary directory that is
+With one replica the ledger runs in this process, unless --server is given; with more, each node is a process on this machine. Books are durable, in a temporary directory that is
 deleted afterwards unless --data names one.
 Exit codes: 0 the books have exactly what was acknowledged, 1 they do not; then no figures are printed.")]
 pub(crate) struct Arguments {
@@ -64,6 +75,24 @@ pub(crate) struct Arguments {
     /// Replicas, each a process on this machine [default: 1; failover 3].
     #[arg(long)]
     replicas: Option<u16>,
+    /// Run even a single replica as a server process, reached over TCP.
+    #[arg(long, conflicts_with = "endpoint")]
+    server: bool,
+    /// Run servers with mutual TLS, for clients and between nodes.
+    #[arg(long, conflicts_with = "endpoint")]
+    tls: bool,
+    /// The user-data fields and the code of transfers [default: filled].
+    #[arg(long, value_enum)]
+    fields: Option<FieldsName>,
+    /// The clients' connections to servers [default: own; shared with more than 256 clients].
+    #[arg(long, value_enum)]
+    connections: Option<ConnectionsName>,
+    /// With `day-end`: all loans fall due on one day. That day and the one before it are measured.
+    #[arg(long)]
+    all_due: bool,
+    /// Measure for this long instead of for a number of transfers [default for scale: 24].
+    #[arg(long, value_name = "SECONDS", conflicts_with_all = ["transfers", "seconds"], value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    duration: Option<u64>,
     /// How many shards.
     #[arg(long)]
     shards: Option<u32>,
@@ -76,7 +105,7 @@ pub(crate) struct Arguments {
     /// How many transfers are measured [default: 10000000; singles 200000, mixed 2000000, receivables 1000000, decisions 20000].
     #[arg(long)]
     transfers: Option<u64>,
-    /// Transfers per command [default: 8189; singles and decisions 1, loans and receivables 1024].
+    /// Transfers per command [default: 8189; singles and decisions 1, loans and receivables 1024, scale 1000].
     #[arg(long)]
     batch: Option<u32>,
     /// Clients per client process [default: 4; singles 32, decisions 8, mixed 2].
@@ -127,6 +156,24 @@ pub(crate) struct Arguments {
     /// Play a part in a scenario of several processes.
     #[arg(long, value_enum, hide = true)]
     part: Option<RoleName>,
+    #[command(flatten)]
+    scale: scale::ScaleArgs,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum FieldsName {
+    /// Random values, as in TigerBeetle's benchmark.
+    Filled,
+    /// Zero user data and a constant code: the cheapest case.
+    Zero,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum ConnectionsName {
+    /// One connection for each client.
+    Own,
+    /// Four connections for all clients, whose small requests are merged.
+    Shared,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -144,6 +191,7 @@ enum ScenarioName {
     Shenzhen,
     Receivables,
     Decisions,
+    Scale,
     Compare,
 }
 
@@ -196,13 +244,35 @@ impl Arguments {
             ScenarioName::Shenzhen => Ok(Scenario::Shenzhen),
             ScenarioName::Receivables => Ok(Scenario::Receivables),
             ScenarioName::Decisions => Ok(Scenario::Decisions),
-            ScenarioName::Compare => Err(Failure::usage("`compare` is not a scenario")),
+            ScenarioName::Scale | ScenarioName::Compare => Err(Failure::usage("not a single-run scenario")),
         }
     }
 
     fn plan(&self) -> Result<Plan, Failure> {
         let defaults = Plan::of(self.scenario()?);
+        if self.scale != scale::ScaleArgs::default() {
+            let options = "--nodes, --workload, --method, --quota, --cap and --p99-ms";
+            return Err(Failure::usage(format!("{options} apply only to `scale`")));
+        }
+        if (self.fields.is_some() || self.connections.is_some()) && !defaults.scenario.posts_transfers() {
+            return Err(Failure::usage(
+                "--fields and --connections apply only to transfers, singles, mixed, restart and failover",
+            ));
+        }
+        let all_clients = self.clients.unwrap_or(defaults.clients).saturating_mul(self.processes);
         let plan = Plan {
+            hosting: match (self.tls, self.server) {
+                (true, _) => Hosting::TlsServers,
+                (false, true) => Hosting::Servers,
+                (false, false) => Hosting::Embedded,
+            },
+            own_connections: self
+                .connections
+                .map_or(defaults.own_connections && all_clients <= OWN_CONNECTIONS_MAX, |name| {
+                    name == ConnectionsName::Own
+                }),
+            fields: if self.fields == Some(FieldsName::Zero) { RecordFields::Zero } else { defaults.fields },
+            all_due: self.all_due,
             replicas: self.replicas.unwrap_or(defaults.replicas),
             shards: self.shards.unwrap_or(defaults.shards),
             accounts: self.accounts.unwrap_or(defaults.accounts),
@@ -234,6 +304,10 @@ impl Arguments {
             data: self.data.clone(),
             ..defaults
         };
+        let plan = match self.duration {
+            Some(seconds) => plan.lasting(Duration::from_secs(seconds)),
+            None => plan,
+        };
         plan.check().map_err(|error| failure(&error))?;
         Ok(plan)
     }
@@ -251,14 +325,17 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if arguments.part == Some(RoleName::Client) {
         return clients::run_client(&client_of).map(|()| Exit::Done).map_err(|error| failure(&error));
     }
+    let program = std::env::current_exe()
+        .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
+    if arguments.scenario == ScenarioName::Scale {
+        return scale::run(arguments, &program, json);
+    }
     let plan = arguments.plan()?;
     if let (Some(part), Some(data)) = (arguments.part, &arguments.data) {
         let part = if part == RoleName::Load { RestartRole::Load } else { RestartRole::Reopen };
         return restart::run_role(part, &plan, data).map(|()| Exit::Done).map_err(|error| failure(&error));
     }
     let bar = StepProgress::default();
-    let program = std::env::current_exe()
-        .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
     let certificates = arguments.certificates.as_deref();
     let client = || connect(&arguments.endpoint, certificates);
     let external = ExternalCluster { addresses: &arguments.endpoint, certificates, client: &client };

@@ -10,6 +10,7 @@ use fen_loadgen::charts::short;
 use fen_loadgen::cost::{Assumption, BankScale, Cost, EXCLUDED_COSTS, Prices, assumptions, cost, scales};
 use fen_loadgen::cost::{read_prices, read_report};
 use fen_loadgen::measure::to_f64;
+use fen_loadgen::scale::ScaleReport;
 use fen_loadgen::sizing::{Sizing, sizing};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -28,6 +29,8 @@ const REFERENCE_YUAN: f64 = 2.0;
     fen bench transfers --replicas 3 --shards $n --crossing 0 --accounts 1000000 --json > $n.json; done
   fen cost --run 1.json --run 2.json --run 4.json --run 8.json --prices ops/examples/prices.toml
   fen cost --run run.json --prices ops/examples/prices.toml --payments-per-day 30000000
+  fen bench scale --workload cross-shard --method accounting --json > scale.json
+  fen cost --run run.json --scale scale.json --cross-shard 80 --prices ops/examples/prices.toml
 
 Several reports give a capacity model: how much of a node each transfer, account and shard uses. ops/examples/prices.toml explains the price list.")]
 pub(crate) struct Arguments {
@@ -38,6 +41,12 @@ pub(crate) struct Arguments {
     /// The price list, with how much accounts are used.
     #[arg(long, value_name = "FILE.toml")]
     prices: PathBuf,
+    /// The percentage of transfers between two shards [default: as in the price list, otherwise 50].
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100))]
+    cross_shard: Option<u8>,
+    /// A report printed by `fen bench scale --json`. It replaces the assumed CPU costs of cross-shard transfers and of a large cluster.
+    #[arg(long, value_name = "FILE.json")]
+    scale: Option<PathBuf>,
     /// Also show the room that so many payments a day need.
     #[arg(long, value_name = "N", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
     payments_per_day: Vec<u64>,
@@ -62,7 +71,14 @@ struct CostJson<'a> {
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let reports: Result<Vec<RunReport>, _> = arguments.run.iter().map(|path| read_report(path)).collect();
     let reports = reports.map_err(|error| failure(&error))?;
-    let prices = read_prices(&arguments.prices).map_err(|error| failure(&error))?;
+    let mut prices = read_prices(&arguments.prices).map_err(|error| failure(&error))?;
+    if let Some(percent) = arguments.cross_shard {
+        prices.usage.cross_shard_share = f64::from(percent) / 100.0;
+    }
+    if let Some(path) = &arguments.scale {
+        let adopted = ScaleReport::read(path).and_then(|report| report.set_cpu_factors(&mut prices.usage));
+        adopted.map_err(|error| failure(&error))?;
+    }
     let capacity = Capacity::fitted(&reports).map_err(|error| failure(&error))?;
     let (cost, scales) = (cost(&capacity, &prices), scales(&capacity, &prices));
     let assumptions = assumptions(&capacity, &prices);

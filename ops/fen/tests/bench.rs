@@ -130,6 +130,47 @@ fn city_scenario_runs_a_month_on_three_nodes() {
 }
 
 #[test]
+fn one_replica_runs_as_a_server_for_a_duration() {
+    let directory = temp_dir();
+    let arguments = ["bench", "singles", "--server", "--clients", "3", "--accounts", "10", "--rate", "20"];
+    let more = ["--duration", "1", "--json", "--data", text(directory.path())];
+    let output = run(&[&arguments[..], &more].concat(), b"");
+    assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
+    let report = last_line(&output);
+    assert_eq!((&report["verified"], &report["filled_fields"]), (&Value::from(true), &Value::from(true)));
+    assert_eq!((report["replicas"].as_u64(), report["connections"].as_u64()), (Some(1), Some(3)));
+    assert!(report["seconds"].as_f64().expect("a duration") >= 1.0);
+    assert!(directory.path().join("node-1.toml").exists(), "a node was started");
+}
+
+#[test]
+fn scale_runs_are_verified_and_reported() {
+    let directory = temp_dir();
+    let page = directory.path().join("scale.html");
+    let arguments = ["bench", "scale", "--nodes", "3,4", "--workload", "loans", "--method", "accounting"];
+    let size = ["--accounts", "5", "--batch", "2", "--rate", "8", "--duration", "1"];
+    let outputs = ["--json", "--data", text(directory.path()), "--report", text(&page)];
+    let output = run(&[&arguments[..], &size, &outputs].concat(), b"");
+    assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
+    let report = last_line(&output);
+    assert_eq!(report["verified"], true);
+    assert!(report.get("efficiency").is_some() && report["goals"][0]["met"].is_boolean());
+    let runs = report["runs"].as_array().expect("runs");
+    assert_eq!(runs.len(), 2);
+    for (run, nodes) in runs.iter().zip([3, 4]) {
+        assert_eq!((run["nodes"].as_u64(), run["shards"].as_u64()), (Some(nodes), Some(nodes)));
+        for field in ["per_second", "busiest_node_cpu_us", "p99_ms"] {
+            assert!(run[field].is_f64(), "{field}: {run}");
+        }
+        // At the lower rate, each shard has 2 disbursements, 1 file item, 2 repayments, 2 look-ups and 4
+        // collected instalments.
+        assert_eq!(run["accounting"]["rates"][0]["operations"].as_u64(), Some(11 * nodes));
+    }
+    let page = std::fs::read_to_string(&page).expect("a page");
+    assert!(page.contains("linear ideal") && page.contains("Shared on one machine"));
+}
+
+#[test]
 fn usage_errors_are_reported() {
     for (arguments, expected) in [
         (&["bench", "failover", "--replicas", "1"][..], "--replicas 3"),
@@ -147,6 +188,11 @@ fn usage_errors_are_reported() {
         (&["bench", "transfers", "--batch", "9000"], "8189"),
         (&["bench", "transfers", "--accounts", "1"], "--accounts"),
         (&["bench", "transfers", "--seed", "0"], "--seed"),
+        (&["bench", "scale", "--nodes", "3,25"], "3 to 24"),
+        (&["bench", "scale", "--replicas", "3"], "does not apply"),
+        (&["bench", "transfers", "--nodes", "3"], "only to `scale`"),
+        (&["bench", "transfers", "--all-due"], "day-end"),
+        (&["bench", "repay", "--duration", "5"], "--duration"),
     ] {
         let output = run(arguments, b"");
         assert_eq!(code(&output), 2, "{arguments:?}");

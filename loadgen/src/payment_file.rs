@@ -1,0 +1,71 @@
+//! Submits a payment file and executes it, as `fen batch submit` does.
+
+use crate::error::{LoadError, LoadResult};
+use fen_book::batches::{BatchOrder, BatchProgress};
+use fen_payments::file_store::{FileStore, Submission};
+use fen_payments::ledger::PaymentLedger;
+use fen_payments::rules::Rules;
+use fen_terms::Day;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// A generated file and the parameters of its submission.
+pub(crate) struct FileSubmission<'a> {
+    pub(crate) path: &'a Path,
+    /// The message id, which must be unique.
+    pub(crate) name: &'a str,
+    /// The rules, as TOML.
+    pub(crate) rules: &'a str,
+    pub(crate) today: Day,
+    /// The directory for the file's copy and its outcomes.
+    pub(crate) store: &'a Path,
+}
+
+/// The timings and outcome of processing a file.
+pub(crate) struct FileResult {
+    /// The time spent on copying and validation.
+    pub(crate) check: Duration,
+    pub(crate) total: Duration,
+    pub(crate) progress: BatchProgress,
+}
+
+pub(crate) fn process_error(error: &dyn std::fmt::Display) -> LoadError {
+    LoadError::Process(error.to_string())
+}
+
+impl FileSubmission<'_> {
+    /// Processes the file, from reading it to its last outcome. `on_progress` receives counts of completed items.
+    pub(crate) fn process(
+        &self,
+        books: &(dyn PaymentLedger + Sync),
+        on_progress: &dyn Fn(u64),
+    ) -> LoadResult<FileResult> {
+        let Self { path, name, today, .. } = *self;
+        let rules = Rules::parse(self.rules).map_err(|reason| process_error(&reason))?;
+        let submission = Submission {
+            by: "bench",
+            message_id: Some(name),
+            today,
+            now: (today, 0),
+            only_new: false,
+            chain_max: books.batch_limits().chain,
+        };
+        let file_store = FileStore::new(self.store.to_owned());
+        let started = Instant::now();
+        let validated = file_store.store(books, path, (&rules, self.rules), &submission, &mut |_| {});
+        let validated = validated.map_err(|error| process_error(&error))?;
+        let check = started.elapsed();
+        let reply = books.registry(&BatchOrder::Enter(Box::new(validated.file)));
+        let entry = reply.map_err(|error| process_error(&error))?.entry;
+        let entry =
+            entry.ok_or_else(|| LoadError::Process("the registry did not accept the file".to_owned()))?;
+        let stored = file_store.find(&entry).map_err(|error| process_error(&error))?;
+        let mut seen = 0;
+        let finished = stored.execute(books, &entry, today, &mut |progress| {
+            on_progress(progress.position.saturating_sub(seen));
+            seen = progress.position;
+        });
+        let finished = finished.map_err(|error| process_error(&error))?;
+        Ok(FileResult { check, total: started.elapsed(), progress: finished.progress })
+    }
+}

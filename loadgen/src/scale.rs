@@ -1,0 +1,105 @@
+//! The scale-out benchmark: the same load per shard on clusters of different sizes, all on one machine.
+//!
+//! Each size gets a new cluster of node processes with one shard per node and three replicas per shard. One
+//! machine cannot run them all at full speed, so there are two methods:
+//!
+//! - **Accounting** measures each node's resource usage at two fixed rates. The difference, divided by the
+//!   additional operations of the node's own shard, excludes the idle cost. It is constant if Fen scales.
+//! - **Capped** gives every node the same small CPU quota and searches for the highest rate within a p99 limit.
+//!   That rate is proportional to the number of nodes if Fen scales.
+//!
+//! **Invariants.** Every operation must succeed, every account must match the operations sent, every replica
+//! must pass the audit, and no group may hold an election. Otherwise the report contains no figures.
+//!
+//! Not measured: a real network, separate disks, TLS, and background work that the short windows do not trigger.
+
+mod accounting;
+mod capped;
+mod cost_factors;
+mod counters;
+mod generator;
+mod goals;
+mod loans;
+mod nodes;
+mod pace;
+mod plan;
+mod quota;
+mod render;
+mod report;
+
+pub use plan::{CapMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
+pub use report::{CappedRate, CappedTrial, FixedRate, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
+
+use crate::ProgressWatch;
+use crate::error::LoadResult;
+use crate::machine::Machine;
+use generator::ShardLoad;
+use nodes::ScaleCluster;
+use std::path::Path;
+
+/// Runs the plan on each cluster size in turn, with nodes started from `program`. Stops at the first size that
+/// fails verification.
+///
+/// # Errors
+/// Returns an error if a parameter is out of range, or if a data directory, a process or the cluster fails.
+pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressWatch) -> LoadResult<ScaleReport> {
+    plan.check()?;
+    let mut report = ScaleReport::of(plan);
+    for &nodes in &plan.nodes {
+        progress.step("start", 1);
+        let cluster = ScaleCluster::start(program, nodes, plan.data.as_deref())?;
+        report.machine = Machine::detect(cluster.directory());
+        let (run, faults) = measure(plan, &cluster, progress)?;
+        report.runs.push(run);
+        report.faults.extend(faults.iter().map(|fault| format!("{nodes} nodes: {fault}")));
+        if !faults.is_empty() {
+            break;
+        }
+    }
+    report.verified = report.faults.is_empty();
+    goals::conclude(plan, &mut report);
+    Ok(report)
+}
+
+/// Measures one cluster and verifies it. Returns the figures and the faults.
+fn measure(
+    plan: &ScalePlan,
+    cluster: &ScaleCluster,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<(ScaleRun, Vec<String>)> {
+    let mut run = ScaleRun { nodes: cluster.size(), shards: cluster.size(), ..ScaleRun::default() };
+    let terms = cluster.terms()?;
+    progress.step("accounts", 1);
+    let mut load = ShardLoad::open(plan, cluster)?;
+    if plan.workload == ScaleWorkload::Loans {
+        loans::prepare(&mut load)?;
+    }
+    let mut send = |workload, schedule| match workload {
+        ScaleWorkload::Loans => loans::send(&mut load, schedule),
+        ScaleWorkload::Transfers | ScaleWorkload::CrossShard | ScaleWorkload::HotMerchant => {
+            load.send_transfers(workload, schedule)
+        }
+    };
+    progress.step("warm-up", 1);
+    send(plan.workload, pace::SendSchedule::of(f64::from(plan.rate), plan.duration / 8, plan.p99_max))?;
+    if plan.method != ScaleMethod::Capped {
+        progress.step("accounting", 1);
+        let mut cost =
+            |workload| accounting::measure(plan, cluster, &mut |schedule| send(workload, schedule));
+        run.accounting = Some(cost(plan.workload)?);
+        if plan.workload == ScaleWorkload::CrossShard {
+            run.local_accounting = Some(cost(ScaleWorkload::Transfers)?);
+        }
+    }
+    if plan.method != ScaleMethod::Accounting {
+        progress.step("capped", 1);
+        run.capped = Some(capped::measure(plan, cluster, &mut |schedule| send(plan.workload, schedule))?);
+    }
+    let terms_after = cluster.terms()?;
+    let elections = terms.iter().filter(|(group, term)| terms_after.get(group) != Some(term));
+    let mut faults: Vec<String> =
+        elections.map(|(group, _)| format!("group {group} held an election during the run")).collect();
+    progress.step("check", 1);
+    faults.extend(load.verify()?);
+    Ok((run, faults))
+}

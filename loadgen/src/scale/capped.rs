@@ -1,0 +1,95 @@
+//! The capped method: the highest rate within a p99 limit, with the same CPU quota for every node.
+//!
+//! The search doubles or halves the rate until one trial has passed and one has failed, and then bisects. A
+//! trial's throughput is its operations divided by the time until the last response, so a backlog never counts.
+
+use super::counters;
+use super::nodes::ScaleCluster;
+use super::pace::{PacedResult, SendSchedule};
+use super::plan::ScalePlan;
+use super::quota::CpuQuota;
+use super::report::{CappedRate, CappedTrial};
+use crate::error::LoadResult;
+use crate::measure::{ratio, to_f64};
+use std::time::Duration;
+
+/// The search ends when the lowest failed rate is within this factor of the highest passed rate.
+const PRECISION: f64 = 1.1;
+/// The search gives up below this fraction of the first rate.
+const RATE_FRACTION_MIN: f64 = 0.125;
+const TRIALS_MAX: usize = 14;
+/// The pause between trials, in which followers catch up.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Caps the nodes, searches for the highest rate, and lifts the cap.
+pub(super) fn measure(
+    plan: &ScalePlan,
+    cluster: &ScaleCluster,
+    send: &mut dyn FnMut(SendSchedule) -> LoadResult<PacedResult>,
+) -> LoadResult<CappedRate> {
+    let quota = CpuQuota::apply(&cluster.processes.processes(), plan.quota_percent, plan.cap)?;
+    let (terms, mut trials) = (cluster.terms()?, Vec::new());
+    while let Some(rate) = next_rate(f64::from(plan.rate), &trials) {
+        std::thread::sleep(PAUSE);
+        let window = counters::meter(cluster, || send(SendSchedule::of(rate, plan.duration, plan.p99_max)))?;
+        let p99_ms = window.result.timing.latency().p99;
+        trials.push(CappedTrial {
+            commands_per_second: rate,
+            per_second: ratio(to_f64(window.result.operations), window.seconds),
+            p99_ms,
+            passed: !window.result.was_abandoned && p99_ms <= plan.p99_max.as_secs_f64() * 1e3,
+            busiest_node_cpu_percent: window.node_cpu.iter().copied().fold(0.0, f64::max) / window.seconds
+                * 100.0,
+            cpus_used: (window.node_cpu.iter().sum::<f64>() + window.generator_cpu) / window.seconds,
+        });
+        // An election fails the run, so further trials would be wasted.
+        if cluster.terms()? != terms {
+            break;
+        }
+    }
+    let passed = trials.iter().filter(|trial| trial.passed);
+    let best = passed.max_by(|one, other| one.per_second.total_cmp(&other.per_second)).copied();
+    Ok(CappedRate { mechanism: quota.mechanism().to_owned(), best, trials })
+}
+
+/// Returns the rate of the next trial, or `None` if the search is over.
+fn next_rate(first: f64, trials: &[CappedTrial]) -> Option<f64> {
+    let rates = |passed: bool| {
+        trials.iter().filter(move |trial| trial.passed == passed).map(|trial| trial.commands_per_second)
+    };
+    let next = match (rates(true).reduce(f64::max), rates(false).reduce(f64::min)) {
+        (None, None) => Some(first),
+        (Some(passed), None) => Some(passed * 2.0),
+        (None, Some(failed)) => Some(failed / 2.0).filter(|rate| *rate >= first * RATE_FRACTION_MIN),
+        (Some(passed), Some(failed)) => (failed > passed * PRECISION).then(|| (passed * failed).sqrt()),
+    };
+    next.filter(|_| trials.len() < TRIALS_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the highest rate that passes on a system with this capacity.
+    fn search(capacity: f64) -> Option<f64> {
+        let mut trials = Vec::new();
+        while let Some(rate) = next_rate(4.0, &trials) {
+            trials.push(CappedTrial {
+                commands_per_second: rate,
+                passed: rate <= capacity,
+                ..CappedTrial::default()
+            });
+        }
+        trials.iter().filter(|trial| trial.passed).map(|trial| trial.commands_per_second).reduce(f64::max)
+    }
+
+    #[test]
+    fn search_ends_within_a_tenth_of_the_capacity() {
+        for capacity in [0.6, 3.9, 4.0, 5.0, 700.0] {
+            let found = search(capacity).unwrap();
+            assert!(found <= capacity && found * 1.1 > capacity, "{found} for {capacity}");
+        }
+        assert_eq!(search(0.0), None);
+        assert!(search(f64::INFINITY).is_some());
+    }
+}

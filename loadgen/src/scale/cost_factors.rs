@@ -1,0 +1,71 @@
+//! Feeds the results of the accounting method into the cost model.
+
+use super::plan::ScaleWorkload;
+use super::report::{NodeCost, ScaleReport, ScaleRun};
+use crate::cost::{Usage, read_last_line};
+use crate::error::{LoadError, LoadResult};
+use std::path::Path;
+
+impl ScaleReport {
+    /// Reads a report printed by `fen bench scale --json` from the last line of a file.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read or its last line is not such a report.
+    pub fn read(path: &Path) -> LoadResult<Self> {
+        read_last_line(path, "fen bench scale --json")
+    }
+
+    /// Replaces the assumed CPU factors with those of the largest cluster. A factor is never taken to be below one.
+    ///
+    /// # Errors
+    /// Returns an error unless the report has verified accounting results for local or cross-shard transfers from
+    /// a release build.
+    pub fn set_cpu_factors(&self, usage: &mut Usage) -> LoadResult<()> {
+        let is_local = self.workload == ScaleWorkload::Transfers.name();
+        let local_cpu = |run: &ScaleRun| {
+            let cost = if is_local { &run.accounting } else { &run.local_accounting };
+            cost.as_ref().map(NodeCost::sustained_cpu_us).filter(|cpu| *cpu > 0.0)
+        };
+        let (smallest, largest) = (self.runs.first(), self.runs.last());
+        let measured = smallest.and_then(local_cpu).zip(largest.and_then(local_cpu));
+        let Some((small, large)) = measured.filter(|_| self.verified && self.build != "debug") else {
+            let message = "the scale report has no verified accounting of transfers from a release build; make \
+                           one with `fen bench scale --workload cross-shard --method accounting --json`";
+            return Err(LoadError::Parameter(message.to_owned()));
+        };
+        usage.scale_out_cpu_factor = (large / small).max(1.0);
+        if let Some(cross_shard) = largest.and_then(|run| run.accounting.as_ref()).filter(|_| !is_local) {
+            usage.cross_shard_cpu_factor = (cross_shard.cpu_us / large).max(1.0);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn measurements_replace_the_cpu_factors() {
+        let node_cost = |cpu_us| Some(NodeCost { cpu_us, ..NodeCost::default() });
+        let run = |cross_shard, local| ScaleRun {
+            accounting: node_cost(cross_shard),
+            local_accounting: node_cost(local),
+            ..ScaleRun::default()
+        };
+        let runs = vec![run(16.0, 8.0), run(30.0, 10.0)];
+        let report = ScaleReport {
+            workload: "cross-shard".to_owned(),
+            verified: true,
+            runs,
+            ..ScaleReport::default()
+        };
+        let mut usage = Usage::default();
+        report.set_cpu_factors(&mut usage).unwrap();
+        assert_eq!(
+            usage,
+            Usage { cross_shard_cpu_factor: 3.0, scale_out_cpu_factor: 1.25, ..Usage::default() }
+        );
+        assert!(ScaleReport { build: "debug".to_owned(), ..report }.set_cpu_factors(&mut usage).is_err());
+    }
+}

@@ -1,0 +1,118 @@
+//! Reads the resource usage of node processes: CPU time from the kernel, the rest from their metrics.
+
+use super::nodes::ScaleCluster;
+use super::pace::PacedResult;
+use crate::error::{LoadError, LoadResult};
+use crate::measure::{process_cpu, process_ticks};
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io::{self, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::time::{Duration, Instant};
+
+/// The maximum error of a difference of two process totals, whose user and system times are in 10 ms ticks.
+const TICK_ERROR_MAX: Duration = Duration::from_millis(20);
+const SCRAPE_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// The metrics for bytes sent to peers, frames sent to peers and durable log writes.
+const METRICS: [&str; 3] =
+    ["fen_peer_sent_bytes_total", "fen_peer_sent_frames_total", "fen_log_write_seconds_count"];
+
+/// A process's CPU time at one point in time.
+struct CpuSample {
+    total: Duration,
+    /// The nanoseconds of each live thread.
+    threads: BTreeMap<OsString, u64>,
+}
+
+impl CpuSample {
+    fn of(process: u32) -> Self {
+        let tasks = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+        let threads = tasks.filter_map(|task| {
+            let text = std::fs::read_to_string(task.path().join("schedstat")).ok()?;
+            Some((task.file_name(), text.split(' ').next()?.parse().ok()?))
+        });
+        Self { threads: threads.collect(), total: process_ticks(process) }
+    }
+
+    /// Returns the CPU time since an earlier sample. The sum over threads is exact unless one has exited, and
+    /// the process total is complete but coarse, so the better of the two lower bounds is used.
+    fn since(&self, earlier: &Self) -> Duration {
+        let used =
+            |(thread, now): (&OsString, &u64)| now.saturating_sub(*earlier.threads.get(thread).unwrap_or(&0));
+        let threads = Duration::from_nanos(self.threads.iter().map(used).sum());
+        threads.max(self.total.saturating_sub(earlier.total + TICK_ERROR_MAX))
+    }
+}
+
+/// The CPU time that was used while a load ran.
+pub(super) struct MeteredWindow {
+    pub(super) result: PacedResult,
+    pub(super) seconds: f64,
+    /// The CPU seconds of each node.
+    pub(super) node_cpu: Vec<f64>,
+    /// The CPU seconds of this process.
+    pub(super) generator_cpu: f64,
+}
+
+/// Runs a load and measures its duration and CPU time.
+pub(super) fn meter(
+    cluster: &ScaleCluster,
+    load: impl FnOnce() -> LoadResult<PacedResult>,
+) -> LoadResult<MeteredWindow> {
+    let sample = || cluster.processes.processes().into_iter().map(CpuSample::of).collect::<Vec<_>>();
+    let (before, generator_before, started) = (sample(), process_cpu(), Instant::now());
+    let result = load()?;
+    let seconds = started.elapsed().as_secs_f64();
+    let generator_cpu = process_cpu().saturating_sub(generator_before).as_secs_f64();
+    let node_cpu =
+        sample().iter().zip(&before).map(|(after, before)| after.since(before).as_secs_f64()).collect();
+    Ok(MeteredWindow { result, seconds, node_cpu, generator_cpu })
+}
+
+/// Returns each node's bytes sent, frames sent and log flushes since it started.
+pub(super) fn scrape(cluster: &ScaleCluster) -> LoadResult<Vec<[f64; 3]>> {
+    let node = |index| {
+        let address = cluster.processes.node(index).3;
+        let error = |reason: String| LoadError::Process(format!("metrics of node {address}: {reason}"));
+        let page = metrics_page(address).map_err(|reason| error(reason.to_string()))?;
+        let mut values = [0.0; 3];
+        for (value, name) in values.iter_mut().zip(METRICS) {
+            *value = metric(&page, name).ok_or_else(|| error(format!("{name} is missing")))?;
+        }
+        Ok(values)
+    };
+    (0..cluster.processes.size()).map(node).collect()
+}
+
+fn metrics_page(address: SocketAddr) -> io::Result<String> {
+    let mut stream = TcpStream::connect_timeout(&address, SCRAPE_TIMEOUT)?;
+    stream.set_read_timeout(Some(SCRAPE_TIMEOUT))?;
+    stream.write_all(
+        format!("GET /metrics HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n").as_bytes(),
+    )?;
+    let mut page = String::new();
+    stream.read_to_string(&mut page)?;
+    Ok(page)
+}
+
+/// Returns the value of a metric that has no labels.
+fn metric(page: &str, name: &str) -> Option<f64> {
+    page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpu_time_of_exited_threads_is_counted() {
+        let sample = |total_ms, threads: &[(&str, u64)]| CpuSample {
+            total: Duration::from_millis(total_ms),
+            threads: threads.iter().map(|(id, ms)| (OsString::from(id), ms * 1_000_000)).collect(),
+        };
+        let before = sample(100, &[("1", 60), ("2", 43)]);
+        assert_eq!(sample(110, &[("1", 65), ("2", 44), ("3", 1)]).since(&before), Duration::from_millis(7));
+        assert_eq!(sample(600, &[("1", 65)]).since(&before), Duration::from_millis(480));
+    }
+}

@@ -1,0 +1,210 @@
+//! The accounts of every shard, their expected balances, and the transfer workloads.
+//!
+//! **Invariants.** Every shard has the same number of accounts. Expected balances are updated when a command is
+//! built, because every operation must succeed. The first account of a shard never pays in the hot-merchant
+//! workload and never borrows.
+
+use super::nodes::ScaleCluster;
+use super::pace::{self, LeaderCommand, PacedResult, SendSchedule};
+use super::plan::{ScalePlan, ScaleWorkload};
+use crate::check::truncate_errors;
+use crate::error::LoadResult;
+use crate::target::Target as _;
+use crate::workload::{AMOUNT_MAX, Random, YUAN, fill_account, fill_transfer, initial_shard, uuid_v7};
+use fen_ledger::{Account, AccountId, Amount, Code, EVENTS_MAX, Transfer, TransferId};
+use std::collections::BTreeMap;
+
+/// An account and the totals that it must have, in minor units.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TalliedAccount {
+    pub(super) id: AccountId,
+    pub(super) debits: u64,
+    pub(super) credits: u64,
+}
+
+/// A shard index and an account index within that shard.
+type ShardAndAccount = (usize, usize);
+
+/// The load on one cluster. See the module documentation.
+pub(super) struct ShardLoad<'a> {
+    pub(super) cluster: &'a ScaleCluster,
+    /// The accounts, by shard index.
+    pub(super) accounts: Vec<Vec<TalliedAccount>>,
+    pub(super) batch: u32,
+    pub(super) random: Random,
+    /// The number of ids issued.
+    pub(super) sequence: u64,
+    /// The business date, in days since the first.
+    pub(super) today: u64,
+    /// The number of operations that failed, by status.
+    pub(super) failures: BTreeMap<String, u64>,
+}
+
+/// Returns `count` accounts for each shard. The upper half of an id identifies the customer.
+fn accounts_by_shard(shards: u16, count: usize) -> Vec<Vec<TalliedAccount>> {
+    let mut accounts = vec![Vec::new(); usize::from(shards)];
+    let (mut missing, mut customer) = (count * accounts.len(), 0_u64);
+    while missing > 0 {
+        customer = customer.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let id = AccountId::new((u128::from(customer) << 64) | 1);
+        let shard = &mut accounts[usize::try_from(initial_shard(id, u32::from(shards))).unwrap_or(0)];
+        if shard.len() < count {
+            shard.push(TalliedAccount { id, debits: 0, credits: 0 });
+            missing -= 1;
+        }
+    }
+    accounts
+}
+
+impl<'a> ShardLoad<'a> {
+    /// Opens the accounts of every shard.
+    pub(super) fn open(plan: &ScalePlan, cluster: &'a ScaleCluster) -> LoadResult<Self> {
+        let count = usize::try_from(plan.accounts).unwrap_or(0);
+        let mut load = Self {
+            cluster,
+            accounts: accounts_by_shard(cluster.size(), count),
+            batch: plan.batch,
+            random: Random::for_batch(plan.seed, 0),
+            sequence: 0,
+            today: 0,
+            failures: BTreeMap::new(),
+        };
+        for first in (0..count).step_by(EVENTS_MAX) {
+            load.send(SendSchedule::once(), &mut |load, shard, _| {
+                let accounts = load.accounts[shard][first..].iter().take(EVENTS_MAX).map(|account| {
+                    let plain =
+                        Account { id: account.id, ledger: YUAN, code: Code::new(1), ..Account::default() };
+                    fill_account(plain, &mut load.random)
+                });
+                LeaderCommand::Accounts(accounts.collect())
+            })?;
+        }
+        Ok(load)
+    }
+
+    /// Sends the commands that `command` builds from a shard index and a command number, and records failures.
+    pub(super) fn send(
+        &mut self,
+        schedule: SendSchedule,
+        command: &mut dyn FnMut(&mut Self, usize, u32) -> LeaderCommand,
+    ) -> LoadResult<PacedResult> {
+        let result = pace::send(self.cluster, schedule, &mut |shard, number| command(self, shard, number))?;
+        for (status, count) in &result.failures {
+            *self.failures.entry(status.clone()).or_default() += count;
+        }
+        Ok(result)
+    }
+
+    /// Returns a random index below `bound`.
+    pub(super) fn index_below(&mut self, bound: usize) -> usize {
+        usize::try_from(self.random.below(bound as u64)).unwrap_or(0)
+    }
+
+    /// Builds a transfer with filled user data and adds it to the expected balances.
+    pub(super) fn transfer(
+        &mut self,
+        debit: ShardAndAccount,
+        credit: ShardAndAccount,
+        amount: u64,
+    ) -> Transfer {
+        self.sequence += 1;
+        self.accounts[debit.0][debit.1].debits += amount;
+        self.accounts[credit.0][credit.1].credits += amount;
+        let plain = Transfer {
+            id: TransferId::new(uuid_v7(self.sequence, 1)),
+            debit_account_id: self.accounts[debit.0][debit.1].id,
+            credit_account_id: self.accounts[credit.0][credit.1].id,
+            amount: Amount::new(u128::from(amount)),
+            ledger: YUAN,
+            ..Transfer::default()
+        };
+        fill_transfer(plain, &mut self.random)
+    }
+
+    fn random_transfer(&mut self, workload: ScaleWorkload, shard: usize) -> Transfer {
+        let (shards, count) = (self.accounts.len(), self.accounts[shard].len());
+        let payer = 1 + self.index_below(count - 1);
+        let payee = (payer + 1 + self.index_below(count - 1)) % count;
+        let credit = match workload {
+            ScaleWorkload::Transfers | ScaleWorkload::Loans => (shard, payee),
+            ScaleWorkload::CrossShard => ((shard + 1 + self.index_below(shards - 1)) % shards, payee),
+            ScaleWorkload::HotMerchant => (0, 0),
+        };
+        let amount = 1 + self.random.below(AMOUNT_MAX);
+        self.transfer((shard, payer), credit, amount)
+    }
+
+    /// Sends one window of a transfer workload.
+    pub(super) fn send_transfers(
+        &mut self,
+        workload: ScaleWorkload,
+        schedule: SendSchedule,
+    ) -> LoadResult<PacedResult> {
+        self.send(schedule, &mut |load, shard, _| {
+            LeaderCommand::Transfers((0..load.batch).map(|_| load.random_transfer(workload, shard)).collect())
+        })
+    }
+
+    /// Returns the failed operations, the accounts that differ from their expected balances, and the findings
+    /// of the audit on all replicas.
+    pub(super) fn verify(&self) -> LoadResult<Vec<String>> {
+        let failures = self.failures.iter();
+        let mut faults: Vec<String> =
+            failures.map(|(status, count)| format!("{count} operations failed with {status}")).collect();
+        for (client, accounts) in self.cluster.leaders.iter().zip(&self.accounts) {
+            for chunk in accounts.chunks(EVENTS_MAX) {
+                let ids: Vec<AccountId> = chunk.iter().map(|account| account.id).collect();
+                let mut found = self.cluster.admin.block_on(client.lookup_accounts(&ids))?.into_iter();
+                faults.extend(chunk.iter().filter_map(|expected| expected.mismatch(found.next().flatten())));
+            }
+        }
+        let mut faults = truncate_errors(faults);
+        self.cluster.admin.audit(&mut faults)?;
+        Ok(faults)
+    }
+}
+
+impl TalliedAccount {
+    fn mismatch(&self, found: Option<Account>) -> Option<String> {
+        let Self { id, debits, credits } = *self;
+        let Some(found) = found else { return Some(format!("account {} does not exist", id.get())) };
+        let actual = [found.debits_posted, found.credits_posted, found.debits_pending, found.credits_pending];
+        let actual = actual.map(Amount::get);
+        (actual != [debits, credits, 0, 0].map(u128::from)).then(|| {
+            format!(
+                "account {} has posted and pending totals {actual:?}, but its operations sum to debits of \
+                 {debits} and credits of {credits}",
+                id.get()
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_cluster::route::{Home, home};
+
+    #[test]
+    fn every_shard_gets_equally_many_accounts_from_its_slots() {
+        for (shard, accounts) in (0_u32..).zip(accounts_by_shard(24, 200)) {
+            assert_eq!(accounts.len(), 200);
+            for account in accounts {
+                let Home::Slot(slot) = home(account.id) else { panic!("not a customer account") };
+                assert!((4_096 * shard / 24..4_096 * (shard + 1) / 24).contains(&u32::from(slot.number())));
+            }
+        }
+    }
+
+    #[test]
+    fn wrong_pending_and_missing_balances_are_detected() {
+        let expected = TalliedAccount { id: AccountId::new(1), debits: 5, credits: 0 };
+        let correct = Account { debits_posted: Amount::new(5), ..Account::default() };
+        assert_eq!(expected.mismatch(Some(correct)), None);
+        for wrong in
+            [None, Some(Account::default()), Some(Account { credits_pending: Amount::new(1), ..correct })]
+        {
+            assert!(expected.mismatch(wrong).is_some());
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Derives the summary figures and the linear ideal, and evaluates the goals.
+//!
+//! The goals are set for 24 nodes against 3. With other sizes, the largest is compared with the smallest.
+
+use super::plan::{ScalePlan, ScaleWorkload};
+use super::report::{ScaleGoal, ScaleReport, ScaleRun};
+
+/// The maximum growth of the busiest node's CPU time per operation.
+const CPU_GROWTH_MAX: f64 = 1.25;
+/// The minimum capped throughput, as a fraction of the linear ideal.
+const EFFICIENCY_MIN: f64 = 0.8;
+/// The maximum CPU time of a cross-shard transfer, relative to a local one.
+const CROSS_SHARD_COST_MAX: f64 = 2.5;
+
+#[derive(Clone, Copy)]
+enum GoalBound {
+    AtMost,
+    AtLeast,
+    Above,
+    Below,
+}
+
+fn goal(name: String, times: Option<f64>, bound: GoalBound, target: f64) -> ScaleGoal {
+    let (bound, met) = match bound {
+        GoalBound::AtMost => ("at most", times.is_some_and(|times| times <= target)),
+        GoalBound::AtLeast => ("at least", times.is_some_and(|times| times >= target)),
+        GoalBound::Above => ("above", times.is_some_and(|times| times > target)),
+        GoalBound::Below => ("below", times.is_some_and(|times| times < target)),
+    };
+    ScaleGoal { name, times, bound: bound.to_owned(), target, met }
+}
+
+/// Returns the ratio of two measurements. Noise, an overload or a failed search can make one zero or negative,
+/// and no goal is met by that.
+fn times(value: f64, base: f64) -> Option<f64> {
+    (value > 0.0 && base > 0.0).then(|| value / base)
+}
+
+/// Completes a report whose runs have ended. If it is not verified, removes all measurements instead.
+pub(super) fn conclude(plan: &ScalePlan, report: &mut ScaleReport) {
+    let Some(first) = report.runs.first().cloned() else { return };
+    for run in &mut report.runs {
+        if report.verified {
+            summarize(run, &first);
+        } else {
+            *run = ScaleRun { nodes: run.nodes, shards: run.shards, ..ScaleRun::default() };
+        }
+    }
+    if let [first, .., last] = &report.runs[..] {
+        // The control meets its goals by missing those of the other workloads.
+        let (cpu_bound, throughput_bound, note) = if plan.workload == ScaleWorkload::HotMerchant {
+            (GoalBound::Above, GoalBound::Below, " (the control must not scale)")
+        } else {
+            (GoalBound::AtMost, GoalBound::AtLeast, "")
+        };
+        let sizes = format!("{} nodes against {}{note}", last.nodes, first.nodes);
+        if let Some((large, small)) = last.accounting.as_ref().zip(first.accounting.as_ref()) {
+            let (large, small) = (large.sustained_cpu_us(), small.sustained_cpu_us());
+            let name = format!("busiest node's CPU per operation, {sizes}");
+            report.goals.push(goal(name, times(large, small), cpu_bound, CPU_GROWTH_MAX));
+            report.efficiency = times(small, large);
+        }
+        if let Some((large, small)) = last.capped_per_second().zip(first.capped_per_second()) {
+            let (name, growth) = (format!("capped throughput, {sizes}"), times(large, small));
+            let linear = f64::from(last.nodes) / f64::from(first.nodes);
+            report.goals.push(goal(name, growth, throughput_bound, EFFICIENCY_MIN * linear));
+            report.efficiency = growth.map(|growth| growth / linear);
+        }
+    }
+    for run in &report.runs {
+        if let Some((cross_shard, local)) = run.accounting.as_ref().zip(run.local_accounting.as_ref()) {
+            let name = format!("CPU of a cross-shard transfer against a local one, {} nodes", run.nodes);
+            let cost = times(cross_shard.sustained_cpu_us(), local.sustained_cpu_us());
+            report.goals.push(goal(name, cost, GoalBound::AtMost, CROSS_SHARD_COST_MAX));
+        }
+    }
+}
+
+fn summarize(run: &mut ScaleRun, first: &ScaleRun) {
+    if let Some(cost) = &run.accounting {
+        let [_, higher] = cost.rates;
+        (run.per_second, run.p99_ms) = (Some(higher.per_second), Some(higher.p99_ms));
+        run.busiest_node_cpu_us = Some(cost.cpu_us);
+        run.ideal_cpu_us = first.accounting.as_ref().map(|cost| cost.cpu_us);
+    }
+    if let Some(capped) = &run.capped {
+        (run.per_second, run.p99_ms) = (run.capped_per_second(), capped.best.map(|best| best.p99_ms));
+        let linear = f64::from(run.nodes) / f64::from(first.nodes);
+        run.ideal_per_second = first.capped_per_second().map(|rate| rate * linear);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::report::{CappedRate, CappedTrial, NodeCost};
+    use super::*;
+
+    /// Concludes runs on 3 and 24 nodes, where 3 nodes cost 8 us per operation and reach 1,000 per second.
+    fn concluded(workload: ScaleWorkload, cpu_us: f64, per_second: f64, verified: bool) -> ScaleReport {
+        let run = |nodes, cpu_us, per_second| {
+            let best = Some(CappedTrial { per_second, ..CappedTrial::default() });
+            let capped = Some(CappedRate { best, ..CappedRate::default() });
+            let accounting = Some(NodeCost { cpu_us, ..NodeCost::default() });
+            ScaleRun { nodes, shards: nodes, accounting, capped, ..ScaleRun::default() }
+        };
+        let runs = vec![run(3, 8.0, 1_000.0), run(24, cpu_us, per_second)];
+        let mut report = ScaleReport { verified, runs, ..ScaleReport::default() };
+        conclude(&ScalePlan::of(workload, vec![3, 24]), &mut report);
+        report
+    }
+
+    fn outcomes(workload: ScaleWorkload, cpu_us: f64, per_second: f64) -> Vec<bool> {
+        concluded(workload, cpu_us, per_second, true).goals.iter().map(|goal| goal.met).collect()
+    }
+
+    #[test]
+    fn goals_are_met_or_missed() {
+        assert_eq!(outcomes(ScaleWorkload::Transfers, 10.0, 6_401.0), [true, true]);
+        assert_eq!(outcomes(ScaleWorkload::Transfers, 10.1, 6_399.0), [false, false]);
+        assert_eq!(outcomes(ScaleWorkload::Transfers, -1.0, 0.0), [false, false]);
+        assert_eq!(outcomes(ScaleWorkload::HotMerchant, 40.0, 1_100.0), [true, true]);
+        assert_eq!(outcomes(ScaleWorkload::HotMerchant, 8.0, 8_000.0), [false, false]);
+        let report = concluded(ScaleWorkload::Loans, 10.0, 6_000.0, true);
+        assert_eq!((report.efficiency, report.runs[1].ideal_per_second), (Some(0.75), Some(8_000.0)));
+        assert!(report.to_string().contains("MISSED") && report.page().matches("<svg").count() == 2);
+    }
+
+    #[test]
+    fn an_overloaded_run_meets_no_accounting_goal() {
+        let mut report = concluded(ScaleWorkload::Transfers, 4.0, 8_000.0, true);
+        report.runs[1].accounting.as_mut().unwrap().rates[1].overloaded = true;
+        report.goals.clear();
+        conclude(&ScalePlan::of(ScaleWorkload::Transfers, vec![3, 24]), &mut report);
+        assert_eq!((report.goals[0].times, report.goals[0].met), (None, false));
+    }
+
+    #[test]
+    fn an_unverified_report_has_no_figures() {
+        let report = concluded(ScaleWorkload::Transfers, 8.0, 8_000.0, false);
+        assert_eq!(report.runs[1], ScaleRun { nodes: 24, shards: 24, ..ScaleRun::default() });
+        assert!(report.efficiency.is_none() && report.goals.is_empty());
+        assert!(report.to_string().contains("NOT VERIFIED") && !report.page().contains("<svg"));
+    }
+}

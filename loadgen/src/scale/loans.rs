@@ -1,0 +1,196 @@
+//! The loan workload. Each window is the whole life of new loans with two daily instalments:
+//!
+//! | business day | operations on every shard |
+//! |---|---|
+//! | 1 | disbursements on the schedule; a payment file with half as many again; day-end |
+//! | 2 | repayments and look-ups on the schedule; day-end collects the file's first instalments |
+//! | 3 | day-end collects all second instalments |
+//!
+//! All of this work is proportional to the rate, and no loan stays open, so windows are independent. Each
+//! disbursement, repayment, look-up, file item and collected instalment counts as one operation.
+//!
+//! **Invariants.** Loan and event ids share the borrower's slot. The expected interest is calculated here,
+//! without the ledger's schedules; principals are chosen so that nothing is rounded.
+
+use super::generator::ShardLoad;
+use super::pace::{LeaderCommand, PacedResult, SendSchedule};
+use crate::error::{LoadError, LoadResult};
+use crate::loans::{Borrowers, PRODUCT, Terms, day, rate};
+use crate::payment_file::FileSubmission;
+use crate::scenario::lending::{business_date, close_days};
+use crate::target::Target as _;
+use fen_api::Network;
+use fen_book::loan::order::{LoanAction, LoanId, LoanOrder, Opening};
+use fen_book::loan::product::SpecifiedTerms;
+use fen_ledger::{AccountId, Amount, EVENTS_MAX, LoanCommand};
+use fen_payments::ledger::ConnectedLedger;
+use fen_payments::values::{format_decimal, format_id};
+use fen_terms::{Period, PeriodUnit};
+use std::fmt::Write as _;
+
+/// Each borrower's opening balance, from which the interest is paid, in fen.
+const OPENING_BALANCE: u64 = 1_000_000_000;
+/// Principals are multiples of this, so that half of one bears a whole number of fen per basis point.
+const PRINCIPAL_STEP: u64 = 20_000;
+/// Maximum number of loans per look-up. Each response includes the loan's schedule.
+const LOOK_UPS_MAX: usize = 250;
+/// Distinguishes the ids of a loan's events from the loan's own.
+const DISBURSEMENT: u128 = 1 << 60;
+const REPAYMENT: u128 = 2 << 60;
+
+#[derive(Clone, Copy)]
+struct ShortLoan {
+    id: LoanId,
+    account: AccountId,
+    terms: Terms,
+}
+
+impl ShortLoan {
+    /// Returns the two instalments: half the principal each, plus one day's interest on the balance.
+    fn instalments(self) -> [u64; 2] {
+        let Terms { principal, daily_rate, .. } = self.terms;
+        [principal, principal / 2].map(|balance| principal / 2 + balance * daily_rate / 10_000)
+    }
+
+    fn disbursement(self, today: u64) -> LoanOrder {
+        let terms = SpecifiedTerms {
+            periods: Some(self.terms.periods),
+            rate: Some(rate(self.terms)),
+            ..SpecifiedTerms::default()
+        };
+        let amount = Amount::new(u128::from(self.terms.principal));
+        let opening =
+            Opening { product_id: PRODUCT, account_id: self.account, amount, terms, ..Opening::default() };
+        self.event(DISBURSEMENT, today, LoanAction::Disburse(Box::new(opening)))
+    }
+
+    fn repayment(self, today: u64) -> LoanOrder {
+        let amount = Amount::new(u128::from(self.instalments()[0]));
+        self.event(
+            REPAYMENT,
+            today,
+            LoanAction::Repay { account_id: AccountId::ZERO, amount, in_advance: None },
+        )
+    }
+
+    fn event(self, kind: u128, today: u64, act: LoanAction) -> LoanOrder {
+        LoanOrder { id: self.id | kind, loan_id: self.id, effective_on: business_date(today), act }
+    }
+}
+
+/// Creates a loan for a random borrower of a shard, and adds its whole life to the expected balances.
+fn new_loan(load: &mut ShardLoad<'_>, shard: usize) -> ShortLoan {
+    let borrower = 1 + load.index_below(load.accounts[shard].len() - 1);
+    let principal = PRINCIPAL_STEP * (5 + load.random.below(146));
+    let terms = Terms { principal, periods: 2, daily_rate: 2 + load.random.below(4) };
+    load.sequence += 1;
+    let account = &mut load.accounts[shard][borrower];
+    let loan = ShortLoan { id: account.id.get() + u128::from(load.sequence), account: account.id, terms };
+    account.credits += principal;
+    account.debits += loan.instalments().iter().sum::<u64>();
+    loan
+}
+
+/// Creates the product, funds the borrowers and sets the business date.
+pub(super) fn prepare(load: &mut ShardLoad<'_>) -> LoadResult<()> {
+    let mut product = Borrowers { seed: 1, base: 0, count: 0, auto_debit: true }.product();
+    product.terms.period = Some(Period { unit: PeriodUnit::Day, every: 1 });
+    load.cluster.admin.loan(&LoanCommand::PutProduct(Box::new(product)))?;
+    let count = load.accounts[0].len();
+    for first in (1..count).step_by(EVENTS_MAX) {
+        load.send(SendSchedule::once(), &mut |load, shard, _| {
+            let borrowers = (first..count).take(EVENTS_MAX);
+            let funding =
+                borrowers.map(|borrower| load.transfer((shard, 0), (shard, borrower), OPENING_BALANCE));
+            LeaderCommand::Transfers(funding.collect())
+        })?;
+    }
+    close_day(load)
+}
+
+fn close_day(load: &mut ShardLoad<'_>) -> LoadResult<()> {
+    close_days(&load.cluster.admin, business_date(load.today))?;
+    load.today += 1;
+    Ok(())
+}
+
+/// Sends one window. A third of the scheduled commands each are disbursements, repayments and look-ups, and
+/// the latencies are theirs.
+pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResult<PacedResult> {
+    let mut batches: Vec<Vec<Vec<ShortLoan>>> = vec![Vec::new(); load.accounts.len()];
+    let disbursed =
+        load.send(schedule.with_commands(schedule.commands.div_ceil(3)), &mut |load, shard, _| {
+            let loans: Vec<ShortLoan> = (0..load.batch).map(|_| new_loan(load, shard)).collect();
+            let orders = loans.iter().map(|loan| loan.disbursement(load.today)).collect();
+            batches[shard].push(loans);
+            LeaderCommand::Loans(LoanCommand::Orders(orders))
+        })?;
+    let file_items = send_files(load, (u64::from(disbursed.commands) * u64::from(load.batch)).div_ceil(2))?;
+    close_day(load)?;
+    let mut repayments = 0;
+    let mut result =
+        load.send(schedule.with_commands(2 * disbursed.commands), &mut |load, shard, number| {
+            let loans = &batches[shard][usize::try_from(number / 2).unwrap_or(0)];
+            if number % 2 == 1 {
+                return LeaderCommand::LookUpLoans(
+                    loans.iter().take(LOOK_UPS_MAX).map(|loan| loan.id).collect(),
+                );
+            }
+            repayments += loans.len() as u64;
+            LeaderCommand::Loans(LoanCommand::Orders(
+                loans.iter().map(|loan| loan.repayment(load.today)).collect(),
+            ))
+        })?;
+    close_day(load)?;
+    close_day(load)?;
+    let loans = disbursed.operations + file_items;
+    let collections = (2 * loans).saturating_sub(repayments);
+    result.operations += loans + collections;
+    result.commands += disbursed.commands;
+    result.was_abandoned |= disbursed.was_abandoned;
+    result.fell_behind |= disbursed.fell_behind;
+    result.timing.merge(&disbursed.timing);
+    Ok(result)
+}
+
+/// Processes a file of `items` disbursements for each shard, concurrently, through that shard's leader. Returns
+/// the total number of items.
+fn send_files(load: &mut ShardLoad<'_>, items: u64) -> LoadResult<u64> {
+    let (cluster, today) = (load.cluster, day(load.today));
+    let rules = &format!("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT}\"\n");
+    let mut files = Vec::new();
+    for shard in 0..load.accounts.len() {
+        let mut text = "id,credit_account,loan_id,amount,periods,daily_rate\n".to_owned();
+        for _ in 0..items {
+            let ShortLoan { id, account, terms: Terms { principal, periods, daily_rate } } =
+                new_loan(load, shard);
+            let (account, loan) = (format_id(account.get()), format_id(id));
+            let (number, amount) = (load.sequence, format_decimal(u128::from(principal), 2));
+            let _infallible =
+                writeln!(text, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate}");
+        }
+        let name = format!("file-{}-{shard}", load.today);
+        let path = cluster.directory().join(format!("{name}.csv"));
+        std::fs::write(&path, text).map_err(|error| LoadError::File { path: path.clone(), error })?;
+        // A new client, because it may follow the file registry to the leader of the cluster directory.
+        let network = Network::on(cluster.admin.runtime(), cluster.connect(shard)?).in_order();
+        files.push((name, path, cluster.directory().join(format!("files-{shard}")), network));
+    }
+    let accepted = std::thread::scope(|scope| {
+        let threads: Vec<_> = (files.iter())
+            .map(|(name, path, store, network)| {
+                let file = FileSubmission { path, name, rules, today, store };
+                let connection: &dyn fen_connection::Connection = network;
+                scope.spawn(move || file.process(&ConnectedLedger(connection), &|_| ()))
+            })
+            .collect();
+        let panicked = |_| LoadError::Process("a client thread panicked".to_owned());
+        let results = threads.into_iter().map(|thread| Ok(thread.join().map_err(panicked)??.progress.taken));
+        results.sum::<LoadResult<u64>>()
+    })?;
+    let total = items * files.len() as u64;
+    if accepted < total {
+        *load.failures.entry("a rejection in a payment file".to_owned()).or_default() += total - accepted;
+    }
+    Ok(total)
+}

@@ -1,0 +1,85 @@
+//! A cluster of node processes in which node `k` leads shard `k`, with a client for each leader.
+
+use crate::error::{LoadError, LoadResult};
+use crate::run_dir::RunDir;
+use crate::target::Cluster;
+use crate::teardown;
+use fen_api::{Client, ClientOptions};
+use fen_cluster::local::{Hosts, Layout, LocalCluster, SHARED_CPU_TIMING, set_timing};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+/// How long a new cluster may take to elect and spread its leaders.
+const START_TIMEOUT: Duration = Duration::from_mins(3);
+
+/// The client timeouts. An overloaded node must not receive retries, which would be uncounted work.
+const CLIENT_OPTIONS: ClientOptions =
+    ClientOptions { patience: Duration::from_mins(3), attempt: Duration::from_mins(1), security: None };
+
+/// A running cluster. Dropping it kills the nodes and removes their cgroups and temporary data.
+pub(super) struct ScaleCluster {
+    /// The client for day-end and verification.
+    pub(super) admin: Cluster,
+    /// The client of each shard's leader, by zero-based shard index.
+    pub(super) leaders: Vec<Client>,
+    pub(super) processes: LocalCluster,
+    size: u16,
+    data_dir: RunDir,
+}
+
+impl ScaleCluster {
+    /// Starts the nodes and waits until each leads its shard.
+    pub(super) fn start(program: &Path, size: u16, data: Option<&Path>) -> LoadResult<Self> {
+        let data_dir = RunDir::open(data.map(|data| data.join(format!("nodes-{size}"))).as_deref())?;
+        let port =
+            Layout::free_port(size).map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
+        let layout = Layout { nodes: size, port, is_plaintext: true, hosts: Hosts::Loopback };
+        let files = layout.files(data_dir.path())?;
+        set_timing(&files, &SHARED_CPU_TIMING)?;
+        let processes = LocalCluster::start_quietly(program, &files)?;
+        let admin = Cluster::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
+        teardown::registry().processes = processes.processes();
+        let mut cluster = Self { admin, leaders: Vec::new(), processes, size, data_dir };
+        let shards = u32::from(size);
+        cluster.admin.block_on(cluster.processes.bootstrap(shards))?;
+        let is_spread = cluster.admin.block_on(cluster.processes.spread(shards, START_TIMEOUT))?;
+        let groups = cluster.admin.block_on(cluster.processes.led_groups())?;
+        let leads_own_shard =
+            |shard| groups.get(&shard).is_some_and(|group| group.leader == u64::from(shard));
+        if !is_spread || !(1..=shards).all(leads_own_shard) {
+            return Err(LoadError::Process(format!("the leaders of {size} shards could not be spread")));
+        }
+        cluster.leaders =
+            (0..usize::from(size)).map(|shard| cluster.connect(shard)).collect::<Result<_, _>>()?;
+        Ok(cluster)
+    }
+
+    /// Returns a new client for a shard's leader.
+    pub(super) fn connect(&self, shard: usize) -> LoadResult<Client> {
+        let address = self.processes.node(shard).3.to_string();
+        Ok(self.admin.block_on(async { Client::new(&[address], CLIENT_OPTIONS) })?)
+    }
+
+    /// Returns the number of nodes, which is also the number of shards.
+    pub(super) fn size(&self) -> u16 {
+        self.size
+    }
+
+    pub(super) fn directory(&self) -> &Path {
+        self.data_dir.path()
+    }
+
+    /// Returns the Raft term of each group that has a leader.
+    pub(super) fn terms(&self) -> LoadResult<BTreeMap<u32, u64>> {
+        let groups = self.admin.block_on(self.processes.led_groups())?;
+        Ok(groups.into_iter().map(|(group, status)| (group, status.term)).collect())
+    }
+}
+
+impl Drop for ScaleCluster {
+    /// Runs before the fields are dropped, and so before the processes are reaped.
+    fn drop(&mut self) {
+        teardown::registry().run();
+    }
+}

@@ -1,0 +1,168 @@
+//! Sends commands to all shard leaders on a fixed schedule.
+//!
+//! Each shard receives one command per interval, and the shards are staggered within it. Latency is measured
+//! from a command's scheduled time, which avoids coordinated omission.
+
+use super::nodes::ScaleCluster;
+use crate::error::{LoadError, LoadResult};
+use crate::timing::Timing;
+use fen_api::{Client, wire};
+use fen_book::loan::order::LoanId;
+use fen_book::loan::status::LoanStatus;
+use fen_ledger::{Account, CreateAccountStatus, CreateTransferStatus, LoanCommand, Transfer};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+/// A command for one shard.
+pub(super) enum LeaderCommand {
+    Accounts(Vec<Account>),
+    Transfers(Vec<Transfer>),
+    Loans(LoanCommand),
+    LookUpLoans(Vec<LoanId>),
+}
+
+/// The schedule of one shard's commands.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SendSchedule {
+    pub(super) interval: Duration,
+    /// The number of commands per shard.
+    pub(super) commands: u32,
+    /// The number of commands in flight per shard at which sending is abandoned.
+    backlog_max: u32,
+}
+
+impl SendSchedule {
+    /// Schedules `rate` commands per second for at least `duration`. Sending is abandoned once the backlog
+    /// amounts to twice `latency_max`.
+    pub(super) fn of(rate: f64, duration: Duration, latency_max: Duration) -> Self {
+        let interval = Duration::from_secs_f64(rate.recip());
+        // The extra nanosecond keeps the rounding of the interval from adding a command.
+        let intervals = |time: Duration| {
+            u32::try_from(time.as_nanos().div_ceil(interval.as_nanos() + 1)).unwrap_or(u32::MAX)
+        };
+        Self {
+            interval,
+            commands: intervals(duration),
+            backlog_max: intervals(2 * latency_max).saturating_add(2),
+        }
+    }
+
+    /// Schedules one command per shard, all at once.
+    pub(super) const fn once() -> Self {
+        Self { interval: Duration::ZERO, commands: 1, backlog_max: u32::MAX }
+    }
+
+    /// Returns the same schedule with another number of commands.
+    pub(super) const fn with_commands(self, commands: u32) -> Self {
+        Self { commands, ..self }
+    }
+}
+
+/// The result of sending a schedule.
+#[derive(Default)]
+pub(super) struct PacedResult {
+    /// The number of commands sent to each shard.
+    pub(super) commands: u32,
+    /// Whether sending stopped early because of the backlog.
+    pub(super) was_abandoned: bool,
+    /// Whether the last response came more than a tenth of the schedule's length after its end.
+    pub(super) fell_behind: bool,
+    /// The number of operations on all shards.
+    pub(super) operations: u64,
+    pub(super) timing: Timing,
+    /// The number of operations that failed, by status.
+    pub(super) failures: BTreeMap<String, u64>,
+}
+
+/// The number of operations in a command, the statuses of those that failed, and the command's latency.
+type CompletedCommand = (usize, Vec<String>, Duration);
+
+impl PacedResult {
+    fn record(
+        &mut self,
+        joined: Result<LoadResult<CompletedCommand>, tokio::task::JoinError>,
+    ) -> LoadResult<()> {
+        let (operations, failures, latency) =
+            joined.map_err(|error| LoadError::Process(error.to_string()))??;
+        self.operations += operations as u64;
+        self.timing.record(Duration::ZERO, latency, operations as u64);
+        for status in failures {
+            *self.failures.entry(status).or_default() += 1;
+        }
+        Ok(())
+    }
+}
+
+/// Sends the commands that `command` builds from a shard index and a command number. Returns when all have a
+/// response and the schedule has ended. Every shard gets the same number of commands.
+pub(super) fn send(
+    cluster: &ScaleCluster,
+    schedule: SendSchedule,
+    command: &mut dyn FnMut(usize, u32) -> LeaderCommand,
+) -> LoadResult<PacedResult> {
+    let shards = u32::from(cluster.size());
+    cluster.admin.block_on(async {
+        let (start, mut in_flight, mut result) = (Instant::now(), JoinSet::new(), PacedResult::default());
+        for number in 0..schedule.commands {
+            while let Some(joined) = in_flight.try_join_next() {
+                result.record(joined)?;
+            }
+            if in_flight.len() as u64 > u64::from(schedule.backlog_max) * u64::from(shards) {
+                result.was_abandoned = true;
+                break;
+            }
+            for (position, (shard, client)) in (0_u32..).zip(cluster.leaders.iter().enumerate()) {
+                let due = start + schedule.interval * number + schedule.interval * position / shards;
+                let (client, command) = (client.clone(), command(shard, number));
+                tokio::time::sleep_until(due).await;
+                in_flight.spawn(async move {
+                    let (operations, failures) = Box::pin(execute(&client, command)).await?;
+                    Ok((operations, failures, due.elapsed()))
+                });
+            }
+            result.commands += 1;
+        }
+        while let Some(joined) = in_flight.join_next().await {
+            result.record(joined)?;
+        }
+        let length = schedule.interval * result.commands;
+        result.fell_behind = start.elapsed() > length + length / 10;
+        tokio::time::sleep_until(start + length).await;
+        Ok(result)
+    })
+}
+
+/// Executes a command. Returns its number of operations and the statuses of those that failed. `exists` is a
+/// success, because it is the response to a retry.
+async fn execute(client: &Client, command: LeaderCommand) -> LoadResult<(usize, Vec<String>)> {
+    fn failures<'a>(
+        statuses: impl ExactSizeIterator<Item = &'a str>,
+        successes: [&str; 2],
+    ) -> (usize, Vec<String>) {
+        (statuses.len(), statuses.filter(|status| !successes.contains(status)).map(str::to_owned).collect())
+    }
+    Ok(match command {
+        LeaderCommand::Accounts(accounts) => failures(
+            client.create_accounts(&accounts).await?.iter().map(|outcome| outcome.status.name()),
+            [CreateAccountStatus::Created.name(), CreateAccountStatus::Exists.name()],
+        ),
+        LeaderCommand::Transfers(transfers) => failures(
+            client.create_transfers(&transfers).await?.iter().map(|outcome| outcome.status.name()),
+            [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],
+        ),
+        LeaderCommand::Loans(command) => {
+            let wire::LoanReply { results, .. } = client.loans(&command).await?;
+            failures(
+                results.iter().map(|result| result.name.as_str()),
+                [LoanStatus::Created.name(), LoanStatus::Exists.name()],
+            )
+        }
+        LeaderCommand::LookUpLoans(ids) => {
+            let found = client.lookup_loans(&ids).await?;
+            let missing = found.iter().filter(|loan| loan.is_none());
+            (found.len(), missing.map(|_| "loan_not_found".to_owned()).collect())
+        }
+    })
+}

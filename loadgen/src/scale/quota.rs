@@ -1,0 +1,194 @@
+//! Limits each node process to the same share of one CPU.
+//!
+//! The preferred mechanism is a new cgroup per node, directly below this process's own, in the v1 or the v2
+//! hierarchy. If none can be created with a CPU controller, a thread pauses each node while it is over its quota.
+//!
+//! **Invariants.** Nothing is written to an existing cgroup; in particular, no controller is enabled in one.
+//! Dropping the quota lifts it and leaves no process paused. The cgroups are removed with the processes.
+
+use super::plan::CapMechanism;
+use crate::error::{LoadError, LoadResult};
+use crate::measure::process_ticks;
+use crate::teardown::{self, signal};
+use rustix::process::Signal;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+/// The period of a cgroup's quota, in microseconds.
+const PERIOD_US: u32 = 100_000;
+/// The interval at which the pausing thread reads the nodes' CPU time.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The CPU seconds that a paused-and-resumed node can save up: two ticks of the kernel's process clock.
+const BURST_SECONDS: f64 = 0.02;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum CgroupVersion {
+    V1,
+    V2,
+}
+
+impl CgroupVersion {
+    /// Sets a cgroup's quota in microseconds per period, or lifts it.
+    fn limit(self, cgroup: &Path, quota_us: Option<u32>) -> io::Result<()> {
+        match (self, quota_us) {
+            (Self::V1, Some(quota)) => {
+                write(cgroup, "cpu.cfs_period_us", &PERIOD_US.to_string())?;
+                write(cgroup, "cpu.cfs_quota_us", &quota.to_string())
+            }
+            (Self::V1, None) => write(cgroup, "cpu.cfs_quota_us", "-1"),
+            (Self::V2, Some(quota)) => write(cgroup, "cpu.max", &format!("{quota} {PERIOD_US}")),
+            (Self::V2, None) => write(cgroup, "cpu.max", "max"),
+        }
+    }
+}
+
+/// Writes to a control file, which must exist.
+fn write(cgroup: &Path, file: &str, value: &str) -> io::Result<()> {
+    std::fs::File::options().write(true).open(cgroup.join(file))?.write_all(value.as_bytes())
+}
+
+/// Returns the directory of this process's CPU cgroup, given `/proc/self/cgroup` and `/proc/self/mountinfo`.
+fn own_cgroup(cgroups: &str, mounts: &str) -> Option<(CgroupVersion, PathBuf)> {
+    let has_cpu = |list: &str| list.split(',').any(|controller| controller == "cpu");
+    let entries = || cgroups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+    let (version, own) = match entries().find(|(controllers, _)| has_cpu(controllers)) {
+        Some((_, own)) => (CgroupVersion::V1, own),
+        None => (CgroupVersion::V2, entries().find(|(controllers, _)| controllers.is_empty())?.1),
+    };
+    mounts.lines().find_map(|line| {
+        let (mount, file_system) = line.split_once(" - ")?;
+        let (mut mount, mut file_system) = (mount.split(' '), file_system.split(' '));
+        let (root, mount_point) = (mount.nth(3)?, mount.next()?);
+        let is_match = match (version, file_system.next()?) {
+            (CgroupVersion::V1, kind) => kind == "cgroup" && has_cpu(file_system.nth(1)?),
+            (CgroupVersion::V2, kind) => kind == "cgroup2",
+        };
+        let relative = Path::new(own).strip_prefix(root).ok().filter(|_| is_match)?;
+        Some((version, Path::new(mount_point).join(relative)))
+    })
+}
+
+/// A CPU quota that is in force until it is dropped.
+#[derive(Default)]
+pub(super) struct CpuQuota {
+    cgroups: Vec<(CgroupVersion, PathBuf)>,
+    /// The pausing thread, which ends when the sender is dropped.
+    pauser: Option<(Sender<()>, JoinHandle<()>)>,
+}
+
+impl CpuQuota {
+    /// Limits each of these child processes to `percent` of one CPU.
+    pub(super) fn apply(processes: &[u32], percent: u32, mechanism: CapMechanism) -> LoadResult<Self> {
+        if mechanism == CapMechanism::Auto
+            && let Ok(quota) = Self::with_cgroups(processes, percent)
+        {
+            return Ok(quota);
+        }
+        let ((stop, stopped), processes) = (channel(), processes.to_vec());
+        let thread = std::thread::Builder::new()
+            .name("cpu-quota".to_owned())
+            .spawn(move || pause_over_quota(&processes, f64::from(percent) / 100.0, &stopped))
+            .map_err(|error| LoadError::Process(format!("cannot start a thread: {error}")))?;
+        Ok(Self { cgroups: Vec::new(), pauser: Some((stop, thread)) })
+    }
+
+    fn with_cgroups(processes: &[u32], percent: u32) -> io::Result<Self> {
+        let cgroups = std::fs::read_to_string("/proc/self/cgroup")?;
+        let mounts = std::fs::read_to_string("/proc/self/mountinfo")?;
+        let (version, parent) = own_cgroup(&cgroups, &mounts).ok_or(io::ErrorKind::NotFound)?;
+        let (mut quota, mut registry) = (Self::default(), teardown::registry());
+        for process in processes {
+            let cgroup = parent.join(format!("fen-bench-{}-{process}", std::process::id()));
+            std::fs::create_dir(&cgroup)?;
+            registry.cgroups.push(cgroup.clone());
+            quota.cgroups.push((version, cgroup.clone()));
+            version.limit(&cgroup, Some(PERIOD_US / 100 * percent))?;
+            write(&cgroup, "cgroup.procs", &process.to_string())?;
+        }
+        Ok(quota)
+    }
+
+    /// Returns the name of the mechanism in use.
+    pub(super) fn mechanism(&self) -> &'static str {
+        match self.cgroups.first() {
+            Some((CgroupVersion::V1, _)) => "cgroup v1",
+            Some((CgroupVersion::V2, _)) => "cgroup v2",
+            None => "pausing",
+        }
+    }
+}
+
+impl Drop for CpuQuota {
+    fn drop(&mut self) {
+        for (version, cgroup) in &self.cgroups {
+            // If this fails, the node stays slow until it is killed.
+            let _lifted = version.limit(cgroup, None);
+        }
+        if let Some((stop, thread)) = self.pauser.take() {
+            drop(stop);
+            let _joined = thread.join();
+        }
+    }
+}
+
+/// A token bucket of CPU seconds for one process.
+struct CpuBudget {
+    process: u32,
+    used: Duration,
+    balance: f64,
+    is_paused: bool,
+}
+
+/// Pauses each process while it has used more than `share` of a CPU, until the channel is closed.
+fn pause_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
+    let budget =
+        |&process| CpuBudget { process, used: process_ticks(process), balance: 0.0, is_paused: false };
+    let mut budgets: Vec<CpuBudget> = processes.iter().map(budget).collect();
+    let mut polled = Instant::now();
+    while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+        let now = Instant::now();
+        let earned = (now - std::mem::replace(&mut polled, now)).as_secs_f64() * share;
+        for budget in &mut budgets {
+            let used = process_ticks(budget.process);
+            let spent = used.saturating_sub(std::mem::replace(&mut budget.used, used)).as_secs_f64();
+            budget.balance = (budget.balance + earned - spent).min(BURST_SECONDS);
+            if budget.is_paused != (budget.balance < 0.0) {
+                budget.is_paused = !budget.is_paused;
+                signal(budget.process, if budget.is_paused { Signal::STOP } else { Signal::CONT });
+            }
+        }
+    }
+    for process in processes {
+        signal(*process, Signal::CONT);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MOUNTS: &str = "30 25 0:26 / /sys/fs/cgroup/cpuset rw - cgroup cgroup rw,cpuset\n\
+                          31 25 0:27 /pod /sys/fs/cgroup/cpu rw shared:9 - cgroup cgroup rw,cpu,cpuacct\n\
+                          32 25 0:28 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw\n";
+
+    #[test]
+    fn own_cgroup_is_found_in_either_hierarchy() {
+        let v1 = own_cgroup("3:cpuset:/\n2:cpu,cpuacct:/pod/a\n0::/b\n", MOUNTS);
+        assert_eq!(v1, Some((CgroupVersion::V1, "/sys/fs/cgroup/cpu/a".into())));
+        let v2 = own_cgroup("3:cpuset:/\n0::/b\n", MOUNTS);
+        assert_eq!(v2, Some((CgroupVersion::V2, "/sys/fs/cgroup/unified/b".into())));
+        assert_eq!(own_cgroup("2:cpu:/elsewhere\n", MOUNTS), None);
+    }
+
+    #[test]
+    fn a_missing_controller_is_an_error() {
+        let cgroup = tempfile::tempdir().unwrap();
+        assert!(CgroupVersion::V2.limit(cgroup.path(), Some(5_000)).is_err());
+        std::fs::write(cgroup.path().join("cpu.max"), "").unwrap();
+        CgroupVersion::V2.limit(cgroup.path(), Some(5_000)).unwrap();
+        assert_eq!(std::fs::read_to_string(cgroup.path().join("cpu.max")).unwrap(), "5000 100000");
+    }
+}

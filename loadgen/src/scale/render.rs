@@ -1,0 +1,195 @@
+//! Renders the scale-out report as text and as a self-contained HTML page, from the same sections.
+
+use super::report::{NodeCost, ScaleReport, ScaleRun};
+use crate::charts::against_ideal;
+use crate::html::{escaped, head};
+use crate::report::{format_machine, with_separators};
+use std::fmt::{self, Write as _};
+
+/// A titled table, whose first row is the header.
+struct ReportTable {
+    title: String,
+    rows: Vec<Vec<String>>,
+    /// The unit of a curve, and its points: nodes, measured value and linear ideal.
+    curve: Option<(&'static str, Vec<[f64; 3]>)>,
+}
+
+fn table(title: String, header: &[&str], rows: Vec<Vec<String>>) -> Option<ReportTable> {
+    let header = header.iter().map(|name| (*name).to_owned()).collect();
+    (!rows.is_empty()).then(|| ReportTable { title, rows: [vec![header], rows].concat(), curve: None })
+}
+
+fn number(value: Option<f64>, decimals: usize) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| format!("{value:.decimals$}"))
+}
+
+impl ScaleReport {
+    fn cost_table(&self, workload: &str, cost_of: fn(&ScaleRun) -> Option<&NodeCost>) -> Option<ReportTable> {
+        let costs = || self.runs.iter().filter_map(|run| Some((run.nodes, cost_of(run)?)));
+        let ideal = costs().next()?.1.cpu_us;
+        let row = |(nodes, cost): (u16, &NodeCost)| {
+            let [_, higher] = cost.rates;
+            let figures = [
+                (cost.cpu_us, 2),
+                (ideal, 2),
+                (cost.mean_cpu_us, 2),
+                (cost.cpu_us_with_idle, 2),
+                (cost.bytes, 0),
+                (cost.messages, 4),
+                (cost.flushes, 4),
+                (cost.idle_cpu_percent_max, 1),
+                (higher.per_second, 0),
+                (higher.p99_ms, 0),
+            ];
+            let figures = figures.map(|(value, decimals)| number(Some(value), decimals));
+            [nodes.to_string()].into_iter().chain(figures).collect()
+        };
+        let title = format!("Accounting, {workload}: the busiest node, per operation of its own shard");
+        let header = [
+            "nodes",
+            "CPU us",
+            "ideal",
+            "mean node",
+            "with idle",
+            "bytes",
+            "messages",
+            "flushes",
+            "idle %",
+            "offered/s",
+            "p99 ms",
+        ];
+        let curve = costs().map(|(nodes, cost)| [f64::from(nodes), cost.cpu_us, ideal]).collect();
+        Some(ReportTable { curve: Some(("us", curve)), ..table(title, &header, costs().map(row).collect())? })
+    }
+
+    fn capped_table(&self) -> Option<ReportTable> {
+        let row = |run: &ScaleRun| {
+            let capped = run.capped.as_ref()?;
+            Some(vec![
+                run.nodes.to_string(),
+                number(run.per_second, 0),
+                number(run.ideal_per_second, 0),
+                number(run.p99_ms, 0),
+                number(capped.best.map(|best| best.busiest_node_cpu_percent), 1),
+                number(capped.best.map(|best| best.cpus_used), 2),
+                capped.mechanism.clone(),
+            ])
+        };
+        let (quota, p99) = (number(self.quota_percent.map(f64::from), 0), number(self.p99_ms_max, 0));
+        let title =
+            format!("Capped: the highest rate with {quota} % of a CPU per node and p99 within {p99} ms");
+        let header = ["nodes", "operations/s", "ideal", "p99 ms", "busiest node %", "CPUs used", "capped by"];
+        let point = |run: &ScaleRun| Some([f64::from(run.nodes), run.per_second?, run.ideal_per_second?]);
+        let curve = Some(("/s", self.runs.iter().filter_map(point).collect()));
+        Some(ReportTable { curve, ..table(title, &header, self.runs.iter().filter_map(row).collect())? })
+    }
+
+    fn tables(&self) -> impl Iterator<Item = ReportTable> {
+        let goals = self.goals.iter().map(|goal| {
+            let outcome = if goal.met { "met" } else { "MISSED" };
+            let target = format!("{} {:.2}", goal.bound, goal.target);
+            vec![goal.name.clone(), number(goal.times, 2), target, outcome.to_owned()]
+        });
+        let tables = [
+            self.cost_table(&self.workload, |run| run.accounting.as_ref()),
+            self.cost_table("local transfers on the same cluster", |run| run.local_accounting.as_ref()),
+            self.capped_table(),
+            table(
+                "Goals (set for 24 nodes against 3)".to_owned(),
+                &["", "times", "goal", ""],
+                goals.collect(),
+            ),
+        ];
+        tables.into_iter().flatten()
+    }
+
+    /// Returns the lists that follow the tables, each with its title.
+    fn lists(&self) -> [(&'static str, Vec<String>); 3] {
+        let mut result = Vec::new();
+        result.extend(
+            self.efficiency.map(|efficiency| format!("Efficiency: {:.0} % of linear.", efficiency * 100.0)),
+        );
+        for run in &self.runs {
+            let mut rates = run.accounting.iter().chain(&run.local_accounting).flat_map(|cost| cost.rates);
+            let cpus = crate::measure::to_f64(self.machine.processors);
+            if rates.any(|rate| rate.overloaded || rate.cpus_used > 0.85 * cpus) {
+                let nodes = run.nodes;
+                result.push(format!(
+                    "{nodes} nodes overloaded the machine, which distorts accounting: lower --rate."
+                ));
+            }
+        }
+        if self.build == "debug" {
+            result.push(
+                "This is a debug build, so its figures are meaningless; build with --release.".to_owned(),
+            );
+        }
+        let result = if self.verified {
+            result.push(
+                "Every account matches its operations, all replicas pass the audit, no election.".to_owned(),
+            );
+            ("Verified", result)
+        } else {
+            ("NOT VERIFIED, so there are no figures", self.faults.clone())
+        };
+        let setting = vec![
+            format!(
+                "One shard per node, three replicas, {} accounts per shard, batch {}, windows of {} s, seed {}.",
+                with_separators(self.accounts_per_shard),
+                with_separators(u64::from(self.batch)),
+                self.window_seconds,
+                self.seed
+            ),
+            format!("{}; commit {} ({} build).", format_machine(&self.machine), self.commit, self.build),
+        ];
+        [result, ("Setting", setting), ("Shared on one machine", self.shared.clone())]
+    }
+
+    /// Renders the report as a self-contained HTML page.
+    pub fn page(&self) -> String {
+        let mut page = head(&format!("scale: {}", escaped(&self.workload)));
+        for ReportTable { title, rows, curve } in self.tables() {
+            let title = escaped(&title);
+            let chart = curve.map_or(String::new(), |(unit, points)| against_ideal(&title, unit, &points));
+            let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}<table>");
+            for (index, row) in rows.iter().enumerate() {
+                let tag = if index == 0 { "th" } else { "td" };
+                let cells: Vec<String> =
+                    row.iter().map(|cell| format!("<{tag}>{}</{tag}>", escaped(cell))).collect();
+                let _infallible = writeln!(page, "<tr>{}</tr>", cells.concat());
+            }
+            page += "</table>\n";
+        }
+        for (title, items) in self.lists() {
+            let items: Vec<String> = items.iter().map(|item| escaped(item)).collect();
+            let _infallible =
+                writeln!(page, "<h2>{title}</h2>\n<ul><li>{}</li></ul>", items.join("</li><li>"));
+        }
+        page + "</body></html>\n"
+    }
+}
+
+impl fmt::Display for ScaleReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "scale: {}", self.workload)?;
+        for ReportTable { title, rows, .. } in self.tables() {
+            writeln!(f, "\n{title}")?;
+            let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+            for row in &rows {
+                let cell = |(column, cell): (usize, &String)| match (column, width(column)) {
+                    (0, width) => format!("{cell:<width$}"),
+                    (_, width) => format!("{cell:>width$}"),
+                };
+                writeln!(
+                    f,
+                    "  {}",
+                    row.iter().enumerate().map(cell).collect::<Vec<_>>().join("  ").trim_end()
+                )?;
+            }
+        }
+        for (title, items) in self.lists() {
+            writeln!(f, "\n{title}\n  {}", items.join("\n  "))?;
+        }
+        Ok(())
+    }
+}

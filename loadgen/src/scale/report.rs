@@ -1,0 +1,201 @@
+//! The results of the scale-out benchmark, as they appear in its JSON.
+
+use super::plan::{ScaleMethod, ScalePlan};
+use crate::machine::Machine;
+use fen_cluster::local::SHARED_CPU_TIMING;
+use serde::{Deserialize, Serialize};
+
+/// The results for all cluster sizes. If verification failed, it contains no measurements.
+#[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
+pub struct ScaleReport {
+    /// The workload's name.
+    pub workload: String,
+    /// Whether every cluster matched its operations, passed the audit and held no election.
+    pub verified: bool,
+    /// The errors that verification found.
+    pub faults: Vec<String>,
+    /// One entry per cluster size, in ascending order.
+    pub runs: Vec<ScaleRun>,
+    /// The largest cluster's capped throughput as a fraction of the linear ideal. Without the capped method, the
+    /// smallest cluster's CPU time per operation divided by the largest's.
+    pub efficiency: Option<f64>,
+    /// The goals that these runs can evaluate.
+    pub goals: Vec<ScaleGoal>,
+    /// The ways in which nodes on one machine differ from a real cluster.
+    pub shared: Vec<String>,
+    /// The number of accounts per shard.
+    pub accounts_per_shard: u64,
+    /// The number of operations per command.
+    pub batch: u32,
+    /// The length of each measurement window, in seconds.
+    pub window_seconds: u64,
+    /// Each node's quota in a capped run, as a percentage of one CPU.
+    pub quota_percent: Option<u32>,
+    /// The p99 limit of a capped run.
+    pub p99_ms_max: Option<f64>,
+    /// The workload's seed.
+    pub seed: u64,
+    /// The commit that the program was built from.
+    pub commit: String,
+    /// The build profile.
+    pub build: String,
+    /// The machine on which the runs took place.
+    pub machine: Machine,
+}
+
+/// The results for one cluster size.
+#[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
+pub struct ScaleRun {
+    /// The number of nodes.
+    pub nodes: u16,
+    /// The number of shards.
+    pub shards: u16,
+    /// The cluster's capped throughput. Without the capped method, the higher fixed rate, which is the offered
+    /// load and not a capacity.
+    pub per_second: Option<f64>,
+    /// The linear ideal of the capped throughput: the smallest cluster's, times the ratio of the sizes.
+    pub ideal_per_second: Option<f64>,
+    /// The busiest node's CPU time per operation of its own shard, from the accounting method.
+    pub busiest_node_cpu_us: Option<f64>,
+    /// The linear ideal of that CPU time: the smallest cluster's.
+    pub ideal_cpu_us: Option<f64>,
+    /// The p99 command latency at `per_second`.
+    pub p99_ms: Option<f64>,
+    /// The results of the accounting method.
+    pub accounting: Option<NodeCost>,
+    /// With the cross-shard workload, the same for local transfers on the same cluster.
+    pub local_accounting: Option<NodeCost>,
+    /// The results of the capped method.
+    pub capped: Option<CappedRate>,
+}
+
+/// The busiest node's usage per operation of its own shard, without idle cost.
+#[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
+pub struct NodeCost {
+    /// The id of the node with the highest CPU time per operation.
+    pub busiest_node: usize,
+    /// CPU time, in microseconds.
+    pub cpu_us: f64,
+    /// CPU time at the higher rate, including the idle cost.
+    pub cpu_us_with_idle: f64,
+    /// Bytes sent to other nodes.
+    pub bytes: f64,
+    /// Frames sent to other nodes.
+    pub messages: f64,
+    /// Durable writes to the log.
+    pub flushes: f64,
+    /// The CPU time per operation of every node.
+    pub node_cpu_us: Vec<f64>,
+    /// The mean of those.
+    pub mean_cpu_us: f64,
+    /// The highest idle cost of any node, as a percentage of one CPU.
+    pub idle_cpu_percent_max: f64,
+    /// The windows at the lower and the higher rate.
+    pub rates: [FixedRate; 2],
+}
+
+/// One window of the accounting method.
+#[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
+pub struct FixedRate {
+    /// The number of operations on all shards.
+    pub operations: u64,
+    /// The time over which usage was measured.
+    pub seconds: f64,
+    /// Operations per second on all shards.
+    pub per_second: f64,
+    /// The p99 command latency.
+    pub p99_ms: f64,
+    /// Whether the cluster could not sustain the rate. Queued commands are then batched, which lowers their cost.
+    pub overloaded: bool,
+    /// The number of CPUs used by all nodes and the load generator.
+    pub cpus_used: f64,
+}
+
+/// The results of the capped method.
+#[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
+pub struct CappedRate {
+    /// `cgroup v1`, `cgroup v2` or `pausing`.
+    pub mechanism: String,
+    /// The passed trial with the highest throughput, if any passed.
+    pub best: Option<CappedTrial>,
+    /// All trials, in order.
+    pub trials: Vec<CappedTrial>,
+}
+
+/// One window of the capped method.
+#[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
+pub struct CappedTrial {
+    /// The scheduled commands per second and shard.
+    pub commands_per_second: f64,
+    /// Completed operations per second on all shards.
+    pub per_second: f64,
+    /// The p99 command latency.
+    pub p99_ms: f64,
+    /// Whether the p99 was within the limit.
+    pub passed: bool,
+    /// The highest CPU usage of any node, as a percentage of one CPU. It shows that the quota was enforced.
+    pub busiest_node_cpu_percent: f64,
+    /// The number of CPUs used by all nodes and the load generator.
+    pub cpus_used: f64,
+}
+
+/// A goal and its outcome.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct ScaleGoal {
+    /// The ratio that is measured.
+    pub name: String,
+    /// Its value, or `None` if a measurement was zero, negative or overloaded.
+    pub times: Option<f64>,
+    /// `at most`, `at least`, `above` or `below`.
+    pub bound: String,
+    /// The value to compare with.
+    pub target: f64,
+    /// Whether the goal is met.
+    pub met: bool,
+}
+
+impl ScaleReport {
+    /// Returns a report with the parameters, but no results.
+    pub(super) fn of(plan: &ScalePlan) -> Self {
+        let is_capped = plan.method != ScaleMethod::Accounting;
+        let timing = SHARED_CPU_TIMING;
+        let shared = vec![
+            "All nodes and the load generator share the CPUs, their caches and the memory bus.".to_owned(),
+            "All logs are on one disk, so the flushes of different nodes queue behind each other.".to_owned(),
+            "Messages use the loopback interface: no network latency, no bandwidth limit and no TLS."
+                .to_owned(),
+            format!(
+                "Nodes wait for CPUs, so at every size heartbeats are {} ms apart and the election timeout is \
+                 {} to {} ms.",
+                timing.heartbeat_ms, timing.election_ms_min, timing.election_ms_max
+            ),
+        ];
+        Self {
+            workload: plan.workload.name().to_owned(),
+            shared,
+            accounts_per_shard: plan.accounts,
+            batch: plan.batch,
+            window_seconds: plan.duration.as_secs(),
+            quota_percent: is_capped.then_some(plan.quota_percent),
+            p99_ms_max: is_capped.then_some(plan.p99_max.as_secs_f64() * 1e3),
+            seed: plan.seed,
+            commit: crate::commit().to_owned(),
+            build: crate::build_profile().to_owned(),
+            ..Self::default()
+        }
+    }
+}
+
+impl NodeCost {
+    /// Returns the CPU time per operation, or zero if an overload has distorted it.
+    pub(super) fn sustained_cpu_us(&self) -> f64 {
+        if self.rates.iter().any(|rate| rate.overloaded) { 0.0 } else { self.cpu_us }
+    }
+}
+
+impl ScaleRun {
+    /// Returns the capped throughput, which is zero if no trial passed.
+    pub(super) fn capped_per_second(&self) -> Option<f64> {
+        self.capped.as_ref().map(|capped| capped.best.map_or(0.0, |best| best.per_second))
+    }
+}

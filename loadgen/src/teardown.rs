@@ -1,0 +1,50 @@
+//! The node processes and cgroups of a scale-out run, which must not outlive it.
+//!
+//! They are registered process-wide, so that both the end of a run and the Ctrl-C handler can remove them.
+//!
+//! **Invariants.** A registered process is a child that has not been reaped, so its id cannot belong to another
+//! process. A registered cgroup was created by this process. At most one scale-out run is active at a time.
+
+use rustix::process::{Pid, Signal, kill_process};
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How long a cgroup may stay busy after its process was killed.
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+static REGISTERED: Mutex<Teardown> = Mutex::new(Teardown { processes: Vec::new(), cgroups: Vec::new() });
+
+/// The resources to remove.
+pub(crate) struct Teardown {
+    pub(crate) processes: Vec<u32>,
+    pub(crate) cgroups: Vec<PathBuf>,
+}
+
+/// Returns the registry.
+pub(crate) fn registry() -> MutexGuard<'static, Teardown> {
+    REGISTERED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Sends a signal to a child process. The error for a process that has exited is ignored.
+pub(crate) fn signal(process: u32, signal: Signal) {
+    if let Some(process) = i32::try_from(process).ok().and_then(Pid::from_raw) {
+        let _exited = kill_process(process, signal);
+    }
+}
+
+impl Teardown {
+    /// Kills the processes, including paused ones, and removes the cgroups.
+    pub(crate) fn run(&mut self) {
+        for process in self.processes.drain(..) {
+            signal(process, Signal::KILL);
+        }
+        let deadline = Instant::now() + REMOVE_TIMEOUT;
+        for cgroup in self.cgroups.drain(..) {
+            while std::fs::remove_dir(&cgroup).is_err() && cgroup.exists() && Instant::now() < deadline {
+                std::thread::sleep(POLL_INTERVAL);
+            }
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! `fen bench scale`: its options and its output. The benchmark is implemented in `fen_loadgen::scale`.
+
+use super::{Arguments, StepProgress, failure, write_page};
+use crate::exit::{Exit, Failure, print_stdout};
+use clap::{Args, ValueEnum};
+use fen_loadgen::scale::{self, CapMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
+use std::path::Path;
+use std::time::Duration;
+
+/// The options that apply only to `scale`.
+#[derive(Args, Default, PartialEq, Eq, Debug)]
+pub(super) struct ScaleArgs {
+    /// With `scale`: the cluster sizes, each 3 to 24 [default: 3,6,12,24].
+    #[arg(long, value_name = "N", value_delimiter = ',')]
+    nodes: Vec<u16>,
+    /// With `scale`: the operations that each shard receives [default: transfers].
+    #[arg(long, value_enum)]
+    workload: Option<WorkloadName>,
+    /// With `scale`: the measurements to take [default: both].
+    #[arg(long, value_enum)]
+    method: Option<MethodName>,
+    /// With `scale`: each node's share of one CPU in a capped run [default: 10, or less if the machine is too small].
+    #[arg(long, value_name = "PERCENT")]
+    quota: Option<u32>,
+    /// With `scale`: how the quota is enforced [default: auto].
+    #[arg(long, value_enum)]
+    cap: Option<CapName>,
+    /// With `scale`: the p99 latency limit of a capped run [default: 2000].
+    #[arg(long, value_name = "MS")]
+    p99_ms: Option<u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum WorkloadName {
+    /// Transfers within a shard.
+    Transfers,
+    /// Transfers to all other shards.
+    CrossShard,
+    /// Disbursements, a payment file, repayments, look-ups and day-end.
+    Loans,
+    /// Transfers to one account: the control, which must not scale.
+    HotMerchant,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum MethodName {
+    /// The busiest node's CPU, bytes, messages and flushes per operation.
+    Accounting,
+    /// The highest rate with an equal CPU quota per node.
+    Capped,
+    /// Both, on the same cluster.
+    Both,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum CapName {
+    /// A new cgroup per node if possible, otherwise pausing.
+    Auto,
+    /// Pause each node while it is over its quota.
+    Pause,
+}
+
+/// Returns an option that was given although `scale` would ignore it.
+fn inapplicable_option(arguments: &Arguments) -> Option<&'static str> {
+    let options = [
+        ("--replicas", arguments.replicas.is_some()),
+        ("--shards", arguments.shards.is_some()),
+        ("--loans", arguments.loans.is_some()),
+        ("--transfers", arguments.transfers.is_some()),
+        ("--clients", arguments.clients.is_some()),
+        ("--processes", arguments.processes != 1),
+        ("--under-way", arguments.under_way.is_some()),
+        ("--ids", arguments.ids != super::IdsName::Time),
+        ("--hot", arguments.hot != super::HotName::Uniform),
+        ("--crossing", arguments.crossing.is_some()),
+        ("--refused", arguments.refused != 0),
+        ("--seconds", arguments.seconds.is_some()),
+        ("--endpoint", !arguments.endpoint.is_empty()),
+        ("--fields", arguments.fields.is_some()),
+        ("--connections", arguments.connections.is_some()),
+        ("--server", arguments.server),
+        ("--tls", arguments.tls),
+        ("--all-due", arguments.all_due),
+    ];
+    options.into_iter().find_map(|(name, is_given)| is_given.then_some(name))
+}
+
+fn plan(arguments: &Arguments) -> ScalePlan {
+    let options = &arguments.scale;
+    let workload = match options.workload {
+        None | Some(WorkloadName::Transfers) => ScaleWorkload::Transfers,
+        Some(WorkloadName::CrossShard) => ScaleWorkload::CrossShard,
+        Some(WorkloadName::Loans) => ScaleWorkload::Loans,
+        Some(WorkloadName::HotMerchant) => ScaleWorkload::HotMerchant,
+    };
+    let nodes = if options.nodes.is_empty() { vec![3, 6, 12, 24] } else { options.nodes.clone() };
+    let defaults = ScalePlan::of(workload, nodes);
+    ScalePlan {
+        method: match options.method {
+            Some(MethodName::Accounting) => ScaleMethod::Accounting,
+            Some(MethodName::Capped) => ScaleMethod::Capped,
+            None | Some(MethodName::Both) => ScaleMethod::Both,
+        },
+        cap: if options.cap == Some(CapName::Pause) { CapMechanism::Pause } else { CapMechanism::Auto },
+        accounts: arguments.accounts.unwrap_or(defaults.accounts),
+        batch: arguments.batch.unwrap_or(defaults.batch),
+        rate: arguments.rate.map_or(defaults.rate, |rate| u32::try_from(rate).unwrap_or(u32::MAX)),
+        duration: arguments.duration.map_or(defaults.duration, Duration::from_secs),
+        quota_percent: options.quota.unwrap_or(defaults.quota_percent),
+        p99_max: options.p99_ms.map_or(defaults.p99_max, Duration::from_millis),
+        seed: arguments.seed,
+        data: arguments.data.clone(),
+        ..defaults
+    }
+}
+
+/// Runs the benchmark with nodes started from `program`. A missed goal is a result, not a failure.
+pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<Exit, Failure> {
+    if let Some(option) = inapplicable_option(arguments) {
+        return Err(Failure::usage(format!("{option} does not apply to `scale`"))
+            .help("fen bench scale --nodes 3,6 --workload loans --duration 12"));
+    }
+    let bar = StepProgress::default();
+    let report = scale::run(&plan(arguments), program, &bar);
+    bar.end();
+    let report = report.map_err(|error| failure(&error))?;
+    if json {
+        let line = serde_json::to_string(&report)
+            .map_err(|error| Failure::rejected(format!("cannot serialize the report as JSON: {error}")))?;
+        print_stdout(&(line + "\n"))?;
+    } else {
+        print_stdout(&report.to_string())?;
+    }
+    write_page(arguments.report.as_deref(), || report.page())?;
+    Ok(if report.verified { Exit::Done } else { Exit::Rejected })
+}
