@@ -81,7 +81,7 @@ fn measure(
         }
     };
     progress.step("warm-up", 1);
-    send(plan.workload, pace::SendSchedule::of(f64::from(plan.rate), plan.duration / 8, plan.p99_max))?;
+    send(plan.workload, pace::SendSchedule::of(plan.rate, plan.duration / 8, plan.p99_max))?;
     if plan.method != ScaleMethod::Capped {
         progress.step("accounting", 1);
         let mut cost =

@@ -46,8 +46,8 @@ pub(super) fn measure(
         })?;
         Ok(RateSample::of(&window, &before, &counters::scrape(cluster)?))
     };
-    let low = sample(f64::from(plan.rate) * LOWER_RATE)?;
-    Ok(fit(&low, &sample(f64::from(plan.rate))?))
+    let low = sample(plan.rate * LOWER_RATE)?;
+    Ok(fit(&low, &sample(plan.rate)?))
 }
 
 impl RateSample {

@@ -29,7 +29,7 @@ pub(super) fn measure(
 ) -> LoadResult<CappedRate> {
     let quota = CpuQuota::apply(&cluster.processes.processes(), plan.quota_percent, plan.cap)?;
     let (terms, mut trials) = (cluster.terms()?, Vec::new());
-    while let Some(rate) = next_rate(f64::from(plan.rate), &trials) {
+    while let Some(rate) = next_rate(plan.rate, &trials) {
         std::thread::sleep(PAUSE);
         let window = counters::meter(cluster, || send(SendSchedule::of(rate, plan.duration, plan.p99_max)))?;
         let p99_ms = window.result.timing.latency().p99;

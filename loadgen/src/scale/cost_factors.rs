@@ -28,14 +28,18 @@ impl ScaleReport {
         };
         let (smallest, largest) = (self.runs.first(), self.runs.last());
         let measured = smallest.and_then(local_cpu).zip(largest.and_then(local_cpu));
-        let Some((small, large)) = measured.filter(|_| self.verified && self.build != "debug") else {
-            let message = "the scale report has no verified accounting of transfers from a release build; make \
-                           one with `fen bench scale --workload cross-shard --method accounting --json`";
+        let workload_cpu =
+            largest.and_then(|run| run.accounting.as_ref()).map_or(0.0, NodeCost::sustained_cpu_us);
+        let is_usable = self.verified && self.build != "debug" && workload_cpu > 0.0;
+        let Some((small, large)) = measured.filter(|_| is_usable) else {
+            let message = "the scale report must have verified accounting of transfers, from a release \
+                           build and without overload; make one with `fen bench scale --workload \
+                           cross-shard --method accounting --json`";
             return Err(LoadError::Parameter(message.to_owned()));
         };
         usage.scale_out_cpu_factor = (large / small).max(1.0);
-        if let Some(cross_shard) = largest.and_then(|run| run.accounting.as_ref()).filter(|_| !is_local) {
-            usage.cross_shard_cpu_factor = (cross_shard.cpu_us / large).max(1.0);
+        if !is_local {
+            usage.cross_shard_cpu_factor = (workload_cpu / large).max(1.0);
         }
         Ok(())
     }

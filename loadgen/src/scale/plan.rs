@@ -58,7 +58,7 @@ pub enum CapMechanism {
 }
 
 /// The parameters of the benchmark.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub struct ScalePlan {
     /// The cluster sizes, in ascending order.
     pub nodes: Vec<u16>,
@@ -71,7 +71,7 @@ pub struct ScalePlan {
     /// The number of operations per command.
     pub batch: u32,
     /// Commands per second and shard: the higher accounting rate, and the first rate of the capped search.
-    pub rate: u32,
+    pub rate: f64,
     /// The length of each measurement window.
     pub duration: Duration,
     /// Each node's quota in a capped run, as a percentage of one CPU.
@@ -87,7 +87,7 @@ pub struct ScalePlan {
 }
 
 impl ScalePlan {
-    /// Returns the default plan for a workload. The rates are low enough for 24 nodes on two CPUs.
+    /// Returns the default plan for a workload. The rates are low, because all nodes share one machine.
     pub fn of(workload: ScaleWorkload, mut nodes: Vec<u16>) -> Self {
         nodes.sort_unstable();
         nodes.dedup();
@@ -98,7 +98,7 @@ impl ScalePlan {
             method: ScaleMethod::Both,
             accounts: 10_000,
             batch: 1_000,
-            rate: if workload == ScaleWorkload::Transfers { 4 } else { 1 },
+            rate: if workload == ScaleWorkload::Transfers { 4.0 } else { 1.0 },
             duration: Duration::from_secs(24),
             quota_percent: (cpus() * MACHINE_PERCENT / largest).clamp(1, QUOTA_PERCENT_MAX),
             cap: CapMechanism::Auto,
@@ -119,8 +119,8 @@ impl ScalePlan {
             "--accounts: 3 to 1,000,000 per shard".to_owned()
         } else if !usize::try_from(self.batch).is_ok_and(|batch| (1..=batch_max).contains(&batch)) {
             format!("--batch: 1 to {batch_max} operations per command")
-        } else if !(1..=10_000).contains(&self.rate) {
-            "--rate: 1 to 10,000 commands per second and shard".to_owned()
+        } else if !(0.1..=10_000.0).contains(&self.rate) {
+            "--rate: 0.1 to 10,000 commands per second and shard".to_owned()
         } else if !(1..=3_600).contains(&self.duration.as_secs()) {
             "--duration: 1 to 3,600 seconds".to_owned()
         } else if !(1..=60_000).contains(&self.p99_max.as_millis()) {

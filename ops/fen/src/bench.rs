@@ -117,9 +117,9 @@ pub(crate) struct Arguments {
     /// Commands that each client has in flight [default: 4; singles and decisions 1, mixed 2].
     #[arg(long)]
     under_way: Option<u32>,
-    /// Send this many commands per second instead of as many as possible. Latency counts from when a command was due.
+    /// Send this many commands per second instead of as many as possible. Latency counts from when a command was due. With `scale`: per shard, and it may be a fraction.
     #[arg(long)]
-    rate: Option<u64>,
+    rate: Option<f64>,
     /// With `batch`: the kind of payment file.
     #[arg(long, value_enum, default_value = "csv")]
     kind: KindName,
@@ -259,6 +259,9 @@ impl Arguments {
                 "--fields and --connections apply only to transfers, singles, mixed, restart and failover",
             ));
         }
+        let rate = self.rate.map(|rate| rate.to_string().parse::<u64>()).transpose();
+        let rate =
+            rate.map_err(|_| Failure::usage("--rate must be a positive whole number, except with `scale`"))?;
         let all_clients = self.clients.unwrap_or(defaults.clients).saturating_mul(self.processes);
         let plan = Plan {
             hosting: match (self.tls, self.server) {
@@ -292,7 +295,7 @@ impl Arguments {
             processes: self.processes,
             cross_shard_percent: self.crossing,
             rejected_percent: self.refused,
-            rate: self.rate,
+            rate,
             file: match self.kind {
                 KindName::Csv => FileKind::Csv,
                 KindName::CreditTransfer => FileKind::CreditTransfer,

@@ -104,7 +104,7 @@ fn plan(arguments: &Arguments) -> ScalePlan {
         cap: if options.cap == Some(CapName::Pause) { CapMechanism::Pause } else { CapMechanism::Auto },
         accounts: arguments.accounts.unwrap_or(defaults.accounts),
         batch: arguments.batch.unwrap_or(defaults.batch),
-        rate: arguments.rate.map_or(defaults.rate, |rate| u32::try_from(rate).unwrap_or(u32::MAX)),
+        rate: arguments.rate.unwrap_or(defaults.rate),
         duration: arguments.duration.map_or(defaults.duration, Duration::from_secs),
         quota_percent: options.quota.unwrap_or(defaults.quota_percent),
         p99_max: options.p99_ms.map_or(defaults.p99_max, Duration::from_millis),
