@@ -174,8 +174,12 @@ pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
         truncated.filter_map(|statement| statement.opening).map(MissingPart::End).collect();
     missing.extend(unfinished_pages(statements).map(|page| MissingPart::NextPage(page.last_day())));
     missing.dedup();
-    let Some(first) = statements.iter().filter_map(|statement| statement.opening).min_by_key(|(day, _)| *day)
-    else {
+    // Of several statements that open on the first day, the first is the one that continues no other.
+    let is_closing = |balance: i128| {
+        statements.iter().any(|other| other.closing.is_some_and(|closing| closing.1 == balance))
+    };
+    let openings = statements.iter().filter_map(|statement| statement.opening);
+    let Some(first) = openings.min_by_key(|(day, balance)| (*day, is_closing(*balance))) else {
         return missing;
     };
     let mut gaps = Vec::new();
