@@ -14,7 +14,7 @@ use fen_messages::labels::DocumentLabels;
 use fen_messages::{fill, message};
 use fen_terms::Day;
 use fen_workflows::customer;
-use fen_workflows::formatting::{id, money_in};
+use fen_workflows::formatting::{has_user_id, id, money_in};
 use fen_workflows::language::format_day;
 use fen_workflows::language::spell_amount;
 
@@ -100,7 +100,28 @@ impl DocumentSource<'_> {
             return Ok(transfer.amount.get());
         }
         let mut event = self.connection.moved(transfer.user_data_128, vec![transfer.id.get()])?;
-        Ok(event.amounts.pop().flatten().filter(|amount| *amount > 0).unwrap_or(transfer.amount.get()))
+        match event.amounts.pop().flatten().filter(|amount| *amount > 0) {
+            Some(amount) => Ok(amount),
+            None => self.sum_of_postings(transfer),
+        }
+    }
+
+    /// Adds up a loan event's postings on the customer's account. The loan has no record of a reversed event.
+    fn sum_of_postings(&self, first: &Transfer) -> Result<u128, DocumentError> {
+        const POSTINGS_MAX: u32 = 64;
+        let is_debit = is_customer_account(first.debit_account_id);
+        let account_of =
+            |posting: &Transfer| if is_debit { posting.debit_account_id } else { posting.credit_account_id };
+        let (account_id, period, direction) = (account_of(first), since(first), Direction::OldestFirst);
+        let query = StatementQuery { account_id, period, direction, after: None, limit: POSTINGS_MAX };
+        let lines = self.connection.statement(query, None)?.map(|(page, _)| page.lines).unwrap_or_default();
+        let further = lines.iter().skip(1).map(|line| &line.transfer).take_while(|posting| {
+            !has_user_id(posting.id)
+                && posting.code == first.code
+                && posting.user_data_128 == first.user_data_128
+        });
+        let further = further.filter(|posting| account_of(posting) == account_id);
+        Ok(further.fold(first.amount.get(), |sum, posting| sum.saturating_add(posting.amount.get())))
     }
 
     /// Returns the transfer that reversed a payment or loan event, if any.
