@@ -1,13 +1,16 @@
 //! Random requests on one shard and on two to four. `FEN_SHARDING_SEEDS` sets the number of seeds.
 //!
 //! The requests avoid the documented exceptions: ids are unique, chains stay with one customer, the events of a
-//! batch share no account, and a payment that both sides would reject may get either status.
+//! batch share no account, an account that gets closed has no cross-shard reservation, and a payment that both
+//! sides would reject may get either status.
 
 use super::twins::{Request, Twins, linked, post_of, reserve};
 use crate::test_cluster::{BANK, customer, pay};
 use fen_book::{AccountId, Amount, Transfer, TransferFlags};
 
 const CUSTOMERS: u64 = 8;
+/// The customers up to this number are never closed. The others are, by a reservation for the bank.
+const NEVER_CLOSED: u64 = 6;
 const STEPS: u32 = 120;
 
 struct Generator {
@@ -70,10 +73,13 @@ impl Generator {
         match self.below(12) {
             0..=2 => {
                 let id = self.announced.pop().unwrap_or_else(|| self.id());
-                let mut reservation = reserve(id, payer, payee, amount);
-                if self.below(10) == 0 {
-                    reservation.flags = reservation.flags.with(TransferFlags::CLOSING_DEBIT);
-                }
+                let mut open = customers.into_iter().filter(|one| *one <= customer(NEVER_CLOSED));
+                let reservation = if payer <= customer(NEVER_CLOSED) {
+                    reserve(id, open.next().unwrap(), open.next().unwrap(), amount)
+                } else {
+                    let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
+                    Transfer { flags, ..pay(id, payer, BANK, amount) }
+                };
                 self.reserved.push(reservation);
                 vec![reservation]
             }

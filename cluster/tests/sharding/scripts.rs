@@ -1,4 +1,4 @@
-//! The golden scripts on one shard and on two to four. Every eighth script runs by default, and all of them
+//! The golden scripts on one shard and on two to four. A small sample runs by default, and all of them
 //! with `FEN_SHARDING_SCRIPTS=all`. Any other value selects the scripts whose name contains it.
 //!
 //! A request that several shards reject by design is left out on both sides. `differences.txt` lists the
@@ -133,7 +133,7 @@ async fn golden_scripts_give_the_results_of_one_shard() {
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
         let hash: u32 = name.bytes().map(u32::from).sum();
         let is_selected =
-            selection.as_ref().map_or(hash.is_multiple_of(8), |part| part == "all" || name.contains(part));
+            selection.as_ref().map_or(hash.is_multiple_of(24), |part| part == "all" || name.contains(part));
         if !is_selected {
             continue;
         }

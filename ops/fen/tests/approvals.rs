@@ -205,6 +205,22 @@ async fn proposals_show_their_reason_and_effects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn approved_console_payment_keeps_its_purpose() {
+    let mut bank = bank().await;
+    bank.log_in("anna").await;
+    let token = &bank.users["anna"].form_token;
+    let form =
+        format!("form={token}&id={:032x}&to=1002&amount=60.00&ledger={CNY}&purpose=Tuition&sure=yes", 78);
+    let (_, _, page) = bank.browse("anna", "POST", "/console/accounts/1001/pay", &form);
+    assert!(page.contains("/console/proposals#1"), "{page}");
+    assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
+    for account in ["1001", "1002"] {
+        let page = bank.page("bo", &format!("/console/accounts/{account}"));
+        assert!(page.contains("Tuition"), "{page}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn account_shows_who_opened_it_and_who_paid() {
     let mut bank = bank().await;
     bank.fen("bo", &["account", "open", "5001", "--currency", "CNY"]);
