@@ -38,6 +38,9 @@ const CHART_ENTRIES: u32 = 2_000;
 const CALLERS_PER_QUERY: usize = 5;
 const CALLER_LOOKUP_BUDGET: Duration = Duration::from_millis(100);
 
+/// How long the page waits for the parties of its reservations.
+const RESERVATIONS_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// The maximum number of days in the chart.
 const CHART_DAYS_MAX: usize = 120;
 
@@ -54,9 +57,6 @@ struct AccountView {
     today: Option<BusinessDate>,
 }
 
-/// An account and its pending transfers.
-type PositionWithReservations = (Position, Vec<Option<Transfer>>);
-
 /// The user who opened an account, and the requesters of its entries.
 type OpenerAndRequesters = (Option<String>, Vec<Option<String>>);
 
@@ -67,15 +67,16 @@ struct StatementPage {
     after: Option<String>,
 }
 
-/// Fetches an account's balances and pending transfers.
-fn load_position(
-    connection: &dyn Connection,
-    account: AccountId,
-) -> Result<Option<PositionWithReservations>, ConnectionError> {
-    let Some(position) = connection.position(account)? else { return Ok(None) };
+/// Fetches an account's pending transfers. They are `None` if that takes too long, so that a counterparty's
+/// unavailable shard does not block the page.
+async fn load_reservations(session: &Session, position: &Position) -> Result<Vec<Option<Transfer>>, Error> {
     let ids: Vec<TransferId> = position.pendings.iter().map(|pending| pending.id).collect();
-    let reservations = if ids.is_empty() { Vec::new() } else { connection.transfers(ids)? };
-    Ok(Some((position, reservations)))
+    if ids.is_empty() {
+        return Ok(Vec::new());
+    }
+    let lookup = session.query(move |connection| connection.transfers(ids));
+    let found = tokio::time::timeout(RESERVATIONS_TIMEOUT, lookup).await;
+    found.unwrap_or_else(|_elapsed| Ok(vec![None; position.pendings.len()]))
 }
 
 /// Fetches all data for the page concurrently, because in a cluster each query is a round trip to another
@@ -90,7 +91,7 @@ async fn load_view(session: &Session, page: StatementPage) -> Result<Option<Acco
         limit: PAGE_LINES,
     };
     let (account_state, statement_page, latest, agreed, today) = tokio::try_join!(
-        session.query(move |connection| load_position(connection, account)),
+        session.query(move |connection| connection.position(account)),
         session.query(move |connection| connection.statement(request, page.after)),
         session
             .query(move |connection| connection
@@ -98,9 +99,10 @@ async fn load_view(session: &Session, page: StatementPage) -> Result<Option<Acco
         session.query(move |connection| AccountAgreements::of(connection, account)),
         session.query(move |connection| Ok(connection.day_end_status()?.business_date)),
     )?;
-    let Some(((position, reservations), (statement, next))) = account_state.zip(statement_page) else {
+    let Some((position, (statement, next))) = account_state.zip(statement_page) else {
         return Ok(None);
     };
+    let reservations = load_reservations(session, &position).await?;
     let latest = latest.map(|(statement, _)| statement.lines).unwrap_or_default();
     Ok(Some(AccountView { position, statement, next, latest, reservations, agreed, today }))
 }
