@@ -96,9 +96,9 @@ rules! {
     rejects_term_changes_after_maturity since SIXTH;
     /// A further draw changes no instalment that is past, and accrues fixed interest only from its own date.
     keeps_past_days_when_drawing since SIXTH;
-    /// The rounding remainder of an advance payment that is spread goes to the last instalments, and is not
-    /// an overpayment.
-    spreads_whole_advance_payment since SIXTH;
+    /// No part of an advance payment is an overpayment while principal is owed: neither the rounding
+    /// remainder of a spread payment, nor the part of the last instalment that exceeds its level.
+    allocates_whole_advance_payment since SIXTH;
     /// A rescheduling to the current rate, term or due date changes nothing.
     ignores_unchanged_terms since SIXTH;
     /// Suspended interest and penalties become income only when they are paid or the loan is sold.

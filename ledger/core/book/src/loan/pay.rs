@@ -118,7 +118,7 @@ impl LoanLifecycle<'_> {
             }
         }
         let is_spread = pass.age == Age::InAdvance && pass.in_advance == InAdvance::Spread;
-        if is_spread && remaining.is_positive() && self.event_behaviour.spreads_whole_advance_payment() {
+        if is_spread && remaining.is_positive() && self.event_behaviour.allocates_whole_advance_payment() {
             let pass = AllocationPass { in_advance: InAdvance::LastInstalments, ..*pass };
             return self.pay_pass(remaining, &pass, effect);
         }
@@ -213,11 +213,18 @@ impl LoanLifecycle<'_> {
             }
             Component::Principal => {
                 let owed = self.outstanding_principal();
+                // The only open instalment takes the remaining principal, even beyond its level.
+                let takes_remainder = self.event_behaviour.allocates_whole_advance_payment()
+                    && self
+                        .rows
+                        .iter()
+                        .all(|row| row.key == key || row.kind != RowKind::Instalment || row.is_settled());
                 if let Some(row) = self.rows.get_mut(index) {
                     let target = match row.level {
                         Level::Total(total) => total - interest,
                         Level::Principal(principal) => principal,
                     };
+                    let target = if takes_remainder { target.max(row.principal_scheduled()) } else { target };
                     let paid = row.principal_scheduled_paid();
                     row.due.principal = target.min(paid + owed).max(paid) + row.credited;
                 }

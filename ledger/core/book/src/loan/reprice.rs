@@ -23,6 +23,7 @@ impl LoanLifecycle<'_> {
         self.is_settled_early = false;
         let is_first = self.draws.is_empty();
         let starts_schedule = is_first || self.has_ended(on);
+        self.cap_past_levels(on, starts_schedule);
         if starts_schedule && !is_first {
             self.begin_schedule();
         }
@@ -68,6 +69,22 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
+    /// Lowers the level of each past instalment to what it billed. One that was below its level, because
+    /// little principal was left, would otherwise take principal of a new draw.
+    fn cap_past_levels(&mut self, on: Day, starts_schedule: bool) {
+        if !self.event_behaviour.keeps_past_days_when_drawing() {
+            return;
+        }
+        let is_past =
+            |row: &&mut Row| row.kind == RowKind::Instalment && (row.due_on < on || starts_schedule);
+        for row in self.rows.iter_mut().filter(is_past) {
+            row.level = match row.level {
+                Level::Total(total) => Level::Total(total.min(row.principal_scheduled() + row.due.interest)),
+                Level::Principal(principal) => Level::Principal(principal.min(row.principal_scheduled())),
+            };
+        }
+    }
+
     /// Returns the number of rows that restructurings left before a bullet loan's current instalment. The
     /// plan has only that instalment.
     fn instalments_before_bullet(&self) -> usize {
@@ -86,7 +103,7 @@ impl LoanLifecycle<'_> {
             return;
         }
         let row = self.current(on).and_then(|index| self.rows.get_mut(index));
-        if let Some(row) = row.filter(|row| row.from < on && row.interest_planned.is_positive()) {
+        if let Some(row) = row.filter(|row| row.from < on) {
             let [accrued, total] = [on, row.due_on]
                 .map(|until| accrual::round(self.contract, &prorated_planned_interest(row, until)));
             row.interest_settled += accrued;
@@ -114,12 +131,6 @@ impl LoanLifecycle<'_> {
 
     /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.
     fn begin_schedule(&mut self) {
-        if self.event_behaviour.keeps_past_days_when_drawing() {
-            // Otherwise the last instalment, if it is below its level, would take principal of the new draw.
-            for row in self.rows.iter_mut().filter(|row| row.kind == RowKind::Instalment) {
-                row.level = Level::Principal(row.principal_scheduled());
-            }
-        }
         self.later_schedules
             .push(ScheduleStart { instalments: self.instalments().count(), draws: self.draws.len() });
         self.terms.grace = self.contract.terms.grace;

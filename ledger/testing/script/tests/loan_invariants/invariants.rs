@@ -23,7 +23,7 @@ pub(crate) struct Transition<'a> {
     pub(crate) operation: Option<&'a Operation>,
     /// The latest effective date of the events accepted before this step.
     pub(crate) latest_event_on: Day,
-    /// Whether the loan was fully repaid at some earlier step.
+    /// Whether the loan was, or may have been, fully repaid at some earlier date.
     pub(crate) was_settled: bool,
 }
 
@@ -68,7 +68,11 @@ impl Transition<'_> {
     fn settlement_day_interest(&self) -> i128 {
         let is_charged = self.product.settlement_day == SettlementDay::BearsInterest;
         let of = |view: &LoanView| {
-            interest(view, if self.is_flat() { view.drawn } else { view.outstanding.principal }, 2)
+            interest(
+                view,
+                if self.is_flat() || is_paid_ahead(view) { view.drawn } else { view.outstanding.principal },
+                2,
+            )
         };
         if is_charged { of(&self.before.view).max(of(&self.after.view)) } else { 0 }
     }
@@ -104,6 +108,12 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
         let lowest = open.principal.min(open.interest).min(open.fees).min(open.penalties);
         require!(lowest >= Money::ZERO, "the row due on {} is overpaid: {open:?}", row.due_on);
     }
+    let is_owed = view.outstanding.principal.is_positive();
+    let is_repayment = step.is_today(&["repay", "prepay"]);
+    require!(
+        !is_repayment || !is_owed || view.overpaid <= step.before.view.overpaid,
+        "overpaid, but principal is owed"
+    );
     if view.given_up.is_some() || view.owner.is_some() {
         require!(ledger[Role::Principal].is_zero(), "a derecognised loan has principal in the ledger");
         return Ok(());
@@ -242,7 +252,9 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let gain = income(after) - income(before) - newly_paid;
     if step.is_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
         let paid = after.view.paid - before.view.paid;
-        let paid = paid.interest.or_zero().get() + paid.penalties.get();
+        // An early settlement pays billed interest partly with the interest that it refunds.
+        let refunded = before.view.interest_paid_in_advance() - after.view.interest_paid_in_advance();
+        let paid = (paid.interest + refunded.or_zero()).or_zero().get() + paid.penalties.get();
         require!(released <= paid + ROUNDING, "{released} left suspense, but {paid} was paid");
     } else if step.is_today(&["reschedule", "write_off", "waive", "disburse"])
         && before.view.overpaid.is_zero()

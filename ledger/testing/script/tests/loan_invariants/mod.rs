@@ -27,6 +27,7 @@ struct CheckedLoan {
     scenario: Scenario,
     state: Observation,
     latest_event_on: fen_terms::Day,
+    latest_draw_on: fen_terms::Day,
     was_settled: bool,
     violations: Vec<Violation>,
 }
@@ -39,7 +40,14 @@ impl CheckedLoan {
         let Some(state) = scenario.observe() else {
             return Err(Violation { invariant: "L8", message: status.to_string(), script: scenario.script });
         };
-        Ok(Self { scenario, state, latest_event_on: on, was_settled: false, violations: Vec::new() })
+        Ok(Self {
+            scenario,
+            state,
+            latest_event_on: on,
+            latest_draw_on: on,
+            was_settled: false,
+            violations: Vec::new(),
+        })
     }
 
     fn record(&mut self, invariant: &'static str, result: Result<(), String>) {
@@ -61,6 +69,12 @@ impl CheckedLoan {
         let status = self.scenario.submit(operation);
         if status == LoanStatus::Created {
             self.check(Some(operation));
+            if operation.op == "disburse" {
+                self.latest_draw_on = self.latest_draw_on.max(operation.on);
+            }
+            // A payment that is backdated before a draw can settle the loan without any view showing it.
+            self.was_settled |=
+                matches!(operation.op, "repay" | "prepay") && operation.on < self.latest_draw_on;
             self.latest_event_on = self.latest_event_on.max(operation.on);
         }
         // The book rejects a plan whose debits and credits differ with this status.
@@ -146,18 +160,19 @@ fn seeds() -> std::ops::Range<u64> {
     first.parse().unwrap()..end.parse().unwrap()
 }
 
+fn random_failure(seed: u64) -> Option<String> {
+    let rng = &mut Rng(seed);
+    let setup = random_setup(rng);
+    let steps: Vec<Step> = (0..10).map(|_| Step::random(rng)).collect();
+    // Every third loan exists before the corrected rules take effect, unless it could not be disbursed.
+    let is_existing = seed.is_multiple_of(3) && CheckedLoan::disburse(&setup, Behaviour::FIFTH).is_ok();
+    failure(&setup, &steps, if is_existing { (Behaviour::FIFTH, Behaviour::NEWEST) } else { NEWEST })
+}
+
 #[test]
 fn invariants_hold_after_random_events() {
-    let mut failures = Vec::new();
-    for seed in seeds() {
-        let rng = &mut Rng(seed);
-        let setup = random_setup(rng);
-        let steps: Vec<Step> = (0..10).map(|_| Step::random(rng)).collect();
-        // Every third loan exists before the corrected rules take effect, unless it could not be disbursed.
-        let is_existing = seed % 3 == 0 && CheckedLoan::disburse(&setup, Behaviour::FIFTH).is_ok();
-        let versions = if is_existing { (Behaviour::FIFTH, Behaviour::NEWEST) } else { NEWEST };
-        failures.extend(failure(&setup, &steps, versions).map(|text| format!("seed {seed}: {text}")));
-    }
+    let failures: Vec<String> =
+        seeds().filter_map(|seed| Some(format!("seed {seed}: {}", random_failure(seed)?))).collect();
     assert!(
         failures.is_empty(),
         "{} of the seeds {:?} failed:\n{}",
@@ -165,6 +180,14 @@ fn invariants_hold_after_random_events() {
         seeds(),
         failures.join("\n")
     );
+}
+
+/// Sequences that once failed.
+#[test]
+fn invariants_hold_for_regression_seeds() {
+    for seed in [141, 217, 233, 358, 1029, 1197, 2800, 3677] {
+        assert_eq!(random_failure(seed), None, "seed {seed}");
+    }
 }
 
 /// The steps that lead to each state: current, paid ahead, overdue and non-accrual.
