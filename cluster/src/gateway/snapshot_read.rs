@@ -137,9 +137,12 @@ impl Gateway {
         query: fn(CutRequest) -> ShardQuestion,
         call: &Call,
     ) -> Result<Option<Cut>, ServeError> {
+        // This node's copy of the directory suffices, so that the report does not need the directory's leader.
+        let directory = self.context.router.directory();
         if call.allows_replica_reads
-            || self.context.router.directory().shards.len() < 2
-            || self.cut_obstacle(call).await?.is_some()
+            || directory.shards.len() < 2
+            || !Behaviour::new(directory.behaviour).numbers_cross_shard_streams()
+            || self.context.router.read_only_reason().is_some()
         {
             return Ok(None);
         }

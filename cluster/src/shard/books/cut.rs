@@ -44,22 +44,21 @@ impl ShardLedger {
         let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.payer_side(open)).collect();
         let payers: BTreeSet<u128> = in_flight.iter().map(|transfer| wide(transfer.payer)).collect();
         let mut listed = Vec::new();
-        let summed = self.accounts().filter(|account| {
+        let is_summed = |account: &Account| {
             let is_listed = home(account.id) == Home::Everywhere || payers.contains(&account.id.get());
             if is_listed && !is_clearing(account.id) {
                 listed.push(*account);
             }
             !is_listed
-        });
+        };
         let mut part = CutPart { clock: self.shard.book().clock().get(), in_flight, ..CutPart::default() };
         match content {
             CutContent::Lines => {
-                part.lines =
-                    summed.collect::<TrialBalance>().into_lines().iter().map(reports::line_message).collect();
+                let balance: TrialBalance = self.accounts().filter(is_summed).collect();
+                part.lines = balance.into_lines().iter().map(reports::line_message).collect();
             }
-            CutContent::Totals => part.totals = sum_by_ledger(summed),
+            CutContent::Totals => part.totals = sum_by_ledger(self.accounts().filter(is_summed)),
             CutContent::Accounts => {
-                drop(summed);
                 let found = requested.iter().filter_map(|id| self.shard.book().account(*id));
                 listed.extend(found.map(|account| self.account_view(account)));
             }
