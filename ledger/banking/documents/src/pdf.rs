@@ -234,7 +234,8 @@ impl PageLayout<'_> {
         /// The widest word of a text column that is kept on one line. Dates are much narrower.
         const WORD_WIDTH_MAX: f32 = 110.0;
         let (column, bold) = (&table.columns[index], Style { is_bold: true, ..style });
-        let (mut word, mut full) = (0.0_f32, 0.0_f32);
+        // A short header, such as `Paid out`, also stays on one line.
+        let (mut word, mut full) = (self.width(&column.name, bold).min(WORD_WIDTH_MAX / 2.0), 0.0_f32);
         for cell in table.rows.iter().filter_map(|row| row.get(index)).chain([&column.name]) {
             full = full.max(self.width(cell, bold));
             word = cell.split(' ').fold(word, |widest, part| widest.max(self.width(part, bold)));
