@@ -12,6 +12,12 @@ pub const LATE_ENTRY_CODE: u16 = 9_903;
 pub const EXCHANGE_CODE: u16 = 9_902;
 /// The `user_data_128` of all late entries, which lets an index find them: the bytes of `fen late`.
 pub const LATE_ENTRY_REFERENCE: u128 = 0x6665_6e20_6c61_7465;
+/// The code of the transfer that pays a holder when a claim is due.
+pub const DUE_CODE: u16 = 9_421;
+/// The code of the transfer by which a party liable under recourse pays a part's holder.
+pub const RECOURSE_CODE: u16 = 9_423;
+/// The `user_data_64` of a cross-shard payment of an amount due, whose `user_data_32` is its value date.
+pub(crate) const VALUE_DATE_MARK: u64 = u64::from_be_bytes(*b"due date");
 
 /// Bit flags that determine a transfer's kind and behaviour.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]

@@ -11,8 +11,9 @@
 //! Limits: 12 bytes per day in the checkpoint. Tested here and by the ledger's statement tests.
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
-use crate::receivables::{DUE_CODE, RECOURSE_CODE, VALUE_DATE_MARK};
-use crate::transfer::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, Transfer};
+use crate::transfer::{
+    DUE_CODE, LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, RECOURSE_CODE, Transfer, VALUE_DATE_MARK,
+};
 use fen_terms::Day;
 
 const NANOSECONDS_PER_DAY: u64 = NANOSECONDS_PER_SECOND.saturating_mul(86_400);

@@ -9,8 +9,8 @@ use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day};
 use crate::receivables::tables::{Assignment, Hand, VALUE_DATED};
 use crate::receivables::view::{Holding, ReceivableView, to_view};
-use crate::receivables::{DUE_CODE, RECOURSE_CODE, VALUE_DATE_MARK};
-use crate::transfer::{Transfer, TransferFlags};
+use crate::receivables::{DUE_CODE, RECOURSE_CODE};
+use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_MARK};
 
 impl Book {
     /// Returns the register of claims, their parts and their assignments.

@@ -27,16 +27,10 @@ pub mod view;
 
 use crate::bank_ids::ONES;
 use crate::quantity::{AccountId, Amount, LedgerCode};
+pub use crate::transfer::{DUE_CODE, RECOURSE_CODE};
 
-/// The code of the transfer that pays a holder when a claim is due.
-pub const DUE_CODE: u16 = 9_421;
 /// The code of the transfer that pays for a part of a claim.
 pub const SALE_CODE: u16 = 9_422;
-/// The code of the transfer by which a party liable under recourse pays a part's holder.
-pub const RECOURSE_CODE: u16 = 9_423;
-
-/// The `user_data_64` of a cross-shard payment of an amount due, whose `user_data_32` is its value date.
-pub(crate) const VALUE_DATE_MARK: u64 = u64::from_be_bytes(*b"due date");
 
 /// The code of the transfer that recognises the discount and penalty interest on bought parts as income.
 pub const DISCOUNT_CODE: u16 = 9_424;
