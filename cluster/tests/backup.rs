@@ -67,6 +67,29 @@ async fn balances(test_cluster: &TestCluster) -> Vec<(u128, u128, u128, u128)> {
     accounts.into_iter().map(|account| totals(account.unwrap())).collect()
 }
 
+/// Takes a backup that reads everything with the first keys and an incremental one with the second, until both
+/// share their copy of the cluster directory. A directory that has changed in between, as after an election, is
+/// written with the second keys.
+async fn take_until_directory_is_shared(
+    client: &Client,
+    path: &Path,
+    keys: impl Fn() -> (backup::BackupDirectory, backup::BackupDirectory),
+) {
+    let take = async |directory: backup::BackupDirectory, reads_all: bool| {
+        let (name, _) = backup::take(client, directory, reads_all, &|_progress| {}).await.unwrap();
+        let manifest: serde_json::Value =
+            serde_json::from_slice(&std::fs::read(path.join(name)).unwrap()).unwrap();
+        manifest["directory"].as_str().unwrap().to_owned()
+    };
+    for _attempt in 0..20 {
+        let (first, second) = keys();
+        if take(first, true).await == take(second, false).await {
+            return;
+        }
+    }
+    panic!("the cluster directory keeps changing");
+}
+
 /// Waits until verification passes. It reports errors while a cross-shard step is outstanding.
 async fn assert_consistent(client: &Client) {
     let consistent = async {
@@ -224,7 +247,10 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
 
     // After a backup that reads everything, the new key alone can restore it.
     let both = || encrypted_with(&[&newer, &key]);
-    backup::take(&test_cluster.client, both(), false, &ignore_progress).await.unwrap();
+    take_until_directory_is_shared(&test_cluster.client, directory.path(), || {
+        (encrypted_with(&[&key, &newer]), both())
+    })
+    .await;
     let error = backup::take(&test_cluster.client, encrypted_with(&[&newer]), false, &ignore_progress)
         .await
         .unwrap_err();
@@ -310,10 +336,22 @@ async fn backup_reports_unmounted_archive_disk() {
         }
     };
     let (directory, ignore_progress) = (tempfile::tempdir().unwrap(), |_progress: Progress| {});
+    // A replica that still has the file open would serve it to the others' scrub, which repairs their copies.
+    // An unmounted disk serves nothing, so empty the files too.
     rename("archive", "away");
+    let away = test_cluster.configs.iter().map(|config| config.data.join("shards/1/journal/away"));
+    let files = away.flat_map(|away| std::fs::read_dir(away).unwrap()).map(|entry| entry.unwrap().path());
+    let files: Vec<(Vec<u8>, PathBuf)> =
+        files.filter(|path| path.is_file()).map(|path| (std::fs::read(&path).unwrap(), path)).collect();
+    for (_, path) in &files {
+        std::fs::write(path, b"").unwrap();
+    }
     let error =
         backup::take(client, directory.path(), false, &ignore_progress).await.unwrap_err().to_string();
     assert!(error.contains("shard 1 on node") && error.contains("check that it is available"), "{error}");
+    for (bytes, path) in &files {
+        std::fs::write(path, bytes).unwrap();
+    }
     rename("away", "archive");
     backup::take(client, directory.path(), false, &ignore_progress).await.unwrap();
 }

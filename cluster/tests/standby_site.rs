@@ -12,7 +12,7 @@ use fen_cluster::backup::{self, Progress};
 use fen_cluster::{ArchiveConfig, Limits};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use test_cluster::{BANK, TestCluster, customer, pay, post};
@@ -70,8 +70,8 @@ async fn standby(backups: &Path, archive: &Path) -> TestCluster {
 /// Each payment that was sent, and when it was acknowledged, if at all.
 type Sent = Arc<Mutex<Vec<(Transfer, Option<Instant>)>>>;
 
-/// Sends payments between customers until the cluster stops responding.
-async fn send_payments(addresses: Vec<String>, next: Arc<AtomicU64>, sent: Sent) {
+/// Sends payments between customers until the site is lost. Earlier timeouts only mean that the machine is busy.
+async fn send_payments(addresses: Vec<String>, next: Arc<AtomicU64>, sent: Sent, is_lost: Arc<AtomicBool>) {
     let options = ClientOptions { patience: Duration::from_secs(1), ..ClientOptions::default() };
     let client = Client::new(&addresses, options).unwrap();
     loop {
@@ -86,7 +86,12 @@ async fn send_payments(addresses: Vec<String>, next: Arc<AtomicU64>, sent: Sent)
         );
         let outcomes = client.create_transfers(&[payment]).await.ok();
         sent.lock().unwrap().push((payment, outcomes.as_ref().map(|_outcomes| Instant::now())));
-        let Some(outcomes) = outcomes else { return };
+        let Some(outcomes) = outcomes else {
+            if is_lost.load(Ordering::Relaxed) {
+                return;
+            }
+            continue;
+        };
         assert!(matches!(outcomes[0].status, Status::Created | Status::Exists), "{:?}", outcomes[0].status);
     }
 }
@@ -156,15 +161,24 @@ async fn standby_takes_over_after_site_loss_under_load() {
     let (next, sent) = (Arc::<AtomicU64>::default(), Sent::default());
     let addresses: Vec<String> =
         primary.configs.iter().map(|config| config.client_address.to_string()).collect();
-    let payers: Vec<_> =
-        (0..3).map(|_| tokio::spawn(send_payments(addresses.clone(), next.clone(), sent.clone()))).collect();
+    let is_lost = Arc::<AtomicBool>::default();
+    let payers: Vec<_> = (0..3)
+        .map(|_| tokio::spawn(send_payments(addresses.clone(), next.clone(), sent.clone(), is_lost.clone())))
+        .collect();
+    let nth_acknowledged = |index: usize| {
+        let sent = sent.lock().unwrap();
+        sent.iter()
+            .filter(|(_, acknowledged_at)| acknowledged_at.is_some())
+            .nth(index)
+            .map(|(payment, _)| *payment)
+    };
     let north = standby(backups.path(), archive.path()).await;
     wait_until("timed out waiting for the standby to replicate", async || {
-        let payments = sent.lock().unwrap().clone();
-        let Some((sample, _)) = payments.get(100) else { return false };
+        let Some(sample) = nth_acknowledged(100) else { return false };
         north.client.lookup_transfers(&[sample.id]).await.unwrap()[0].is_some()
     })
     .await;
+    let first_acknowledged = nth_acknowledged(0).unwrap();
     let rejected = north.client.create_transfers(&[pay(7_777_777, customer(1), customer(2), 1)]).await;
     assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
 
@@ -175,6 +189,7 @@ async fn standby_takes_over_after_site_loss_under_load() {
         primary.kill(index);
     }
     let failed_at = Instant::now();
+    is_lost.store(true, Ordering::Relaxed);
     for payer in payers {
         payer.await.unwrap();
     }
@@ -226,5 +241,5 @@ async fn standby_takes_over_after_site_loss_under_load() {
     for payment in payments.iter().filter(|payment| missing.contains(&payment.id)).take(5) {
         assert_eq!(post(&north.client, *payment).await, Status::Created);
     }
-    assert_eq!(post(&north.client, payments[0]).await, Status::Exists);
+    assert_eq!(post(&north.client, first_acknowledged).await, Status::Exists);
 }
