@@ -9,8 +9,8 @@ fn shard(group: u32, replicas: &[u64]) -> PlacedShard {
 }
 
 fn healthy(zones: &[Option<&str>], shards: Vec<PlacedShard>) -> ClusterPlacement {
-    let node = |zone: &Option<&str>| PlacedNode { zone: zone.map(str::to_owned), state: NodeState::Up };
-    ClusterPlacement { nodes: (1..).zip(zones.iter().map(node)).collect(), shards }
+    let node = |zone: Option<&str>| PlacedNode { zone: zone.map(str::to_owned), state: NodeState::Up };
+    ClusterPlacement { nodes: (1..).zip(zones.iter().copied().map(node)).collect(), shards }
 }
 
 /// Generates clusters whose replicas are crowded onto the first nodes, as after nodes have joined.
