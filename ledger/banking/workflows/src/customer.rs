@@ -105,7 +105,7 @@ pub fn recent_disbursements(
         let first = found.iter_mut().rfind(|first| first.user_data_128 == posting.user_data_128);
         match first.filter(|_| !crate::formatting::has_user_id(posting.id)) {
             Some(first) => {
-                first.amount = fen_book::Amount::new(first.amount.get().saturating_add(posting.amount.get()))
+                first.amount = fen_book::Amount::new(first.amount.get().saturating_add(posting.amount.get()));
             }
             None => found.push(posting),
         }
