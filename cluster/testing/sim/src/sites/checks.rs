@@ -163,7 +163,7 @@ impl TwoSiteRun {
         };
         let lost = self.sites[1].hosts.iter().filter(|host| host.lost.is_some());
         let unresponsive_errors: Vec<String> =
-            lost.map(|host| format!("node {} does not respond", host.id)).collect();
+            lost.map(|host| format!("node {} is not responding", host.id)).collect();
         let is_expected = |fault: &str| {
             unresponsive_errors.iter().any(|unresponsive_errors| fault.contains(unresponsive_errors))
         };

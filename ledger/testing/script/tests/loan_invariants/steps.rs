@@ -169,8 +169,10 @@ pub(crate) fn random_rate(rng: &mut Rng, view: &LoanView) -> &'static str {
     }
 }
 
-/// The example products, each with an amount and the terms that it leaves to the loan.
-const EXAMPLES: [(&str, i128, &[(&str, &str)]); 8] = [
+/// An example product's name, an amount, and the terms that the product leaves to the loan.
+type Example = (&'static str, i128, &'static [(&'static str, &'static str)]);
+
+const EXAMPLES: [Example; 8] = [
     ("consumer-loan", 10_000_000, &[("annual_rate", "12"), ("periods", "9")]),
     ("microloan", 1_000_000, &[("daily_rate", "0.04"), ("periods", "7")]),
     ("start-up", 9_000_000, &[("annual_rate", "5"), ("periods", "8")]),
