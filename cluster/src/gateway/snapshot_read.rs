@@ -107,7 +107,10 @@ impl Gateway {
         }
         let Some(cut) = self.sums_at_cut(ShardQuestion::GeneralLedgerAtCut, call).await? else {
             let mut parts = self.query_all_as(&query, call).await?;
-            net_clearing_accounts(&mut parts);
+            // Until the upgrade, every node reports the same lines, whichever release it runs.
+            if Behaviour::new(self.context.router.directory().behaviour).numbers_cross_shard_streams() {
+                net_clearing_accounts(&mut parts);
+            }
             return Ok(parts);
         };
         let part = |part: CutPart| wire::GeneralLedgerPart { lines: part.lines, own: part.accounts };
