@@ -108,7 +108,7 @@ impl Gateway {
         let Some(cut) = self.sums_at_cut(ShardQuestion::GeneralLedgerAtCut, call).await? else {
             let mut parts = self.query_all_as(&query, call).await?;
             // Until the upgrade, every node reports the same lines, whichever release it runs.
-            if Behaviour::new(self.context.router.directory().behaviour).numbers_cross_shard_streams() {
+            if Behaviour::new(self.context.router.directory().behaviour).reads_consistent_cuts() {
                 net_clearing_accounts(&mut parts);
             }
             return Ok(parts);
@@ -144,7 +144,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         if call.allows_replica_reads
             || directory.shards.len() < 2
-            || !Behaviour::new(directory.behaviour).numbers_cross_shard_streams()
+            || !Behaviour::new(directory.behaviour).reads_consistent_cuts()
             || self.context.router.read_only_reason().is_some()
         {
             return Ok(None);
@@ -161,7 +161,7 @@ impl Gateway {
         if let Some(reason) = self.context.router.read_only_reason() {
             return Ok(Some(reason));
         }
-        let behaviour = Behaviour::since(Behaviour::numbers_cross_shard_streams);
+        let behaviour = Behaviour::since(Behaviour::reads_consistent_cuts);
         let is_active = self.is_behaviour_active(behaviour, call).await?;
         Ok((!is_active).then(|| "run `fen cluster upgrade` first".to_owned()))
     }

@@ -152,7 +152,7 @@ impl ShardLedger {
     }
 
     fn is_held_by_undecided_payment(&self, id: TransferId) -> bool {
-        self.shard.book().behaviour().numbers_cross_shard_streams()
+        self.shard.book().behaviour().reserves_ids_of_undecided_payments()
             && self.cross_shard_transfers.get(id).is_some_and(CrossShardTransfer::has_one_record)
     }
 

@@ -49,10 +49,12 @@ rules! {
     /// The home shard of a loan, receivable or decision id holds the object or a forwarding record.
     forwards_ids_from_home_slots since SIXTH;
 
-    /// Backpressure on cross-shard transfers applies per target shard, and reservations do not count.
-    exempts_reservations_from_backpressure since SIXTH;
-    /// Cross-shard transfers between two shards form a numbered stream.
-    numbers_cross_shard_streams since SIXTH;
+    /// A cross-shard transfer has a maximum amount, so that no customer can fill a clearing account.
+    limits_cross_shard_amounts since SIXTH;
+    /// An incoming payment is rejected for good if an undecided outgoing payment has its id.
+    reserves_ids_of_undecided_payments since SIXTH;
+    /// Several shards can be read at one point in time, and the trial balance omits clearing accounts.
+    reads_consistent_cuts since SIXTH;
 
     /// No part of a request is executed if any part needs approval.
     authorises_requests_as_a_whole since SIXTH;
@@ -64,6 +66,4 @@ rules! {
 
     /// The cluster directory's leader balances replicas and leaders, and a split can be cancelled.
     balances_replicas since SIXTH;
-    /// After a split, each shard drops the state that it no longer serves.
-    drops_unserved_state since SIXTH;
 }
