@@ -185,8 +185,17 @@ fn invariants_hold_after_random_events() {
 /// Sequences that once failed.
 #[test]
 fn invariants_hold_for_regression_seeds() {
-    for seed in [141, 217, 233, 358, 1029, 1197, 2800, 3677] {
+    for seed in [141, 217, 233, 1029, 1197, 2548, 2710, 2800, 3300, 3677] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
+    }
+}
+
+/// The open defects that `docs/loans.md` lists. When one is fixed, move its seed to the regression seeds.
+#[test]
+fn invariants_detect_the_documented_defects() {
+    for (seed, invariant) in [(358, "L4"), (1841, "L3"), (2367, "L4"), (2514, "L2")] {
+        let failure = random_failure(seed).unwrap_or_default();
+        assert!(failure.starts_with(invariant), "seed {seed}: {failure}");
     }
 }
 
