@@ -108,7 +108,8 @@ impl Failure {
         self.code
     }
 
-    /// Returns the line that `--json` adds to standard error. Without a request's code, the exit code is named.
+    /// Returns the line that `FEN_JSON_ERRORS` adds to standard error. Without a request's code, the exit code
+    /// is named.
     pub(crate) fn to_json(&self) -> serde_json::Value {
         let by_exit = match self.exit {
             Exit::Done | Exit::Rejected => "rejected",

@@ -226,7 +226,8 @@ fn main() -> ExitCode {
         Err(failure) => {
             let failure = failure.with_ledger_arguments(&ledger_arguments());
             eprintln!("fen: {failure}");
-            if fen.json {
+            // Opt-in, because a script that merges both streams would read the line as another result.
+            if fen.json && std::env::var_os("FEN_JSON_ERRORS").is_some_and(|value| value == "1") {
                 // Standard output may already hold a complete JSON document.
                 eprintln!("{}", failure.to_json());
             }

@@ -209,6 +209,7 @@ impl Bank {
     pub(crate) fn fen(&self, name: &str, arguments: &[&str]) -> String {
         let output = fen()
             .current_dir(self.nodes.directory())
+            .env("FEN_JSON_ERRORS", "1")
             .args(arguments)
             .args(["--endpoint", &self.address, "--certificates", name])
             .output()
