@@ -17,7 +17,7 @@ pub(crate) struct Plan {
     pub(crate) balancer: BalancerView,
 }
 
-/// What the balancer saw in its last round.
+/// The cluster state that the balancer observed in its last round.
 #[derive(Clone, Default)]
 pub(crate) struct BalancerView {
     pub(crate) placement: ClusterPlacement,

@@ -307,7 +307,7 @@ impl FileBench<'_> {
 
     fn process_file(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
         let GeneratedFile { kind, name, path, on, .. } = generated;
-        let (rules, store) = (&kind.rules(), &self.directory.join("desk"));
+        let (rules, store) = (&kind.rules(), &self.directory.join("file-store"));
         let file = FileSubmission { path, name, rules, today: day(*on), store };
         file.process(self.books, &|count| self.reporter.done(count))
     }

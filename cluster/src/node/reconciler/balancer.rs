@@ -29,7 +29,7 @@ const ATTEMPTS_MAX: u32 = 3;
 /// How long an attempt is remembered.
 const ATTEMPT_TTL: Duration = Duration::from_mins(10);
 
-/// What the directory's leader remembers between rounds.
+/// The balancer's timers, which the directory's leader keeps between rounds.
 pub(super) struct BalancerTimers {
     config: BalancerConfig,
     /// The time since which each unresponsive node has been so.

@@ -14,8 +14,8 @@ use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
-    Account, AccountOpening, BusinessDate, ChainEnd, ChainOutcome, CreateAccountStatus, CreateTransferStatus,
-    LimitChange, OpeningStatus, Outcome, Reply, SetLimitStatus, Timestamp, Transfer,
+    Account, AccountOpening, BusinessDate, CreateAccountStatus, CreateTransferStatus, LimitChange,
+    OpeningStatus, Outcome, Reply, SetLimitStatus, Timestamp, Transfer,
 };
 use fen_ledger::Body;
 
@@ -85,17 +85,6 @@ impl dyn Connection + '_ {
         events: &[LimitChange],
     ) -> Result<Vec<Outcome<SetLimitStatus>>, ConnectionError> {
         let Reply::Limits(outcomes) = self.execute(Body::Limits(events.to_vec()))? else {
-            return Err(response_mismatch());
-        };
-        Ok(outcomes)
-    }
-
-    /// Posts or voids entire chains of pending transfers. Returns one outcome per event, in order.
-    ///
-    /// # Errors
-    /// See [`Connection::execute`].
-    pub fn end_chains(&self, events: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ConnectionError> {
-        let Reply::ChainEnds(outcomes) = self.execute(Body::ChainEnds(events.to_vec()))? else {
             return Err(response_mismatch());
         };
         Ok(outcomes)
