@@ -55,8 +55,9 @@ impl From<CodedError> for ConnectionError {
             ClientError::Refused(message) => Self::Rejected(RejectedRequest { code, message }),
             ClientError::Setup(reason) => Self::Config(reason),
             ClientError::NoRoom(_) => Self::DiskFull(error.to_string()),
-            ClientError::Unreachable { ref last, .. } => {
-                Self::Unavailable { code, message: error.to_string(), cause: last.clone() }
+            ClientError::Unreachable { ref endpoints, seconds, ref last } => {
+                let (nodes, cause) = (endpoints.clone(), last.clone());
+                Self::Unavailable { code, message: error.to_string(), nodes, seconds, cause }
             }
             ClientError::Garbled(_) => Self::Unreachable(error.to_string()),
         }

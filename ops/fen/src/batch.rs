@@ -281,7 +281,7 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
             let failure = Failure::rejected(translate!(
                 "cli-batch-path-rejected-reason",
                 path = path.display(),
-                reason = i18n::payment_error(&error.location, &error.message, error.reason)
+                reason = i18n::payment_error(&i18n::render(&error.location), &error.message, error.reason)
             ));
             match error.help {
                 Some(help) => failure.help(i18n::render(&help)),

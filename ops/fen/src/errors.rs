@@ -6,6 +6,7 @@ use fen_cluster::certificates::CertificateError;
 use fen_connection::ConnectionError;
 use fen_import::{ImportError, ImportErrorCause};
 use fen_ledger::{Ledger, LedgerError};
+use fen_store::disk::{OpenError, RealDisk};
 use fen_workflows::order::OrderError;
 use std::path::Path;
 
@@ -21,7 +22,43 @@ pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
         return not_a_ledger(directory, text!("cli-common-is-node-data-directory"))
             .map_err(|failure| failure.help(text!("cli-common-connect-to-node-instead")));
     }
-    Ledger::open(directory).map_err(|error| Failure::unreachable(format!("{}: {error}", directory.display())))
+    Ledger::open(directory).map_err(|error| {
+        let message = match unusable_directory(directory) {
+            Some(reason) => translate!("cli-common-cannot-open-ledger", reason),
+            None => ledger_message(&error),
+        };
+        Failure::unreachable(i18n::with_reason(&directory.display().to_string(), &message))
+    })
+}
+
+/// Returns the reason if a path is locked or is not a directory. [`LedgerError::Open`] has only English text, so
+/// this repeats the failed step to get a typed error.
+fn unusable_directory(path: &Path) -> Option<String> {
+    match RealDisk::open(path).err()? {
+        OpenError::Locked { directory, holder } => {
+            Some(translate!("cli-common-directory-is-locked", path = directory.display(), process = holder))
+        }
+        OpenError::NotADirectory { directory } => {
+            Some(translate!("cli-common-is-not-directory", path = directory.display()))
+        }
+        OpenError::ReadOnly { .. } | OpenError::Other { .. } => None,
+    }
+}
+
+/// Renders a ledger error in the user's language. The details stay in English.
+fn ledger_message(error: &LedgerError) -> String {
+    match error {
+        LedgerError::Open(reason) => translate!("cli-common-cannot-open-ledger", reason),
+        LedgerError::DiskFull(reason) => translate!("cli-common-disk-is-full", reason),
+        LedgerError::Damaged(reason) => translate!("cli-common-history-is-corrupt", reason),
+        LedgerError::Cursor(reason) => translate!("cli-common-invalid-cursor", reason),
+        LedgerError::Stopped(_)
+        | LedgerError::TooManyEvents { .. }
+        | LedgerError::TooLarge { .. }
+        | LedgerError::Unreadable(_)
+        | LedgerError::ClockIsNotOurs
+        | LedgerError::ClockAtItsEnd => error.to_string(),
+    }
 }
 
 /// Opens an existing ledger in a data directory.
@@ -58,9 +95,9 @@ pub(crate) fn ca_failure(error: CertificateError) -> Failure {
 pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     match error {
         LedgerError::Cursor(_) => {
-            Failure::rejected(error.to_string()).help(text!("cli-common-start-again-without-cursor"))
+            Failure::rejected(ledger_message(error)).help(text!("cli-common-start-again-without-cursor"))
         }
-        LedgerError::Damaged(_) => Failure::rejected(error.to_string()),
+        LedgerError::Damaged(_) => Failure::rejected(ledger_message(error)),
         LedgerError::Open(_)
         | LedgerError::Stopped(_)
         | LedgerError::DiskFull(_)
@@ -74,7 +111,7 @@ pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
 
 /// Returns the failure for a ledger that stopped while in use.
 pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
-    Failure::unreachable(translate!("cli-common-ledger-has-stopped", error))
+    Failure::unreachable(translate!("cli-common-ledger-has-stopped", error = ledger_message(error)))
         .help(text!("cli-common-acknowledged-writes-are-safe"))
 }
 
@@ -90,8 +127,10 @@ impl From<ConnectionError> for Failure {
                 .help(text!("cli-common-pass-cursor-that-previous-page-printed")),
             ConnectionError::Config(reason) => Self::usage(reason),
             ConnectionError::DiskFull(reason) => crate::connect::disk_full_failure(reason),
-            ConnectionError::Unreachable(reason) | ConnectionError::Unavailable { message: reason, .. } => {
-                crate::connect::unreachable_failure(reason)
+            ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
+            ConnectionError::Unavailable { nodes, seconds, cause, .. } => {
+                let message = translate!("cli-connect-no-node-responded", nodes, seconds, reason = cause);
+                crate::connect::unreachable_failure(message)
             }
             ConnectionError::Ledger(error) => ledger_failure(&error),
         };
@@ -133,6 +172,17 @@ mod tests {
     use crate::connect::failure;
     use crate::exit::Exit;
     use fen_api::ClientError;
+    use fen_ledger::LedgerError;
+
+    #[test]
+    fn catalogue_agrees_with_the_libraries_in_english() {
+        for variant in [LedgerError::Open, LedgerError::DiskFull, LedgerError::Damaged, LedgerError::Cursor] {
+            let error = variant("detail".into());
+            assert_eq!(super::ledger_message(&error), error.to_string());
+        }
+        let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() };
+        assert!(failure(error.clone()).to_string().starts_with(&error.to_string()));
+    }
 
     #[test]
     fn full_disk_is_reported_whatever_the_message() {

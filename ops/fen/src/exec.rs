@@ -2,7 +2,7 @@
 //! output.
 //!
 //! **Invariants.** Every input line gets exactly one reply line, flushed before the next line is read. An
-//! invalid line changes nothing, gets an error with its position and reason, and does not end the session. A
+//! invalid line changes nothing, gets an error with its position, reason and code, and does not end the session. A
 //! rejection by the book is a result, not an error.
 //!
 //! **Limits.** At most 16 MiB per line and 8,189 events per command. Tested in the submodules, and through
@@ -18,7 +18,7 @@ use crate::exit::{Exit, Failure};
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
 use clap::{Args, ValueEnum};
 use fen_book::Timestamp;
-use fen_connection::{Connection, ConnectionError};
+use fen_connection::{Connection, ConnectionError, ErrorCode};
 use fen_export::Address;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::reply::error_reply;
@@ -143,7 +143,10 @@ fn execute_lines(
     let clock = if location.is_memory() { Clock::Simulated } else { Clock::Wall };
     let mut decision_services = PolicyCache::default();
     let mut handle = |line: &str, request: LineRequest<'_>| match request {
-        LineRequest::Decision(fields) => decision_services.decide_line(books.as_ref(), fields),
+        LineRequest::Decision(fields) => {
+            let result = decision_services.decide_line(books.as_ref(), fields);
+            result.map(|reply| reply.map_err(LineError::from))
+        }
         LineRequest::Command(command) => execute(books.as_ref(), line, command),
     };
     session((clock, input_mode), input, output, &mut handle)
@@ -151,26 +154,29 @@ fn execute_lines(
 
 /// Executes one ledger command.
 fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResult {
-    match books.execute_parsed(line, command) {
-        Ok(reply) => Ok(Ok(reply)),
-        // A single ledger would accept this but a sharded cluster cannot. It is an error for this line only.
-        Err(ConnectionError::Rejected(rejected)) => Ok(Err(Path::Root.error(rejected.message))),
-        Err(ConnectionError::Ledger(end @ LedgerError::ClockAtItsEnd)) => {
-            Ok(Err(Path::Root.error(format!("{end}; nothing more can be posted"))))
+    let error = match books.execute_parsed(line, command) {
+        Ok(reply) => return Ok(Ok(reply)),
+        Err(error) => error,
+    };
+    let code = error.code();
+    let reason = match error {
+        // An error for this line only, such as a denial or a command that a sharded cluster cannot execute.
+        ConnectionError::Rejected(rejected) => rejected.message,
+        ConnectionError::Ledger(end @ LedgerError::ClockAtItsEnd) => {
+            format!("{end}; nothing more can be posted")
         }
         // The line had no effect, and the ledger is still running.
-        Err(ConnectionError::Ledger(
+        ConnectionError::Ledger(
             error @ (LedgerError::DiskFull(_) | LedgerError::TooLarge { .. } | LedgerError::Unreadable(_)),
-        )) => Ok(Err(Path::Root.error(error.to_string()))),
-        Err(ConnectionError::Ledger(error)) => Err(ledger_stopped(&error)),
-        Err(
-            error @ (ConnectionError::Cursor(_)
-            | ConnectionError::Config(_)
-            | ConnectionError::DiskFull(_)
-            | ConnectionError::Unavailable { .. }
-            | ConnectionError::Unreachable(_)),
-        ) => Err(error.into()),
-    }
+        ) => error.to_string(),
+        ConnectionError::Ledger(error) => return Err(ledger_stopped(&error)),
+        error @ (ConnectionError::Cursor(_)
+        | ConnectionError::Config(_)
+        | ConnectionError::DiskFull(_)
+        | ConnectionError::Unavailable { .. }
+        | ConnectionError::Unreachable(_)) => return Err(error.into()),
+    };
+    Ok(Err(LineError { code, error: Path::Root.error(reason) }))
 }
 
 impl ExecLedger {
@@ -199,7 +205,26 @@ enum Clock {
 }
 
 /// A line's reply, an error in the line, or a fatal error that ends the session.
-type LineResult = Result<Result<String, FieldError>, Failure>;
+type LineResult = Result<Result<String, LineError>, Failure>;
+
+/// An error that affects one line only.
+struct LineError {
+    code: ErrorCode,
+    error: FieldError,
+}
+
+impl From<FieldError> for LineError {
+    fn from(error: FieldError) -> Self {
+        Self { code: ErrorCode::InvalidRequest, error }
+    }
+}
+
+impl LineError {
+    /// Formats the response to the line with this number.
+    fn reply(&self, line: u64) -> String {
+        error_reply(line, &self.error, self.code.name(), self.code.field())
+    }
+}
 
 /// Replies to each line until the input ends.
 fn session(
@@ -227,16 +252,16 @@ fn session(
         };
         for number in empty.drain(..) {
             exit = Exit::Rejected;
-            let reply = error_reply(number, &empty_line_error()) + "\n";
+            let reply = LineError::from(empty_line_error()).reply(number) + "\n";
             output.write_all(reply.as_bytes()).map_err(stdout_failure)?;
         }
         let result = match parsed {
             Ok((line, request)) => handle(line, request)?,
-            Err(line_error) => Err(line_error),
+            Err(line_error) => Err(LineError::from(line_error)),
         };
         let mut reply = result.unwrap_or_else(|line_error| {
             exit = Exit::Rejected;
-            error_reply(number, &line_error)
+            line_error.reply(number)
         });
         reply.push('\n');
         output.write_all(reply.as_bytes()).and_then(|()| output.flush()).map_err(stdout_failure)?;

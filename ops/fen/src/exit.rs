@@ -1,6 +1,5 @@
 //! Exit codes of `fen` commands, and the error message written to stderr.
 
-use crate::i18n;
 use fen_connection::ErrorCode;
 use std::fmt;
 use std::process::ExitCode;
@@ -61,30 +60,29 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    /// Creates a failure, translating the known errors that lower layers report only as English text.
-    fn new(exit: Exit, message: &str) -> Self {
-        Self { exit, message: i18n::translate_uncoded(message), help: None, code: None }
+    fn new(exit: Exit, message: String) -> Self {
+        Self { exit, message, help: None, code: None }
     }
 
     /// Creates a failure for invalid or rejected input.
     pub(crate) fn rejected(message: impl Into<String>) -> Self {
-        Self::new(Exit::Rejected, &message.into())
+        Self::new(Exit::Rejected, message.into())
     }
 
     /// Creates a failure for an invalid command line, configuration or mapping.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
-        Self::new(Exit::Usage, &message.into())
+        Self::new(Exit::Usage, message.into())
     }
 
     /// Creates a failure for a resource that cannot be opened, read, written or reached.
     pub(crate) fn unreachable(message: impl Into<String>) -> Self {
-        Self::new(Exit::Unreachable, &message.into())
+        Self::new(Exit::Unreachable, message.into())
     }
 
     /// Adds a remedy.
     #[must_use]
     pub(crate) fn help(self, help: impl Into<String>) -> Self {
-        Self { help: Some(i18n::translate_uncoded(&help.into())), ..self }
+        Self { help: Some(help.into()), ..self }
     }
 
     /// Appends the ledger arguments to each otherwise complete command in the help text, so that it can be

@@ -2,13 +2,11 @@
 //!
 //! `text!`, `translate!` and `translate_line!` look up a message by id; the functions here look one up by code.
 //! `FEN_LANG` selects the language, or else the locale does. Machine-readable JSON, CSV and names are never
-//! translated.
+//! translated. A translation is selected by an id, a code or an error's variant, never by its English text.
 
 mod help;
-mod uncoded;
 
 pub(crate) use help::parse;
-pub(crate) use uncoded::translate_uncoded;
 
 use fen_messages::{Language, LocalizableMessage};
 use fen_payments::reason::Reason;
@@ -37,24 +35,36 @@ pub(crate) fn in_english<T>(work: impl FnOnce() -> T) -> T {
 
 /// Renders an error or a remedy from a lower layer.
 pub(crate) fn render(message: &LocalizableMessage) -> String {
-    message.render(language(), uncoded::translate_argument)
+    message.render(language(), translate_status)
+}
+
+/// Translates an argument that is a rejection status, spelled with spaces. Other text is returned unchanged.
+fn translate_status(argument: &str) -> String {
+    let status = argument.contains(' ').then(|| argument.replace(' ', "_"));
+    status.and_then(|status| rejection(&status)).unwrap_or(argument).to_owned()
+}
+
+/// Returns a detailed error that exists only in English, or else a summary in the user's language.
+pub(crate) fn english_or(detail: String, summary: &str) -> String {
+    if language() == Language::English { detail } else { summary.to_owned() }
 }
 
 /// Renders the error of a payment file or of one of its items, like their `Display` does in English.
 pub(crate) fn payment_error(location: &str, message: &LocalizableMessage, reason: Reason) -> String {
     let message = render(message);
-    let message =
-        if location.is_empty() { message } else { translate_uncoded(&format!("{location}: {message}")) };
+    let message = if location.is_empty() { message } else { with_reason(location, &message) };
     format!("{message} ({})", reason.code())
 }
 
-/// Renders a rejected request. If its message has no translation, the translation of its code precedes it.
+/// Renders a rejected request. Nodes write English, so the translation of the code precedes the message.
 pub(crate) fn rejected_request(code: &str, message: &str) -> String {
-    let translated = translate_uncoded(message);
-    match language().by_code("error-code", code).filter(|_| translated == message) {
-        Some(summary) => summary.to_owned() + &translate!("cli-usage-reason-suffix", message),
-        None => translated,
-    }
+    let summary = language().by_code("error-code", code);
+    summary.map_or_else(|| message.to_owned(), |summary| with_reason(summary, message))
+}
+
+/// Joins a subject and a message with the language's colon.
+pub(crate) fn with_reason(subject: &str, message: &str) -> String {
+    subject.to_owned() + &translate!("cli-usage-reason-suffix", message)
 }
 
 fn find_name(name: &str) -> Option<&'static str> {

@@ -5,7 +5,9 @@ use fen_terms::Day;
 
 /// Parses an id in decimal, `0x` hexadecimal or UUID form, or an account's IBAN. For use as a `value_parser`.
 pub(crate) fn id(text: &str) -> Result<u128, String> {
-    fen_json::parse_id(text.trim()).or_else(|error| fen_payments::values::lenient_iban(text).ok_or(error))
+    fen_json::parse_id(text.trim())
+        .or_else(|error| fen_payments::values::lenient_iban(text).ok_or(error))
+        .map_err(|error| crate::i18n::english_or(error, text!("cli-common-invalid-id")))
 }
 
 /// Parses a date. For use as a `value_parser`.

@@ -72,6 +72,7 @@ fn invalid_line_has_no_effect_and_session_continues() {
         let error = &session.send(line)["error"];
         assert_eq!(error["line"], json!(number + 2), "{line}");
         assert_eq!(error["field"], json!(field), "{line}");
+        assert_eq!(error["code"], "invalid_request", "{line}");
         assert!(error["reason"].as_str().is_some_and(|reason| !reason.is_empty()), "{line}");
     }
     let found = session.send(r#"{"op":"lookup_accounts","ids":["7"]}"#);

@@ -121,6 +121,9 @@ fn help_and_usage_errors_are_translated() {
         ("pya", 2, "错误：没有命令“pya”"),
         ("loan reschedule 5 --due 2026-13-01 --to 2026-12-01 --data books", 2, "“2026-13-01”不是日期"),
         ("loan charge 5 1 --kind gift --data books", 2, "[可选值：fee, penalty]"),
+        ("pay 1 2 3 --code x --data books", 2, "不是有效的整数"),
+        ("pay 1 x 3 --data books", 2, "应为非负整数、UUID 或 IBAN"),
+        ("account open 1 --currency CNY --data /dev/null", 3, "无法打开账务：/dev/null 不是目录"),
         ("loan", 2, "用法："),
         ("help loan", 0, "查看贷款：状态"),
     ] {

@@ -106,6 +106,10 @@ pub enum ConnectionError {
         code: ErrorCode,
         /// The nodes that were tried, the time spent, and the cause.
         message: String,
+        /// The addresses of the nodes that were tried.
+        nodes: String,
+        /// The time spent trying.
+        seconds: u64,
         /// The error from the last node tried.
         cause: String,
     },

@@ -38,13 +38,17 @@ pub fn reply<T: JsonResponse>(op: &str, results: &[T]) -> String {
     out
 }
 
-/// Formats the error response to a line that is not a valid command.
-pub fn error_reply(line: u64, error: &FieldError) -> String {
+/// Formats the error response to a line, with the name of its error code and the code's own field, if any.
+pub fn error_reply(line: u64, error: &FieldError, code: &str, code_field: Option<(&str, u64)>) -> String {
     let mut out = String::new();
     append!(out, "{{\"error\":{{\"line\":{line},\"field\":");
     write_text(&mut out, &error.field);
     out.push_str(",\"reason\":");
     write_text(&mut out, &error.reason);
+    append!(out, ",\"code\":\"{code}\"");
+    if let Some((name, value)) = code_field {
+        append!(out, ",\"{name}\":{value}");
+    }
     out.push_str("}}");
     out
 }
@@ -242,8 +246,8 @@ mod tests {
     fn error_reply_escapes_client_input() {
         let error = FieldError { field: "events[0].a\"b".into(), reason: "is not a field".into() };
         assert_eq!(
-            error_reply(3, &error),
-            r#"{"error":{"line":3,"field":"events[0].a\"b","reason":"is not a field"}}"#
+            error_reply(3, &error, "shard_unavailable", Some(("shard", 2))),
+            r#"{"error":{"line":3,"field":"events[0].a\"b","reason":"is not a field","code":"shard_unavailable","shard":2}}"#
         );
     }
 }

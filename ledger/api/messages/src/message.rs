@@ -99,6 +99,12 @@ impl PartialEq for LocalizableMessage {
 
 impl Eq for LocalizableMessage {}
 
+impl PartialEq<&str> for LocalizableMessage {
+    fn eq(&self, other: &&str) -> bool {
+        self.as_str() == *other
+    }
+}
+
 impl fmt::Display for LocalizableMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.english)

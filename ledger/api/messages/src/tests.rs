@@ -187,8 +187,7 @@ fn no_id_is_unused() {
             } else if CODE_AREAS.contains(&file.area) {
                 codes.contains(&key.replace('_', "-"))
             } else {
-                let is_checked_by_fen =
-                    ["cli-clap", "cli-uncoded", "help", "terms-remedy"].contains(&file.area);
+                let is_checked_by_fen = ["cli-clap", "help", "terms-remedy"].contains(&file.area);
                 is_checked_by_fen || quoted.contains(id.as_str())
             };
             if !is_used {

@@ -428,7 +428,7 @@ impl Exchange {
             }
             _ => "nothing was exchanged",
         };
-        Err(AccountingError::rejected(format!("rejected: {}", name.replace('_', " ")), help))
+        Err(AccountingError::rejected(message!("error-rejected", status = name.replace('_', " ")), help))
     }
 }
 

@@ -176,7 +176,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         }
         if is_labelled_total && !amount.is_empty() {
             let message = format!("the total is {}, but the rows above sum to {}", excerpt(amount), self.sum);
-            return Err(FileError::of(Reason::ControlSumWrong, format!("line {line}"), message));
+            return Err(FileError::of(Reason::ControlSumWrong, message!("error-line", line), message));
         }
         Ok(is_labelled_total)
     }
@@ -292,7 +292,7 @@ fn unmapped_header_error(
         .filter(|field| !has_loans || !field.ends_with("account"))
         .copied()
         .collect();
-    let error = FileError::format(format!("line {line}"), header_message(&missing, unknown));
+    let error = FileError::format(message!("error-line", line), header_message(&missing, unknown));
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let (mut mappings, mut remaining) = (Vec::new(), missing);
     let mut ignored: Vec<&str> = unknown.to_vec();
@@ -379,7 +379,7 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
         };
         if columns[field].replace(index).is_some() {
             return Err(FileError::format(
-                format!("line {line}"),
+                message!("error-line", line),
                 message!("error-column-appears-twice", column = FIELDS[field]),
             )
             .help(
@@ -406,7 +406,7 @@ fn file_error(error: &TableError) -> FileError {
         | TableError::Truncated { .. }
         | TableError::TooLong { .. }
         | TableError::Unreadable { .. } => {
-            FileError::format(format!("line {}", error.line()), error.message())
+            FileError::format(message!("error-line", line = error.line()), error.message())
         }
     }
 }
@@ -414,7 +414,7 @@ fn file_error(error: &TableError) -> FileError {
 /// Builds the error for a file whose encoding differs from the one used to read it.
 pub(crate) fn encoding_error(error: &EncodingError) -> FileError {
     let (line, likely) = (error.line, error.likely);
-    let file_error = FileError::format(format!("line {line}"), TableError::Encoding(*error).message());
+    let file_error = FileError::format(message!("error-line", line), TableError::Encoding(*error).message());
     if likely == TextEncoding::UTF_8 {
         return file_error.help(message!("error-save-file-as-utf-8"));
     }

@@ -11,6 +11,7 @@ use crate::rows::{self, FIELDS, FieldRow};
 use crate::rules::Rules;
 use crate::values::AmountSeparators;
 use fen_book::batches::Acceptance;
+use fen_messages::{LocalizableMessage, message};
 use fen_tabular::EncodingError;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -143,8 +144,8 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         }
     }
 
-    fn location(&self) -> String {
-        format!("line {}", self.line_number)
+    fn location(&self) -> LocalizableMessage {
+        message!("error-line", line = self.line_number)
     }
 
     /// Parses the current line as JSON. Errors give the line in the file and the column.
@@ -183,7 +184,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 }
             };
             if texts[field].replace(text).is_some() {
-                return Err(FileError::format(self.location(), format!("duplicate field '{name}'")));
+                return Err(FileError::format(self.location(), message!("error-duplicate-field", name)));
             }
         }
         let mut row = self.defaults;

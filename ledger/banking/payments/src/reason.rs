@@ -72,7 +72,7 @@ pub struct FileError {
     /// The reason code.
     pub reason: Reason,
     /// The location: a line, an element or a byte offset.
-    pub location: String,
+    pub location: LocalizableMessage,
     /// Description of the problem.
     pub message: LocalizableMessage,
     /// Suggested remedy.
@@ -81,12 +81,16 @@ pub struct FileError {
 
 impl FileError {
     /// Creates an error for a malformed file.
-    pub fn format(location: impl Into<String>, message: impl Into<LocalizableMessage>) -> Self {
+    pub fn format(location: impl Into<LocalizableMessage>, message: impl Into<LocalizableMessage>) -> Self {
         Self { reason: Reason::FormatInvalid, location: location.into(), message: message.into(), help: None }
     }
 
     /// Creates an error with the given reason.
-    pub fn of(reason: Reason, location: impl Into<String>, message: impl Into<LocalizableMessage>) -> Self {
+    pub fn of(
+        reason: Reason,
+        location: impl Into<LocalizableMessage>,
+        message: impl Into<LocalizableMessage>,
+    ) -> Self {
         Self { reason, location: location.into(), message: message.into(), help: None }
     }
 

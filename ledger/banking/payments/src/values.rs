@@ -26,21 +26,38 @@ const IBAN_NAMESPACE: Uuid = Uuid::from_u128(0x6e3f_9a52_1f0b_5c4e_9d27_41b0_c8e
 /// # Errors
 /// Returns an error message if the text is not a valid amount.
 pub fn decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
+    parse_decimal(text, decimals).map_err(|error| match error {
+        DecimalError::Malformed => "is not an amount",
+        DecimalError::TooManyDecimals => {
+            "has more decimal places than its currency; amounts are never rounded"
+        }
+    })
+}
+
+/// The reason why a text is not a valid decimal.
+#[derive(Clone, Copy)]
+enum DecimalError {
+    Malformed,
+    TooManyDecimals,
+}
+
+fn parse_decimal(text: &str, decimals: u8) -> Result<u128, DecimalError> {
     let (integer_part, fraction) = text.split_once('.').unwrap_or((text, ""));
     if integer_part.len() + fraction.len() > DIGITS_MAX + usize::from(decimals) || integer_part.is_empty() {
-        return Err("is not an amount");
+        return Err(DecimalError::Malformed);
     }
     let fraction_digits = fraction.len().min(usize::from(decimals));
-    let (fraction, extra_digits) = fraction.split_at_checked(fraction_digits).ok_or("is not an amount")?;
+    let (fraction, extra_digits) =
+        fraction.split_at_checked(fraction_digits).ok_or(DecimalError::Malformed)?;
     let mut value = 0_u128;
     for byte in integer_part.bytes().chain(fraction.bytes()) {
         if !byte.is_ascii_digit() {
-            return Err("is not an amount");
+            return Err(DecimalError::Malformed);
         }
         value = value * 10 + u128::from(byte - b'0');
     }
     if extra_digits.bytes().any(|byte| byte != b'0') {
-        return Err("has more decimal places than its currency; amounts are never rounded");
+        return Err(DecimalError::TooManyDecimals);
     }
     let missing = usize::from(decimals) - fraction_digits;
     Ok(value * 10_u128.pow(u32::try_from(missing).unwrap_or(0)))
@@ -51,8 +68,14 @@ pub fn decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
 /// # Errors
 /// Returns AM01 for zero and AM12 for an invalid amount.
 pub(crate) fn amount(text: &str, currency: Currency) -> Result<u128, ItemError> {
-    let minor = decimal(text, currency.decimals()).map_err(|message| {
-        ItemError::new(Reason::AmountInvalid, format!("the amount '{}' {message}", excerpt(text)))
+    let minor = parse_decimal(text, currency.decimals()).map_err(|error| {
+        let message = match error {
+            DecimalError::Malformed => message!("error-amount-is-malformed", text = excerpt(text)),
+            DecimalError::TooManyDecimals => {
+                message!("error-amount-has-too-many-decimals", text = excerpt(text))
+            }
+        };
+        ItemError::new(Reason::AmountInvalid, message)
     })?;
     if minor == 0 {
         return Err(ItemError::new(Reason::AmountZero, message!("error-amount-is-zero")));
@@ -128,6 +151,9 @@ impl AmountSeparators {
         let minor = form.read(text).map_err(|error| {
             let is_other_currency = error.kind == AmountErrorKind::OtherCurrency;
             let reason = if is_other_currency { Reason::CurrencyNotAllowed } else { Reason::AmountInvalid };
+            if error.kind == AmountErrorKind::NotANumber {
+                return ItemError::new(reason, message!("error-amount-is-not-a-number", text = error.text));
+            }
             ItemError::new(reason, format!("{error}; {}", error.help()))
         })?;
         match u128::try_from(minor) {

@@ -105,7 +105,7 @@ Receivables:
   lookup_receivables: ids
   get_account_receivables: account_id
 
-A line that is not a valid command, or for which the disk has no room, gets the answer {"error": {"line", "field", "reason"}} and changes nothing.
+A line that is not a valid command, or that fails on a full disk, returns {"error": {"line", "field", "reason", "code"}} and changes nothing.
 Without --data or --endpoint the ledger is in memory. Its clock starts at 2020-01-01T00:00Z, and advances by one nanosecond per event and by tick.
 Exit codes: 0 every line was carried out or refused by a status, 1 a line got an error, 3 the ledger cannot be opened, or stopped."#;
 

@@ -2,12 +2,13 @@
 //! another language, the texts are replaced before parsing, and the few that `clap` adds itself are replaced
 //! afterwards.
 
-use super::{IN_ENGLISH, language, translate_uncoded};
+use super::{IN_ENGLISH, language};
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorFormatter, ErrorKind};
 use clap::{Arg, Command, Parser};
 use fen_messages::{Language, ids};
-use std::error::Error as _;
+use std::error::Error;
+use std::num::{IntErrorKind, ParseIntError};
 use std::sync::atomic::Ordering;
 
 /// The commands used by bank staff, which are translated. All others stay in English, because their output is
@@ -164,7 +165,7 @@ fn format_usage_error(error: &clap::Error) -> String {
         }
     };
     if let Some(reason) = error.source() {
-        out += &translate!("cli-usage-reason-suffix", message = translate_reason(&reason.to_string()));
+        out += &translate!("cli-usage-reason-suffix", message = translate_reason(reason));
     }
     let choices = [ContextKind::ValidValue, ContextKind::ValidSubcommand].map(context).concat();
     if !choices.is_empty() {
@@ -184,12 +185,24 @@ fn format_usage_error(error: &clap::Error) -> String {
     out + &usage + &["\n", &translate_paragraph!("cli-usage-for-more-information")].concat()
 }
 
-/// Translates the reason that a value is invalid. Most come from this program, but `clap` parses numbers.
-fn translate_reason(english: &str) -> String {
-    match english.split_once(" is not in ") {
-        Some((value, range)) => translate!("cli-usage-is-not-in", value, range),
-        None => translate_uncoded(english),
+/// Translates the reason that a value is invalid. This program's parsers translate their own errors, but `clap`
+/// parses numbers, and reports a range only as text.
+fn translate_reason(reason: &(dyn Error + 'static)) -> String {
+    if let Some(kind) = reason.downcast_ref::<ParseIntError>().map(ParseIntError::kind) {
+        let message = if *kind == IntErrorKind::Empty {
+            text!("cli-usage-integer-is-empty")
+        } else if *kind == IntErrorKind::PosOverflow {
+            text!("cli-usage-integer-is-too-large")
+        } else {
+            text!("cli-usage-integer-is-invalid")
+        };
+        return message.to_owned();
     }
+    let message = reason.to_string();
+    if let Some((value, range)) = message.split_once(" is not in ") {
+        return translate!("cli-usage-is-not-in", value, range);
+    }
+    message
 }
 
 /// A function that returns the translation of a help text, given its id and the English text.

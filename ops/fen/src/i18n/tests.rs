@@ -2,7 +2,6 @@
 //! commands and statuses. `fen-messages` checks the others.
 
 use super::help::{STAFF_COMMANDS, translate_command, value_help};
-use super::uncoded::{TEMPLATES, parts};
 use crate::Fen;
 use clap::{Command, CommandFactory as _};
 use fen_book::loan::product_status::ProductStatus;
@@ -43,13 +42,6 @@ const STAFF_MODULES: [&str; 28] = [
     "transfer",
     "trial_balance",
     "turnover",
-];
-
-/// The standard library's integer parsing errors.
-const STD_ERRORS: [&str; 3] = [
-    "cannot parse integer from empty string",
-    "invalid digit found in string",
-    "number too large to fit in target type",
 ];
 
 /// A string literal in the source, with the code that precedes it.
@@ -224,32 +216,4 @@ fn rejections_with_a_remedy_are_translated() {
             assert!(message.is_some(), "{}: {status}", language.tag());
         }
     }
-}
-
-#[test]
-fn uncoded_errors_are_still_produced() {
-    let mut files = Vec::new();
-    for layer in ["ledger", "cluster"] {
-        sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(layer), &mut files);
-    }
-    let mut code = STD_ERRORS.concat();
-    for file in &files {
-        // Joins string literals that continue on the next line.
-        code.extend(fs::read_to_string(file).unwrap().split("\\\n").map(str::trim_start));
-    }
-    let is_produced = |template: &str| {
-        let phrases = template.split("{}").flat_map(|text| text.split([':', ';', '\'', '"']));
-        code.contains(phrases.max_by_key(|phrase| phrase.len()).unwrap().trim())
-    };
-    let stale: Vec<_> = TEMPLATES.iter().filter(|(_, template)| !is_produced(template)).collect();
-    assert!(stale.is_empty(), "{stale:#?}");
-}
-
-#[test]
-fn uncoded_errors_match_their_templates() {
-    let template = "{} is in use by process {}: stop it";
-    assert_eq!(parts(template, "/a is in use by process 7: stop it"), Some(vec!["/a", "7"]));
-    assert_eq!(parts(template, "/a is in use by process 7"), None);
-    assert_eq!(parts("refused: {}", "the file was refused: it is empty"), None);
-    assert_eq!(parts("the file is empty", "the file is empty"), Some(Vec::new()));
 }

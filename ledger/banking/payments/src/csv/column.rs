@@ -67,7 +67,7 @@ impl ColumnHints {
             "no other date in the file shows which comes first"
         };
         let message = format!("'{}' may begin with the day or with the month: {cause}", excerpt(text));
-        Some(FileError::of(Reason::DateInvalid, format!("line {line}"), message).help(
+        Some(FileError::of(Reason::DateInvalid, fen_messages::message!("error-line", line), message).help(
             "no item was executed; set it in the rules: [csv] dates = \"dd/mm/yyyy\" or \
              \"mm/dd/yyyy\"; or write dates as 2026-03-02",
         ))

@@ -177,7 +177,8 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         let mut error = self.xml.format_error(message);
         if self.is_in_block {
             error.location =
-                format!("{}, block '{}', item {}", error.location, excerpt(&self.block.id), self.items + 1);
+                format!("{}, block '{}', item {}", error.location, excerpt(&self.block.id), self.items + 1)
+                    .into();
         }
         error
     }

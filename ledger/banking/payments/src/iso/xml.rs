@@ -8,7 +8,7 @@
 
 use crate::parser_bounds::{TokenBytes, TokenLimiter};
 use crate::reason::FileError;
-use fen_messages::LocalizableMessage;
+use fen_messages::{LocalizableMessage, message};
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use std::io::{BufReader, Chain, Cursor, Read};
@@ -148,7 +148,7 @@ impl<R: Read> Xml<R> {
                         .handle(event)
                         .map_err(|message| FileError::format(format!("byte {position}"), message))
                 }
-                Err(error) => Err(self.format_error(format!("not well-formed XML: {error}"))),
+                Err(error) => Err(self.format_error(message!("error-malformed-xml", error))),
             };
             self.buffer = buffer;
             self.token_bytes.reset();

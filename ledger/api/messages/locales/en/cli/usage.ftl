@@ -13,3 +13,6 @@ cli-usage-unexpected-argument-found = unexpected argument '{ $argument }' found
 cli-usage-invalid-value-for = invalid value '{ $value }' for '{ $argument }'
 cli-usage-value-is-required-for-but-none-was = a value is required for '{ $argument }' but none was supplied
 cli-usage-error = error:{" "}
+cli-usage-integer-is-empty = expected an integer
+cli-usage-integer-is-too-large = the number is too large
+cli-usage-integer-is-invalid = not a valid integer

@@ -13,3 +13,6 @@ cli-usage-unexpected-argument-found = 没有参数“{ $argument }”
 cli-usage-invalid-value-for = “{ $argument }”的值“{ $value }”无效
 cli-usage-value-is-required-for-but-none-was = “{ $argument }”需要一个值
 cli-usage-error = 错误：
+cli-usage-integer-is-empty = 请输入整数
+cli-usage-integer-is-too-large = 数字过大
+cli-usage-integer-is-invalid = 不是有效的整数
