@@ -15,9 +15,9 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use fen_book::receivables::status::ReceivableStatus;
+use fen_connection::question;
 use fen_ledger::{AccountId, Amount, Body, BusinessDate, Reply};
 use fen_terms::Day;
-use serde::Deserialize;
 use std::collections::BTreeMap;
 
 /// One account in this many belongs to a debtor.
@@ -205,14 +205,10 @@ impl Expected {
         let mut mismatches = Vec::new();
         for (receivable, expected) in (0_u64..).zip(&self.held) {
             let id = self.assignments.receivable_id(receivable);
-            let line = format!("{{\"op\":\"lookup_receivables\",\"ids\":[\"{id}\"]}}");
-            let response = target.connection().execute_line(&line)?;
-            let parsed: ReceivableResults = serde_json::from_str(&response).map_err(|error| {
-                LoadError::Process(format!("cannot parse the receivables response: {error}"))
-            })?;
+            let found = target.connection().run_report(question::Receivables(vec![id]))?;
             let mut held: BTreeMap<u128, u64> = BTreeMap::new();
-            for holding in parsed.results.into_iter().flatten().flat_map(|receivable| receivable.holdings) {
-                let (account, amount) = (holding.account_id.parse(), holding.amount.parse::<u64>());
+            for holding in found.into_iter().flatten().flat_map(|receivable| receivable.holdings) {
+                let (account, amount) = (holding.account_id.parse(), u64::try_from(holding.amount.0));
                 let (Ok(account), Ok(amount)) = (account, amount) else {
                     return Err(LoadError::Process(format!("cannot parse a holding of receivable {id}")));
                 };
@@ -225,22 +221,6 @@ impl Expected {
         }
         Ok(mismatches)
     }
-}
-
-#[derive(Deserialize)]
-struct ReceivableResults {
-    results: Vec<Option<Receivable>>,
-}
-
-#[derive(Deserialize)]
-struct Receivable {
-    holdings: Vec<Holding>,
-}
-
-#[derive(Deserialize)]
-struct Holding {
-    account_id: String,
-    amount: String,
 }
 
 #[cfg(test)]

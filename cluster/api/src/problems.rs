@@ -489,7 +489,7 @@ mod tests {
             disk_bytes: 100 << 30,
             clock_ahead_ms: -3_600_000,
             certificate_days: Some(2),
-            refusals: vec!["rejected by node 1: another data folder".to_owned()],
+            refusals: vec!["rejected by node 1: a different data directory".to_owned()],
             ..health(2, "")
         };
         let found = descriptions(&[group(1, 1)], &[(3, "nothing".to_owned())], &[health(1, ""), degraded]);
@@ -501,7 +501,7 @@ mod tests {
                 "node 2: only 3,072 MiB of disk space is free (3 %)",
                 "node 2: its clock is 3600.000 s behind most other nodes",
                 "node 2: its certificate expires in 2 days",
-                "node 2: rejected by node 1: another data folder",
+                "node 2: rejected by node 1: a different data directory",
             ]
         );
     }

@@ -50,8 +50,8 @@ impl Incarnation {
 /// Returns the rejection message for a node that has lost its disk.
 pub fn data_dir_mismatch_message(node: NodeId) -> String {
     format!(
-        "{node} is using another data folder than before, so its recorded votes are lost. Start it \
-         with its original data directory, or replace it with a new node: fen cluster replace-node \
+        "{node} has a different data directory than before, so its recorded votes are lost. Start it \
+         with the original one, or replace it with a new node: fen cluster replace-node \
          --lost {}",
         node.0
     )
@@ -215,7 +215,7 @@ mod tests {
         };
         assert_eq!(rejected(&known, 2, 22, 5), None);
         assert_eq!(rejected(&known, 2, 0, 0), None, "an earlier release sends no ids");
-        assert!(rejected(&known, 2, 23, 5).unwrap().contains("another data folder"));
+        assert!(rejected(&known, 2, 23, 5).unwrap().contains("a different data directory"));
         assert!(rejected(&known, 3, 33, 5).unwrap().contains("was replaced or removed"));
         assert_eq!(rejected(&known, 4, 44, 5), None, "a node that is about to join is admitted");
         known.observe(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });

@@ -1,16 +1,12 @@
 //! Changes to the cluster directory and their validation rules. They apply identically on every node, and a
 //! rejection carries a reason.
 
-use super::balancer::BalancerState;
 use super::{
-    BalancerChange, DIRECTORY_VOTERS, Directory, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange,
-    SlotRange, SplitChange, SplitOutcome, VERSION, is_default,
+    BalancerChange, Directory, NodeEntry, ProductEntry, ShardEntry, SiteChange, SplitChange, is_default,
 };
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
 use fen_access::AccessChange;
-use fen_book::home::SLOTS;
-use fen_net::INITIAL_BEHAVIOUR;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -25,7 +21,7 @@ pub enum DirectoryChange {
     Found {
         /// The nodes, by id.
         nodes: BTreeMap<u64, NodeEntry>,
-        /// The number of shards, from 1 to [`SHARDS_MAX`].
+        /// The number of shards, from 1 to [`SHARDS_MAX`](super::SHARDS_MAX).
         shards: u32,
         /// The number of replicas per shard, one of
         /// [`SUPPORTED_REPLICA_COUNTS`](super::SUPPORTED_REPLICA_COUNTS). Earlier releases support only zero,
@@ -305,7 +301,7 @@ impl Directory {
         }
     }
 
-    fn shard_mut(&mut self, group: u32) -> Result<&mut ShardEntry, String> {
+    pub(super) fn shard_mut(&mut self, group: u32) -> Result<&mut ShardEntry, String> {
         let unknown = || format!("there is no shard {group}");
         let open_split = self
             .shard_split
@@ -313,204 +309,6 @@ impl Directory {
             .filter(|shard_split| shard_split.end.is_none())
             .map(|shard_split| &mut shard_split.shard);
         self.shards.iter_mut().chain(open_split).find(|shard| shard.group == group).ok_or_else(unknown)
-    }
-
-    fn initialise(
-        &mut self,
-        nodes: BTreeMap<u64, NodeEntry>,
-        shards: u32,
-        replicas: u32,
-    ) -> Result<(), String> {
-        if self.is_initialised() {
-            return Err("the cluster is already initialised".to_owned());
-        }
-        if nodes.is_empty() || shards == 0 || shards > SHARDS_MAX {
-            return Err(format!("a cluster needs at least one node and 1 to {SHARDS_MAX} shards"));
-        }
-        self.replicas = replicas;
-        let (ids, replicas) = (nodes.keys().copied().collect::<Vec<u64>>(), self.replicas());
-        let entry = |shard: u32| {
-            let nodes = initial_nodes(&ids, replicas, shard);
-            ShardEntry {
-                group: shard + 1,
-                founders: nodes.clone(),
-                holders: nodes.clone(),
-                wanted: nodes,
-                shelved: 0,
-                is_copy: false,
-                behaviour: INITIAL_BEHAVIOUR,
-                grants: 0,
-            }
-        };
-        self.shards = (0..shards).map(entry).collect();
-        let first = |shard: u32| u16::try_from(u32::from(SLOTS) * shard / shards).unwrap_or(SLOTS);
-        self.slots = (0..shards).map(|shard| SlotRange { first: first(shard), group: shard + 1 }).collect();
-        // All initial nodes bootstrap the cluster directory's group. In a larger cluster, its voters are
-        // reduced later.
-        self.keepers = ids.iter().copied().take(DIRECTORY_VOTERS).collect();
-        self.nodes = nodes;
-        (self.version, self.behaviour) = (VERSION, INITIAL_BEHAVIOUR);
-        Ok(())
-    }
-
-    fn initialise_at(
-        &mut self,
-        version: u16,
-        nodes: BTreeMap<u64, NodeEntry>,
-        shards: u32,
-        replicas: u32,
-    ) -> Result<(), String> {
-        let has_shards = usize::try_from(shards) == Ok(self.shards.len());
-        if self.is_initialised() && self.nodes == nodes && has_shards && self.replicas == replicas {
-            // A retry after the directory lost its leader.
-            return Ok(());
-        }
-        self.initialise(nodes, shards, replicas)?;
-        (self.behaviour, self.balancer.is_automatic) = (version, true);
-        Ok(())
-    }
-
-    /// Returns a directory with the same shards, slots, products and closed days on other nodes. Used to
-    /// bootstrap a new cluster from a backup.
-    pub(super) fn with_new_nodes(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
-        if nodes.is_empty() || !self.is_initialised() {
-            return Err("a cluster needs at least one node and an initialised cluster directory".to_owned());
-        }
-        let mut restored = self.clone();
-        let ids: Vec<u64> = nodes.keys().copied().collect();
-        for (index, shard) in (0..).zip(&mut restored.shards) {
-            shard.founders = initial_nodes(&ids, self.replicas(), index);
-            shard.is_copy = false;
-            // The shard's snapshot may be older than the cluster directory's, so let the reconciler apply
-            // these again.
-            shard.behaviour = INITIAL_BEHAVIOUR;
-            shard.grants = 0;
-            (shard.holders, shard.wanted) = (shard.founders.clone(), shard.founders.clone());
-        }
-        restored.keepers = ids.into_iter().take(DIRECTORY_VOTERS).collect();
-        restored.nodes = nodes;
-        restored.leaving.clear();
-        restored.retired.clear();
-        restored.folders.clear();
-        restored.balancer =
-            BalancerState { is_automatic: self.balancer.is_automatic, ..BalancerState::default() };
-        (restored.standby, restored.fence, restored.takeover) = (None, None, None);
-        restored.reset_for_restore();
-        Ok(restored)
-    }
-
-    /// Adds a new node, whose id and addresses must not be in use.
-    fn admit(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
-        if node == 0 {
-            return Err("node: 0 is not a valid node id; ids start at 1".to_owned());
-        }
-        if self.retired.contains(&node) || self.nodes.contains_key(&node) {
-            return Err(format!("node {node}: the id is taken; a new node needs one that was never used"));
-        }
-        let is_taken = |other: &NodeEntry| {
-            other.peer_address == entry.peer_address || other.client_address == entry.client_address
-        };
-        if let Some((other, _)) =
-            self.nodes.iter().find(|(id, other)| is_taken(other) && !self.leaving.contains(id))
-        {
-            return Err(format!("node {node}: node {other} already uses one of its addresses"));
-        }
-        self.nodes.insert(node, entry);
-        Ok(())
-    }
-
-    fn join(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
-        if self.nodes.get(&node) == Some(&entry) && !self.leaving.contains(&node) {
-            return Ok(());
-        }
-        self.admit(node, entry)?;
-        self.narrow_hold();
-        if self.keepers.len() < DIRECTORY_VOTERS {
-            self.keepers.push(node);
-        }
-        let replicas = self.replicas();
-        for shard in &mut self.shards {
-            if shard.wanted.len() < replicas {
-                shard.wanted.push(node);
-                shard.holders.push(node);
-            }
-        }
-        Ok(())
-    }
-
-    fn replace(&mut self, lost: u64, node: u64, entry: NodeEntry) -> Result<(), String> {
-        let is_leaving = self.retired.contains(&lost) || self.leaving.contains(&lost);
-        if is_leaving && self.nodes.get(&node) == Some(&entry) {
-            return Ok(());
-        }
-        if is_leaving || !self.nodes.contains_key(&lost) {
-            return Err(format!("node {lost} cannot be replaced: it does not exist or is already leaving"));
-        }
-        self.leaving.insert(lost);
-        self.admit(node, entry)?;
-        let swap = |ids: &mut Vec<u64>| match ids.iter_mut().find(|id| **id == lost) {
-            Some(id) => {
-                *id = node;
-                true
-            }
-            None => false,
-        };
-        swap(&mut self.keepers);
-        // Until the other replicas have it, the only copy is lost with the node that made it.
-        if let Some(shard_split) = &mut self.shard_split
-            && shard_split.end.is_none()
-            && !shard_split.is_whole
-            && shard_split.shard.founders.first() == Some(&lost)
-        {
-            shard_split.end = Some(SplitOutcome::GivenUp);
-            self.given_up = shard_split.shard.group;
-        }
-        let open_split = self
-            .shard_split
-            .as_mut()
-            .filter(|shard_split| shard_split.end.is_none())
-            .map(|shard_split| &mut shard_split.shard);
-        for shard in self.shards.iter_mut().chain(open_split) {
-            if swap(&mut shard.wanted) {
-                shard.holders.push(node);
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn move_replica(&mut self, group: u32, from: u64, to: u64) -> Result<(), String> {
-        if !self.nodes.contains_key(&to) || self.leaving.contains(&to) {
-            return Err(format!("node {to}: there is no such node; add it first"));
-        }
-        let shard = self.shard_mut(group)?;
-        let (has_source, has_target) = (shard.wanted.contains(&from), shard.wanted.contains(&to));
-        if !has_source && has_target {
-            return Ok(());
-        }
-        if !has_source {
-            return Err(format!("node {from} has no replica of shard {group}"));
-        }
-        if has_target {
-            return Err(format!("node {to} already has a replica of shard {group}"));
-        }
-        shard.wanted.retain(|node| *node != from);
-        shard.wanted.push(to);
-        if !shard.holders.contains(&to) {
-            shard.holders.push(to);
-        }
-        Ok(())
-    }
-
-    fn retire(&mut self, node: u64) -> Result<(), String> {
-        if !self.leaving.contains(&node) || self.groups().any(|shard| shard.holders.contains(&node)) {
-            return Err(format!("node {node} is not being removed, or still has a shard replica"));
-        }
-        self.leaving.remove(&node);
-        self.nodes.remove(&node);
-        self.folders.remove(&node);
-        self.balancer.zones.remove(&node);
-        self.retired.insert(node);
-        Ok(())
     }
 
     fn put_product(&mut self, product: ProductEntry) -> Result<(), String> {
@@ -529,12 +327,6 @@ impl Directory {
         self.products.push(product);
         Ok(())
     }
-}
-
-/// Returns the initial nodes of a shard, given its zero-based index.
-fn initial_nodes(nodes: &[u64], replicas: usize, shard: u32) -> Vec<u64> {
-    let from = usize::try_from(shard).unwrap_or(0);
-    (0..replicas.min(nodes.len())).map(|next| nodes[(from + next) % nodes.len()]).collect()
 }
 
 impl DirectoryChange {

@@ -123,7 +123,11 @@ impl NodeAccess {
     pub(crate) fn warn(&self, caller: &Caller, rejection: &str) {
         caller.record_rejection(rejection.to_owned());
         if let Some(times) = self.repeats.count(rejection.to_owned()) {
-            tracing::warn!(refusal = rejection, times, "this would be refused if grants were in force");
+            tracing::warn!(
+                refusal = rejection,
+                times,
+                "access control is not enforced: allowed a request that the grants deny"
+            );
         }
     }
 

@@ -112,7 +112,7 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
     })?;
     node.set_config_file(file.clone());
     print_stdout(&format!("{node_label} is up: {addresses}\n"))?;
-    tracing::info!(release = env!("CARGO_PKG_VERSION"), "{node_label} has started: {addresses}");
+    tracing::info!(release = env!("CARGO_PKG_VERSION"), "started {node_label}: {addresses}");
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let parent = async {

@@ -259,7 +259,9 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     }
     wait_until("its peers should reject it", async || {
         let health = observer.health().await;
-        health.is_ok_and(|health| health.refused.iter().any(|reason| reason.contains("another data folder")))
+        health.is_ok_and(|health| {
+            health.refused.iter().any(|reason| reason.contains("a different data directory"))
+        })
     })
     .await;
     let output = nodes.run(&["cluster", "status", "--endpoint", &nodes.endpoints(&[4])[0]]);

@@ -1,9 +1,18 @@
 //! A small in-memory bank with half a year of history: customers who receive and make payments, and loans of
 //! which some are repaid and some are in arrears.
 
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::product_status::ProductStatus;
+use fen_book::loan::status::LoanStatus;
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateAccountStatus, CreateTransferStatus,
+    LedgerCode, Transfer, TransferId,
+};
 use fen_connection::Connection;
+use fen_json::product_values::read_product;
 use fen_ledger::{Ledger, Timestamp};
-use serde_json::{Value, json};
+use fen_terms::Day;
+use serde_json::json;
 use std::sync::Arc;
 
 /// The ledger for yuan.
@@ -21,57 +30,98 @@ pub fn account(number: u128) -> u128 {
 /// The bank's cash account.
 pub const CASH: u128 = u128::MAX << 64 | 1;
 
-fn execute(books: &dyn Connection, command: &Value) {
-    let reply = books.execute_line(&command.to_string()).expect("the ledger is in memory");
-    let reply: Value = serde_json::from_str(&reply).expect("responses are JSON");
-    let results = reply["results"].as_array().cloned().unwrap_or_default();
-    let rejected =
-        results.iter().find(|result| result["status"] != "created" && result["status"] != "day_closed");
-    assert!(rejected.is_none(), "{command}: {rejected:?}");
+const IN_MEMORY: &str = "an in-memory ledger does not fail";
+
+/// Returns the second day of a month of 2026.
+fn second_of(month: u8) -> BusinessDate {
+    let day = Day::parse(&format!("2026-{month:02}-02")).expect("the month exists");
+    BusinessDate::new(day.number())
+}
+
+/// Returns the amount that a customer borrows.
+fn principal(number: u128) -> u128 {
+    100_000 + 5_000 * number
+}
+
+fn transfer(id: u128, from: u128, to: u128, amount: u128, code: u16) -> Transfer {
+    Transfer {
+        id: TransferId::new(id),
+        debit_account_id: AccountId::new(from),
+        credit_account_id: AccountId::new(to),
+        amount: Amount::new(amount),
+        ledger: LedgerCode::new(LEDGER),
+        code: Code::new(code),
+        ..Transfer::default()
+    }
+}
+
+/// Posts one transfer for each customer.
+fn post_for_each_customer(connection: &dyn Connection, transfer_of: &dyn Fn(u128) -> Transfer) {
+    let transfers: Vec<Transfer> = (0..CUSTOMERS).map(transfer_of).collect();
+    for outcome in connection.create_transfers(&transfers).expect(IN_MEMORY) {
+        assert_eq!(outcome.status, CreateTransferStatus::Created);
+    }
+}
+
+fn open_accounts(connection: &dyn Connection) {
+    let open = |id: u128, code: u16, flags: AccountFlags| Account {
+        id: AccountId::new(id),
+        ledger: LedgerCode::new(LEDGER),
+        code: Code::new(code),
+        flags,
+        ..Account::default()
+    };
+    let customer = |number| open(account(number), 1, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+    let mut accounts = vec![open(CASH, 2, AccountFlags::default())];
+    accounts.extend((0..CUSTOMERS).map(customer));
+    for outcome in connection.create_accounts(&accounts).expect(IN_MEMORY) {
+        assert_eq!(outcome.status, CreateAccountStatus::Created);
+    }
+}
+
+fn disburse_loans(connection: &dyn Connection) {
+    let disbursement = |number: u128| LoanOrder {
+        id: 1 << 100 | number,
+        loan_id: FIRST_LOAN + number,
+        effective_on: second_of(3),
+        act: LoanAction::Disburse(Box::new(Opening {
+            product_id: 1,
+            account_id: AccountId::new(account(number)),
+            amount: Amount::new(principal(number)),
+            ..Opening::default()
+        })),
+    };
+    let disbursements: Vec<LoanOrder> = (0..CUSTOMERS).map(disbursement).collect();
+    for outcome in connection.apply_loan_events(&disbursements).expect(IN_MEMORY) {
+        assert_eq!(outcome.status, LoanStatus::Created);
+    }
 }
 
 /// Builds the bank. See the module documentation.
 pub fn small_bank() -> Arc<Ledger> {
     // Starts on 2 March 2026.
     let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_772_409_600_000_000_000)));
-    let books: &dyn Connection = &*ledger;
-    let all = |event: &dyn Fn(u128) -> Value| (0..CUSTOMERS).map(event).collect::<Vec<_>>();
-    execute(
-        books,
-        &json!({"op": "put_product", "id": "1", "ledger": LEDGER, "annual_rate": "12", "periods": 12,
-        "period": {"unit": "month", "every": 1}, "amortisation": "equal_instalment", "auto_debit": true}),
-    );
-    execute(
-        books,
-        &json!({"op": "create_accounts", "events": [{"id": CASH.to_string(), "ledger": LEDGER, "code": 2}]}),
-    );
-    let open = |number| {
-        json!({"id": account(number).to_string(), "ledger": LEDGER, "code": 1,
-        "flags": ["debits_must_not_exceed_credits"]})
-    };
-    execute(books, &json!({"op": "create_accounts", "events": all(&open)}));
-    let disburse = |number: u128| {
-        json!({"id": (1_u128 << 100 | number).to_string(),
-        "loan_id": (FIRST_LOAN + number).to_string(), "product_id": "1", "account_id": account(number).to_string(),
-        "amount": (100_000 + 5_000 * number).to_string(), "effective_on": "2026-03-02"})
-    };
-    execute(books, &json!({"op": "disburse", "events": all(&disburse)}));
+    let connection: &dyn Connection = &*ledger;
+    // The fields of a product file.
+    let terms = json!({"id": "1", "ledger": LEDGER, "annual_rate": "12", "periods": 12,
+        "period": {"unit": "month", "every": 1}, "amortisation": "equal_instalment", "auto_debit": true});
+    let product = read_product(&terms).expect("the terms are valid");
+    assert_eq!(connection.put_product(product).expect(IN_MEMORY).status, ProductStatus::Created);
+    open_accounts(connection);
+    disburse_loans(connection);
     // Every fifth customer spends the whole loan and falls into arrears.
-    let spend = |number: u128| {
-        json!({"id": (2_u128 << 100 | number).to_string(),
-        "debit_account_id": account(number).to_string(), "credit_account_id": CASH.to_string(),
-        "amount": if number.is_multiple_of(5) { (100_000 + 5_000 * number).to_string() } else { "2500".to_owned() },
-        "ledger": LEDGER, "code": 1, "user_data_64": number.to_string()})
-    };
-    execute(books, &json!({"op": "create_transfers", "events": all(&spend)}));
-    for (month, day) in ["2026-04-02", "2026-05-02", "2026-06-02", "2026-07-02"].into_iter().enumerate() {
-        execute(books, &json!({"op": "day_end", "through": day}));
-        let salary = |number: u128| {
-            json!({"id": ((3 + month as u128) << 100 | number).to_string(),
-            "debit_account_id": CASH.to_string(), "credit_account_id": account(number).to_string(),
-            "amount": if number.is_multiple_of(5) { "10" } else { "80000" }, "ledger": LEDGER, "code": 3})
-        };
-        execute(books, &json!({"op": "create_transfers", "events": all(&salary)}));
+    post_for_each_customer(connection, &|number: u128| {
+        let amount = if number.is_multiple_of(5) { principal(number) } else { 2_500 };
+        let user_data_64 = u64::try_from(number).expect("there are few customers");
+        Transfer { user_data_64, ..transfer(2 << 100 | number, account(number), CASH, amount, 1) }
+    });
+    for month in 4..=7_u8 {
+        let closed = connection.run_day_end(second_of(month)).expect(IN_MEMORY);
+        assert_eq!(closed.outcome.status, LoanStatus::Created);
+        post_for_each_customer(connection, &|number: u128| {
+            let salary = if number.is_multiple_of(5) { 10 } else { 80_000 };
+            transfer(u128::from(month - 1) << 100 | number, CASH, account(number), salary, 3)
+        });
     }
     ledger
 }

@@ -195,7 +195,7 @@ impl SimRun {
         tokio::time::sleep(self.rng.delay(500, 3_000)).await;
         let others = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
         let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
-        if rejected.any(|(_, reason)| reason.contains("another data folder")) {
+        if rejected.any(|(_, reason)| reason.contains("a different data directory")) {
             self.trace.cover("a node that had lost its disk was refused");
         }
         self.sim_cluster.stop(node, true).await;

@@ -1,0 +1,99 @@
+//! Creates the first directory of a cluster: that of a new cluster, or of one that is restored from a backup.
+
+use super::balancer::BalancerState;
+use super::{DIRECTORY_VOTERS, Directory, NodeEntry, SHARDS_MAX, ShardEntry, SlotRange, VERSION};
+use fen_book::home::SLOTS;
+use fen_net::INITIAL_BEHAVIOUR;
+use std::collections::BTreeMap;
+
+impl Directory {
+    pub(super) fn initialise(
+        &mut self,
+        nodes: BTreeMap<u64, NodeEntry>,
+        shards: u32,
+        replicas: u32,
+    ) -> Result<(), String> {
+        if self.is_initialised() {
+            return Err("the cluster is already initialised".to_owned());
+        }
+        if nodes.is_empty() || shards == 0 || shards > SHARDS_MAX {
+            return Err(format!("a cluster needs at least one node and 1 to {SHARDS_MAX} shards"));
+        }
+        self.replicas = replicas;
+        let (ids, replicas) = (nodes.keys().copied().collect::<Vec<u64>>(), self.replicas());
+        let entry = |shard: u32| {
+            let nodes = initial_nodes(&ids, replicas, shard);
+            ShardEntry {
+                group: shard + 1,
+                founders: nodes.clone(),
+                holders: nodes.clone(),
+                wanted: nodes,
+                shelved: 0,
+                is_copy: false,
+                behaviour: INITIAL_BEHAVIOUR,
+                grants: 0,
+            }
+        };
+        self.shards = (0..shards).map(entry).collect();
+        let first = |shard: u32| u16::try_from(u32::from(SLOTS) * shard / shards).unwrap_or(SLOTS);
+        self.slots = (0..shards).map(|shard| SlotRange { first: first(shard), group: shard + 1 }).collect();
+        // All initial nodes bootstrap the cluster directory's group. In a larger cluster, its voters are
+        // reduced later.
+        self.keepers = ids.iter().copied().take(DIRECTORY_VOTERS).collect();
+        self.nodes = nodes;
+        (self.version, self.behaviour) = (VERSION, INITIAL_BEHAVIOUR);
+        Ok(())
+    }
+
+    pub(super) fn initialise_at(
+        &mut self,
+        version: u16,
+        nodes: BTreeMap<u64, NodeEntry>,
+        shards: u32,
+        replicas: u32,
+    ) -> Result<(), String> {
+        let has_shards = usize::try_from(shards) == Ok(self.shards.len());
+        if self.is_initialised() && self.nodes == nodes && has_shards && self.replicas == replicas {
+            // A retry after the directory lost its leader.
+            return Ok(());
+        }
+        self.initialise(nodes, shards, replicas)?;
+        (self.behaviour, self.balancer.is_automatic) = (version, true);
+        Ok(())
+    }
+
+    /// Returns a directory with the same shards, slots, products and closed days on other nodes. Used to
+    /// bootstrap a new cluster from a backup.
+    pub(super) fn with_new_nodes(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
+        if nodes.is_empty() || !self.is_initialised() {
+            return Err("a cluster needs at least one node and an initialised cluster directory".to_owned());
+        }
+        let mut restored = self.clone();
+        let ids: Vec<u64> = nodes.keys().copied().collect();
+        for (index, shard) in (0..).zip(&mut restored.shards) {
+            shard.founders = initial_nodes(&ids, self.replicas(), index);
+            shard.is_copy = false;
+            // The shard's snapshot may be older than the cluster directory's, so let the reconciler apply
+            // these again.
+            shard.behaviour = INITIAL_BEHAVIOUR;
+            shard.grants = 0;
+            (shard.holders, shard.wanted) = (shard.founders.clone(), shard.founders.clone());
+        }
+        restored.keepers = ids.into_iter().take(DIRECTORY_VOTERS).collect();
+        restored.nodes = nodes;
+        restored.leaving.clear();
+        restored.retired.clear();
+        restored.folders.clear();
+        restored.balancer =
+            BalancerState { is_automatic: self.balancer.is_automatic, ..BalancerState::default() };
+        (restored.standby, restored.fence, restored.takeover) = (None, None, None);
+        restored.reset_for_restore();
+        Ok(restored)
+    }
+}
+
+/// Returns the initial nodes of a shard, given its zero-based index.
+fn initial_nodes(nodes: &[u64], replicas: usize, shard: u32) -> Vec<u64> {
+    let from = usize::try_from(shard).unwrap_or(0);
+    (0..replicas.min(nodes.len())).map(|next| nodes[(from + next) % nodes.len()]).collect()
+}

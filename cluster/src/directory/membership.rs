@@ -1,0 +1,120 @@
+//! Adds, replaces and retires nodes, and moves replicas between them. These functions change only the desired
+//! state; the reconciler then changes the Raft groups.
+
+use super::{DIRECTORY_VOTERS, Directory, NodeEntry, SplitOutcome};
+
+impl Directory {
+    /// Adds a new node, whose id and addresses must not be in use.
+    fn admit(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
+        if node == 0 {
+            return Err("node: 0 is not a valid node id; ids start at 1".to_owned());
+        }
+        if self.retired.contains(&node) || self.nodes.contains_key(&node) {
+            return Err(format!("node {node}: the id is taken; a new node needs one that was never used"));
+        }
+        let is_taken = |other: &NodeEntry| {
+            other.peer_address == entry.peer_address || other.client_address == entry.client_address
+        };
+        if let Some((other, _)) =
+            self.nodes.iter().find(|(id, other)| is_taken(other) && !self.leaving.contains(id))
+        {
+            return Err(format!("node {node}: node {other} already uses one of its addresses"));
+        }
+        self.nodes.insert(node, entry);
+        Ok(())
+    }
+
+    pub(super) fn join(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
+        if self.nodes.get(&node) == Some(&entry) && !self.leaving.contains(&node) {
+            return Ok(());
+        }
+        self.admit(node, entry)?;
+        self.narrow_hold();
+        if self.keepers.len() < DIRECTORY_VOTERS {
+            self.keepers.push(node);
+        }
+        let replicas = self.replicas();
+        for shard in &mut self.shards {
+            if shard.wanted.len() < replicas {
+                shard.wanted.push(node);
+                shard.holders.push(node);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn replace(&mut self, lost: u64, node: u64, entry: NodeEntry) -> Result<(), String> {
+        let is_leaving = self.retired.contains(&lost) || self.leaving.contains(&lost);
+        if is_leaving && self.nodes.get(&node) == Some(&entry) {
+            return Ok(());
+        }
+        if is_leaving || !self.nodes.contains_key(&lost) {
+            return Err(format!("node {lost} cannot be replaced: it does not exist or is already leaving"));
+        }
+        self.leaving.insert(lost);
+        self.admit(node, entry)?;
+        let swap = |ids: &mut Vec<u64>| match ids.iter_mut().find(|id| **id == lost) {
+            Some(id) => {
+                *id = node;
+                true
+            }
+            None => false,
+        };
+        swap(&mut self.keepers);
+        // Until the other replicas have it, the only copy is lost with the node that made it.
+        if let Some(shard_split) = &mut self.shard_split
+            && shard_split.end.is_none()
+            && !shard_split.is_whole
+            && shard_split.shard.founders.first() == Some(&lost)
+        {
+            shard_split.end = Some(SplitOutcome::GivenUp);
+            self.given_up = shard_split.shard.group;
+        }
+        let open_split = self
+            .shard_split
+            .as_mut()
+            .filter(|shard_split| shard_split.end.is_none())
+            .map(|shard_split| &mut shard_split.shard);
+        for shard in self.shards.iter_mut().chain(open_split) {
+            if swap(&mut shard.wanted) {
+                shard.holders.push(node);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn move_replica(&mut self, group: u32, from: u64, to: u64) -> Result<(), String> {
+        if !self.nodes.contains_key(&to) || self.leaving.contains(&to) {
+            return Err(format!("node {to}: there is no such node; add it first"));
+        }
+        let shard = self.shard_mut(group)?;
+        let (has_source, has_target) = (shard.wanted.contains(&from), shard.wanted.contains(&to));
+        if !has_source && has_target {
+            return Ok(());
+        }
+        if !has_source {
+            return Err(format!("node {from} has no replica of shard {group}"));
+        }
+        if has_target {
+            return Err(format!("node {to} already has a replica of shard {group}"));
+        }
+        shard.wanted.retain(|node| *node != from);
+        shard.wanted.push(to);
+        if !shard.holders.contains(&to) {
+            shard.holders.push(to);
+        }
+        Ok(())
+    }
+
+    pub(super) fn retire(&mut self, node: u64) -> Result<(), String> {
+        if !self.leaving.contains(&node) || self.groups().any(|shard| shard.holders.contains(&node)) {
+            return Err(format!("node {node} is not being removed, or still has a shard replica"));
+        }
+        self.leaving.remove(&node);
+        self.nodes.remove(&node);
+        self.folders.remove(&node);
+        self.balancer.zones.remove(&node);
+        self.retired.insert(node);
+        Ok(())
+    }
+}
