@@ -12,12 +12,13 @@ use fen_api::wire;
 use fen_cluster::local::LocalCluster;
 use std::fs::File;
 use std::io::Write as _;
+use std::net::TcpStream;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// A node that rejects its own files at startup does so within this time.
+/// A node that rejects its own files at startup does so within this time after it starts listening.
 const STARTUP_FAILURE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The fault injected in a round.
@@ -280,10 +281,14 @@ impl FaultInjector<'_> {
             flip_bit(&files[self.rng.index(files.len())], self.rng)?;
         }
         self.processes.start_node(index)?;
-        let deadline = Instant::now() + STARTUP_FAILURE_TIMEOUT;
+        let (.., address) = self.processes.node(index);
+        let (mut deadline, mut is_listening) = (Instant::now() + TIMEOUT, false);
         while Instant::now() < deadline {
             if self.processes.exit_status(index).is_some() {
                 return self.replace(index);
+            }
+            if !is_listening && TcpStream::connect_timeout(&address, STARTUP_FAILURE_TIMEOUT).is_ok() {
+                (deadline, is_listening) = (Instant::now() + STARTUP_FAILURE_TIMEOUT, true);
             }
             std::thread::sleep(POLL_INTERVAL);
         }

@@ -7,7 +7,8 @@
 //! day: some borrowers take another loan, a quarter make a purchase in the evening, and the day is closed.
 //! Salaries are paid on the 10th; on a multi-node cluster, the first shard's leader is killed and restarted
 //! halfway through. All borrowers shop on the evening of Saturday the 18th. Throughout the month, customers
-//! pay each other a few hundred times per second, and the report gives the latency of these payments.
+//! pay each other 200 times per second, or less often if there are fewer than 3,000 borrowers, and the report gives
+//! the latency of these payments.
 //!
 //! **Invariants.** One borrower in a hundred is insolvent: they have spent the loan, have no income and buy
 //! nothing, so day-end collects nothing from them. It collects in full from all others. As in every scenario,
@@ -28,6 +29,9 @@ const LOANS_PER_DAY: u64 = 900_000;
 
 /// Background customer payments per second.
 const BACKGROUND_RATE: u64 = 200;
+
+/// A small city makes one background payment per second for this many borrowers.
+const BORROWERS_PER_PAYMENT: u64 = 15;
 
 /// Days in April.
 const DAYS: u64 = 30;
@@ -95,7 +99,8 @@ pub(super) fn run_month(
     };
     lending.progress.step("days in April", DAYS);
     let (meter, started) = (CpuMeter::start(lending.site), Instant::now());
-    let ((), background) = lending.with_background(BACKGROUND_RATE, tally, |tally| {
+    let background_rate = (lending.plan.loans / BORROWERS_PER_PAYMENT).clamp(1, BACKGROUND_RATE);
+    let ((), background) = lending.with_background(background_rate, tally, |tally| {
         (1..=DAYS).try_for_each(|april_day| {
             month.day(april_day, tally)?;
             lending.progress.done(1);
