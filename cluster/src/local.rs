@@ -29,8 +29,9 @@ use thiserror::Error;
 
 /// The offset of the peer ports from the client ports.
 const PEER_PORT_OFFSET: u16 = 100;
-/// The range searched for free ports. Linux allocates ephemeral ports from 32,768 upwards.
-const PORTS: Range<u16> = 10_000..32_000;
+/// The range searched for free ports. The clusters in `compat/` and the end-to-end checks use ports from 21,600,
+/// and Linux allocates ephemeral ports from 32,768.
+const PORTS: Range<u16> = 10_000..21_000;
 /// The maximum number of base ports to try.
 const ATTEMPTS_MAX: usize = 1_000;
 

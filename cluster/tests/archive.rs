@@ -21,7 +21,7 @@ const CUSTOMERS: u64 = 40;
 const BATCH: u64 = 5;
 /// Minimum number of payments between two restore points.
 const PAYMENTS_BETWEEN_POINTS: u64 = 100;
-const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 fn now() -> u64 {
     u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap()

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use test_cluster::{BANK, TestCluster, customer, pay};
+use tokio::task::JoinHandle;
 
 const SHARDS: u32 = 3;
 const CUSTOMERS: u64 = 40;
@@ -104,7 +105,7 @@ async fn assert_consistent(client: &Client) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), consistent).await.expect("verification should pass");
+    tokio::time::timeout(Duration::from_mins(2), consistent).await.expect("verification should pass");
 }
 
 fn restore(directory: &Path, configs: &mut [Config]) -> Result<backup::Restored, BackupError> {
@@ -134,6 +135,9 @@ async fn backup_under_load_is_consistent_and_restorable() {
     let ignore_progress = |_progress: Progress| {};
     let (first, full_progress) =
         backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
+    while load.acknowledged.lock().unwrap().is_empty() && !payers.iter().all(JoinHandle::is_finished) {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
     let acknowledged = load.acknowledged.lock().unwrap().clone();
     assert!(!acknowledged.is_empty(), "some payments should have been acknowledged");
     let report =

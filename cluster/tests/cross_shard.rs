@@ -23,7 +23,7 @@ use fen_proof::TreeHash;
 use fen_proof::tree::{TreeHead, check_consistency, check_inclusion};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use test_cluster::{BANK, CNY, TestCluster, customer, pay, pay_until_stopped, post};
+use test_cluster::{BANK, CNY, TestCluster, customer, pay, pay_until_stopped, post, post_all};
 
 const SHARDS: u32 = 3;
 const CUSTOMERS: u64 = 24;
@@ -57,10 +57,10 @@ async fn wait_for_clearing(client: &Client) {
             if accounts.iter().flatten().all(is_balanced) {
                 return;
             }
-            tokio::task::yield_now().await;
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), settled).await.expect("clearing accounts net to zero");
+    tokio::time::timeout(Duration::from_mins(2), settled).await.expect("clearing accounts net to zero");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,7 +74,7 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
             pay(1_000 + u128::from(event), customer(debit + 1), customer(credit + 1), 3)
         })
         .collect();
-    let first = client.create_transfers(&batch).await.unwrap();
+    let first = post_all(client, &batch).await;
     assert!(first.iter().all(|outcome| outcome.status == Status::Created), "{first:?}");
     let retried = client.create_transfers(&batch).await.unwrap();
     assert!(retried.iter().zip(&first).all(|(retried, first)| {
@@ -409,7 +409,7 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
     assert_eq!(post(client, resolve(102, 100, void, 0)).await, Status::PendingTransferAlreadyPosted);
     // Reserve and void in one batch, with both accounts specified in the void.
     let explicit_void = Transfer { pending_id: TransferId::new(200), flags: void, ..pay(201, anna, bea, 0) };
-    let both = client.create_transfers(&[pending(200), explicit_void]).await.unwrap();
+    let both = post_all(client, &[pending(200), explicit_void]).await;
     assert!(both.iter().all(|outcome| outcome.status == Status::Created), "{both:?}");
     let found = client.lookup_transfers(&[TransferId::new(200), TransferId::new(201)]).await.unwrap();
     assert!(
@@ -517,7 +517,7 @@ async fn transfers_settle_exactly_once_despite_node_crashes() {
             {
                 break leader;
             }
-            tokio::task::yield_now().await;
+            tokio::time::sleep(Duration::from_millis(10)).await;
         };
         test_cluster.kill(leader);
         test_cluster.start(leader).await;
@@ -587,7 +587,7 @@ async fn feed_delivers_each_change_once_and_follows_new_ones() {
         let transfer = pay(u128::from(2_000 + id), BANK, customer(1 + id % CUSTOMERS), 1);
         assert!(matches!(post(&client, transfer).await, Status::Created | Status::Exists));
     }
-    let reader = tokio::time::timeout(Duration::from_secs(30), reader);
+    let reader = tokio::time::timeout(Duration::from_mins(2), reader);
     let (followed, _) = reader.await.expect("the feed delivers new changes").unwrap();
     assert_eq!(followed, (2_000..2_060).map(|id| (id, 1)).collect());
 }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::Instant;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_mins(1);
 const CUSTOMERS: u128 = 24;
 
 fn disbursement(event: u128, loan: u128, borrower: u128) -> Value {

@@ -63,9 +63,12 @@ async fn await_split_with_crashes(test_cluster: &mut TestCluster) {
             if test_cluster.client.plan().await.is_ok_and(|steps| steps.is_empty()) {
                 return;
             }
+            if round >= 3 {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), split_finished).await.expect("the shard split completes");
+    tokio::time::timeout(Duration::from_mins(3), split_finished).await.expect("the shard split completes");
 }
 
 #[tokio::test(flavor = "multi_thread")]

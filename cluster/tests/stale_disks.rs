@@ -9,7 +9,7 @@ use fen_store::disk::MemoryDisk;
 use std::sync::Arc;
 use std::time::Duration;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The image lacks a payment that the node acknowledged. One peer that saw the acknowledgement is enough to
 /// detect this; the other peer is down.

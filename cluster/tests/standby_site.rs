@@ -182,13 +182,14 @@ async fn standby_takes_over_after_site_loss_under_load() {
     let rejected = north.client.create_transfers(&[pay(7_777_777, customer(1), customer(2), 1)]).await;
     assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
 
-    // On a busy machine the standby lags further behind, and reports that lag.
+    // On a busy machine the standby lags further behind, and reports that lag. The time of the failure is taken
+    // first, so that a stall before the nodes are killed does not count as lag.
+    let failed_at = Instant::now();
     let loss_window =
         RECOVERY_POINT_OBJECTIVE.max(replication_lag(&north.client).await + Duration::from_secs(1));
     for index in 0..3 {
         primary.kill(index);
     }
-    let failed_at = Instant::now();
     is_lost.store(true, Ordering::Relaxed);
     for payer in payers {
         payer.await.unwrap();

@@ -132,8 +132,8 @@ async fn rolling_upgrade_activates_new_behaviour() {
         if index < 2 {
             wait_until("timed out waiting for the error to name the outdated node", async || {
                 let rejected = test_cluster.client.upgrade(None).await.unwrap_err().to_string();
-                assert!(!rejected.contains("node 1 ("), "node 1 is already upgraded: {rejected}");
-                rejected.contains("node 3 (release")
+                // Node 1 is already upgraded, but is also named while it is slow to respond.
+                rejected.contains("node 3 (release") && !rejected.contains("node 1 (")
             })
             .await;
         }

@@ -28,7 +28,7 @@ LOCALES = Path(__file__).parents[3] / "ledger/api/messages/locales"
 EXAMPLES = Path(__file__).parents[3] / "ops/examples"
 PICTURES = Path("target/screenshots")
 CLICKS_MAX = 4
-PATIENCE_MS = 30_000
+PATIENCE_MS = 60_000
 # Nothing is asked of the network beyond this machine.
 QUIET = [
     "--disable-background-networking",
@@ -306,6 +306,7 @@ def main() -> None:
     arguments, _others = parser.parse_known_args()
     chromium = shutil.which("chromium") or sys.exit("chromium is not installed: apt-get install chromium")
     PICTURES.mkdir(parents=True, exist_ok=True)
+    expect.set_options(timeout=PATIENCE_MS)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=chromium, args=QUIET)
         for language in LANGUAGES:

@@ -15,14 +15,23 @@ use fen_store::wal::WalOptions;
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::io;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 const CLUSTER: ClusterId = ClusterId(1);
 const GROUP: GroupId = GroupId(5);
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_mins(2);
+/// With the default timing, a stall of 200 ms causes an election, and a busy machine stalls that long all the time.
+const TIMING: RaftTiming = RaftTiming { heartbeat_ms: 100, election_ms_min: 500, election_ms_max: 1_000 };
+
+/// Waits before a condition is checked again, without taking the CPU from the nodes.
+async fn pause() {
+    tokio::time::sleep(Duration::from_millis(2)).await;
+}
 
 /// A state machine that counts entry batches and hashes their bytes. Its snapshot is kept in a stand-in for
 /// the node's disk.
@@ -109,7 +118,11 @@ struct Node {
 
 impl Node {
     async fn new(id: u64) -> Self {
-        let probe = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        // No outgoing connection or other listener uses this loopback host, so a restarted node finds its port free.
+        static NODES: AtomicU32 = AtomicU32::new(2);
+        let number = NODES.fetch_add(1, Ordering::Relaxed);
+        let host = Ipv4Addr::from(0x7f00_0000 | (std::process::id() & 0x3fff) << 10 | number);
+        let probe = tokio::net::TcpListener::bind((host, 0)).await.unwrap();
         let address = probe.local_addr().unwrap().to_string();
         let (disk, stored_snapshot) = (MemoryDisk::new(), Arc::default());
         Self { id: NodeId(id), address, disk, stored_snapshot, is_archived: false, running: None }
@@ -122,7 +135,7 @@ impl Node {
             LogWriter::open(&Executor::Threads, disk.clone(), Path::new("wal"), &options, 1 << 20).unwrap();
         let log_writer = if self.is_archived { log_writer.with_retention(64 << 20) } else { log_writer };
         let links = Links::new(CLUSTER, self.id, Security::Plain);
-        let timing = RaftTiming::default();
+        let timing = TIMING;
         let (replay_bytes_max, retained_entries) = (u64::MAX, 100);
         let inbox = Inbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap();
         let groups = Groups::new(inbox.clone(), Arc::new(RejectingHandler));
@@ -140,7 +153,15 @@ impl Node {
             .unwrap();
         groups.add(group.clone());
         let address = self.address.parse().unwrap();
-        let listener = Listener::bind(address, CLUSTER, self.id, Security::Plain).await.unwrap();
+        // The previous listener closes its socket only when its task ends.
+        let deadline = Instant::now() + TIMEOUT;
+        let listener = loop {
+            match Listener::bind(address, CLUSTER, self.id, Security::Plain).await {
+                Ok(listener) => break listener,
+                Err(error) => assert!(Instant::now() < deadline, "{error}"),
+            }
+            pause().await;
+        };
         let stop = listener.serve(Arc::new(groups)).unwrap();
         self.running = Some((group, stop, log_writer));
     }
@@ -177,7 +198,7 @@ async fn propose(nodes: &[Node], body: &[u8]) -> u64 {
                 let entry_batch = EntryBatch { timestamp: 1, body: Bytes::copy_from_slice(body) };
                 match node.group().propose(entry_batch).await {
                     Ok(response) => return u64::from_le_bytes(response.0[..].try_into().unwrap()),
-                    Err(GroupError::NotLeader { .. }) => tokio::task::yield_now().await,
+                    Err(GroupError::NotLeader { .. }) => pause().await,
                     Err(error) => panic!("{error}"),
                 }
             }
@@ -201,7 +222,7 @@ async fn assert_converged(nodes: &[Node], count: u64) {
     for node in running(nodes) {
         let catch_up = async {
             while node.state().await.0 < count {
-                tokio::task::yield_now().await;
+                pause().await;
             }
         };
         tokio::time::timeout(TIMEOUT, catch_up).await.unwrap();
@@ -262,7 +283,7 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
     }
     nodes[0].group().trigger_snapshot().await.unwrap();
     while nodes[0].stored_snapshot.lock().unwrap().is_none() {
-        tokio::task::yield_now().await;
+        pause().await;
     }
     propose(&nodes, b"after the snapshot").await;
     for id in [2, 3] {
@@ -295,7 +316,7 @@ async fn wait_until_idle(nodes: &[Node]) -> usize {
             {
                 return leader;
             }
-            tokio::task::yield_now().await;
+            pause().await;
         }
     };
     tokio::time::timeout(TIMEOUT, poll).await.unwrap()
@@ -315,7 +336,11 @@ async fn idle_group_accepts_writes_immediately_and_fails_over_in_time() {
     let stopped_at = Instant::now();
     nodes[leader].stop().await;
     assert_eq!(propose(&nodes, b"under another leader").await, 4);
-    assert!(stopped_at.elapsed() < Duration::from_secs(5), "{:?}", stopped_at.elapsed());
+    assert!(
+        stopped_at.elapsed() < Duration::from_millis(20 * TIMING.election_ms_max),
+        "{:?}",
+        stopped_at.elapsed()
+    );
     nodes[leader].start().await;
     assert_converged(&nodes, 4).await;
 
@@ -375,7 +400,7 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
         nodes[0].start().await;
         let stopping = async {
             while nodes[0].group().status().stopped.is_none() {
-                tokio::task::yield_now().await;
+                pause().await;
             }
         };
         tokio::time::timeout(TIMEOUT, stopping).await.unwrap();
@@ -388,7 +413,7 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
 async fn wait_for_log_start(node: &Node, first: u64) {
     let poll = async {
         while node.group().first_log_index() != first {
-            tokio::task::yield_now().await;
+            pause().await;
         }
     };
     tokio::time::timeout(TIMEOUT, poll).await.unwrap();

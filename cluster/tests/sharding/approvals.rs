@@ -103,7 +103,7 @@ async fn relaxing_a_rule_needs_approval(lender: &Client, chief: &Client) {
     let current = format!(r#""payees":["{anna}","{bea}"],"total_max":100,"until":"2026-12-31""#);
     assert_eq!(execute_status(lender, &rule(&current)).await, "created");
     assert_eq!(post(chief, pay(30, dora, anna, 60)).await, Status::Created);
-    assert_eq!(execute_status(lender, &rule(&current)).await, "exists");
+    assert!(lender.execute(&rule(&current)).await.unwrap().contains(r#""status":"exists""#));
     let stricter = current.replace(":100", ":40");
     for relaxed in [
         r#""payment_max":999999"#.to_owned(),

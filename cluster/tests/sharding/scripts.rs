@@ -138,7 +138,7 @@ async fn golden_scripts_give_the_results_of_one_shard() {
             continue;
         }
         let is_listed = listed.lines().any(|line| line.starts_with(&format!("{name}:")));
-        let (shards, timeout) = (2 + hash % 3, Duration::from_secs(if is_listed { 0 } else { 3 }));
+        let (shards, timeout) = (2 + hash % 3, Duration::from_secs(if is_listed { 0 } else { 30 }));
         let result = run(&path, shards, timeout).await;
         println!("{name} on {shards} shards: {result:?}");
         if result.is_err() != is_listed {

@@ -244,9 +244,9 @@ impl Twins {
     /// Compares the state of the clusters. The payee's shard learns of an expiry later, so this waits for it.
     pub(super) async fn compare(&self, timeout: Duration) -> Result<(), String> {
         let accounts: Vec<AccountId> = self.accounts.iter().copied().collect();
-        let (single, deadline) = (self.single.state(&accounts).await, Instant::now() + timeout);
+        let deadline = Instant::now() + timeout;
         loop {
-            let sharded = self.sharded.state(&accounts).await;
+            let (single, sharded) = (self.single.state(&accounts).await, self.sharded.state(&accounts).await);
             let lines = 0..single.len().max(sharded.len());
             let mut pairs = lines.map(|line| (single.get(line), sharded.get(line)));
             let Some((single, sharded)) = pairs.find(|(single, sharded)| single != sharded) else {
@@ -265,7 +265,7 @@ impl Twins {
 
     /// Asserts that the clusters have the same state, and stops them.
     pub(super) async fn finish(self) {
-        self.compare(Duration::from_secs(10)).await.unwrap();
+        self.compare(Duration::from_mins(1)).await.unwrap();
         self.stop().await;
     }
 }

@@ -6,7 +6,7 @@
 use fen_api::{Client, ClientOptions, wire};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, LedgerCode,
-    Transfer, TransferId,
+    Outcome, Transfer, TransferId,
 };
 use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
 use fen_cluster::{Certificates, Config, Environment, Limits, Node, NodeError, SecurityConfig, TimingConfig};
@@ -18,11 +18,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::runtime::Runtime;
 
 pub const CNY: LedgerCode = LedgerCode::new(156);
 pub const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
+
+/// With the default timing, a stall of 200 ms causes an election, and a busy machine stalls that long all the time.
+const TIMING: TimingConfig = TimingConfig { heartbeat_ms: 100, election_ms_min: 500, election_ms_max: 1_000 };
 
 /// Returns two addresses per node, on a loopback host unique to this cluster. No outgoing connection or other
 /// listener uses that host, so a restarted node always finds its ports free.
@@ -95,7 +98,7 @@ impl TestCluster {
                 watch_address: None,
                 security,
                 limits: limits.clone(),
-                tempo: TimingConfig::default(),
+                tempo: TIMING,
                 advertise: AdvertiseConfig::default(),
                 clients: ClientLimits::default(),
                 archive: None,
@@ -193,11 +196,18 @@ impl TestCluster {
         groups.into_iter().find(|status| status.group == 1).unwrap()
     }
 
+    /// Returns the latest leader that a running node knows. During an election, waits up to a minute for one.
     pub fn leader_of(&self, group: u32) -> Option<usize> {
-        let running = self.nodes.iter().flatten();
-        let leaders = running.flat_map(|node| node.context().status().groups);
-        let leader = leaders.filter(|status| status.group == group).map(|status| status.leader).max()?;
-        self.configs.iter().position(|config| config.node == leader)
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while Instant::now() < deadline {
+            let groups = self.nodes.iter().flatten().flat_map(|node| node.context().status().groups);
+            let led = groups.filter(|status| status.group == group && status.leader != 0);
+            if let Some(latest) = led.max_by_key(|status| status.term) {
+                return self.configs.iter().position(|config| config.node == latest.leader);
+            }
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        None
     }
 
     pub async fn open(&self, ids: &[AccountId]) {
@@ -322,15 +332,39 @@ pub const PRODUCT: &str = r#"{"op":"put_product","id":"7","ledger":156,"daily_ra
     "period":{"unit":"month","every":1},"amortisation":"equal_principal","day_count":"act/365",
     "rounding":{"mode":"half_even","to":"1"}}"#;
 
-/// Executes a command and returns its status name.
+/// Returns whether `exists` is the response to a call's own retry: the call lasted long enough for an election,
+/// and the record was written after the call began.
+fn is_own_retry(started: SystemTime, timestamp: u64) -> bool {
+    let is_slow =
+        started.elapsed().is_ok_and(|elapsed| elapsed.as_millis() >= u128::from(TIMING.election_ms_max));
+    is_slow && UNIX_EPOCH + Duration::from_nanos(timestamp) >= started
+}
+
+/// Executes a command and returns its status name, which is `created` if any attempt of this call succeeded.
 pub async fn execute_status(client: &Client, json: &str) -> String {
+    let started = SystemTime::now();
     let reply = client.execute(json).await.unwrap();
     let reply: serde_json::Value = serde_json::from_str(&reply).unwrap();
-    reply["results"][0]["status"].as_str().unwrap_or_else(|| panic!("{json}: {reply}")).to_owned()
+    let result = &reply["results"][0];
+    let status = result["status"].as_str().unwrap_or_else(|| panic!("{json}: {reply}"));
+    let is_retry = status == "exists" && is_own_retry(started, result["timestamp"].as_u64().unwrap_or(0));
+    (if is_retry { "created" } else { status }).to_owned()
+}
+
+/// Posts transfers. An outcome is `Created` if any attempt of this call created the transfer.
+pub async fn post_all(client: &Client, transfers: &[Transfer]) -> Vec<Outcome<CreateTransferStatus>> {
+    let started = SystemTime::now();
+    let mut outcomes = client.create_transfers(transfers).await.unwrap();
+    for outcome in &mut outcomes {
+        if outcome.status == CreateTransferStatus::Exists && is_own_retry(started, outcome.timestamp.get()) {
+            outcome.status = CreateTransferStatus::Created;
+        }
+    }
+    outcomes
 }
 
 pub async fn post(client: &Client, transfer: Transfer) -> CreateTransferStatus {
-    client.create_transfers(&[transfer]).await.unwrap()[0].status
+    post_all(client, &[transfer]).await[0].status
 }
 
 /// Sends random payments between customers until stopped. Returns the acknowledged transfers with their

@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::log::{self, Level};
 use clap::{Args, ValueEnum as _};
 use fen_cluster::error::FatalError;
-use fen_cluster::{Config, Node, NodeError};
+use fen_cluster::{Config, Node, NodeError, TimingConfig};
 use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -71,6 +71,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let level = arguments.log.map(Ok).or(from_environment).transpose();
     let level = level.map_err(|_| Failure::usage("FEN_LOG must be error, warn, info, debug or trace"))?;
     let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
+    let config = with_test_timing(config);
     let from_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
     let traces = arguments.traces.clone().or(from_environment);
     connect::block_on(async {
@@ -78,6 +79,16 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             log::init(level.unwrap_or(Level::Info), arguments.log_json, traces.as_deref(), config.node)?;
         serve(config, arguments.config.clone(), arguments.until_stdin_closes).await
     })
+}
+
+/// In a debug build, `FEN_TEST_SLOW_ELECTIONS` replaces the default Raft timing. With the default, a stall of
+/// 200 ms causes an election, and nodes that share a saturated machine stall that long all the time.
+fn with_test_timing(mut config: Config) -> Config {
+    let is_requested = cfg!(debug_assertions) && std::env::var_os("FEN_TEST_SLOW_ELECTIONS").is_some();
+    if is_requested && config.tempo == TimingConfig::default() {
+        config.tempo = TimingConfig { heartbeat_ms: 100, election_ms_min: 500, election_ms_max: 1_000 };
+    }
+    config
 }
 
 /// Warns if the data directory is world-accessible. The first release created it that way, and changing its
@@ -158,7 +169,7 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
 fn reload(node: &Node, file: &Path) {
     match Config::read(file) {
         Ok(config) => {
-            let needs_restart = node.reload(config);
+            let needs_restart = node.reload(with_test_timing(config));
             tracing::info!("configuration reloaded: certificates and client limits are applied");
             if !needs_restart.is_empty() {
                 tracing::warn!("these changes take effect after a restart: {}", needs_restart.join("; "));

@@ -284,7 +284,7 @@ fn kill_run(bank: &Bank) -> u64 {
     let deadline = Instant::now() + Duration::from_mins(1);
     while outcomes_in(&data) < 2_048 && child.try_wait().unwrap().is_none() {
         assert!(Instant::now() < deadline, "no progress within a minute");
-        std::thread::yield_now();
+        std::thread::sleep(Duration::from_millis(1));
     }
     child.kill().unwrap();
     child.wait().unwrap();

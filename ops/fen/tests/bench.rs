@@ -75,9 +75,10 @@ fn nothing_acknowledged_is_lost_when_the_process_is_killed() {
 fn failover_run_is_verified_and_compared() {
     let directory = temp_dir();
     let mut reports = Vec::new();
-    for scenario in ["failover", "singles"] {
+    for (scenario, replicas) in [("failover", "3"), ("singles", "1")] {
         let data = directory.path().join(scenario);
-        let arguments = ["bench", scenario, "--replicas", "3", "--accounts", "100", "--transfers", "1000"];
+        let arguments =
+            ["bench", scenario, "--replicas", replicas, "--accounts", "100", "--transfers", "1000"];
         let output = run(&[&arguments[..], &["--json", "--data", text(&data)]].concat(), b"");
         assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
         let report = last_line(&output);

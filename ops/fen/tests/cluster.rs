@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 const BANK: AccountId = AccountId::new(1);
 const ANNA: AccountId = AccountId::new(2);
 const CNY: LedgerCode = LedgerCode::new(156);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A running `fen dev`, shut down gracefully when the test ends.
 struct Dev {
@@ -27,7 +28,7 @@ struct Dev {
 impl Dev {
     fn start(directory: &std::path::Path) -> Self {
         let port = Layout::free_port(3).unwrap();
-        let mut process = Command::new(env!("CARGO_BIN_EXE_fen"))
+        let mut process = crate::nodes::fen()
             .args(["dev", "--plaintext", "--port", &port.to_string(), "--data"])
             .arg(directory)
             .stdout(Stdio::piped())
@@ -50,9 +51,13 @@ impl Dev {
                 }
             }
         });
-        is_up.recv_timeout(Duration::from_secs(30)).expect("the cluster starts");
+        is_up.recv_timeout(TIMEOUT).expect("the cluster starts");
         let endpoints = (0..3).map(|node| format!("127.0.0.1:{}", port + node)).collect();
         Self { process, endpoints, processes }
+    }
+
+    fn client(&self) -> Client {
+        Client::new(&self.endpoints, ClientOptions { patience: TIMEOUT, ..ClientOptions::default() }).unwrap()
     }
 
     fn signal(&self, node: u64, name: &str) {
@@ -95,7 +100,7 @@ async fn leader(client: &Client) -> u64 {
         if leader != 0 {
             return leader;
         }
-        tokio::task::yield_now().await;
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
@@ -128,22 +133,22 @@ async fn wait_for_responses(progress: &Progress, more: u64) {
     let goal = progress.acknowledged.load(Ordering::Relaxed) + more;
     let waiting = async {
         while progress.acknowledged.load(Ordering::Relaxed) < goal {
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), waiting).await.expect("the cluster keeps responding");
+    tokio::time::timeout(TIMEOUT, waiting).await.expect("the cluster keeps responding");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_transfers_survive_kills_exactly_once() {
     let directory = tempfile::tempdir().unwrap();
     let dev = Dev::start(directory.path());
-    let client = Client::new(&dev.endpoints, ClientOptions::default()).unwrap();
+    let client = dev.client();
     open(&client).await;
     let progress = Arc::new(Progress::default());
     let payers: Vec<_> = (1..=8)
         .map(|payer| {
-            let client = Client::new(&dev.endpoints, ClientOptions::default()).unwrap();
+            let client = dev.client();
             tokio::spawn(pay_until_stopped(client, progress.clone(), payer))
         })
         .collect();
@@ -167,7 +172,7 @@ async fn acknowledged_transfers_survive_kills_exactly_once() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), all_back).await.unwrap();
+    tokio::time::timeout(TIMEOUT, all_back).await.unwrap();
     dev.signal(stopped, "-STOP");
     wait_for_responses(&progress, 200).await;
     dev.signal(stopped, "-CONT");

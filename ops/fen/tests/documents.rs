@@ -9,6 +9,7 @@
 #[path = "documents/page.rs"]
 mod page;
 
+use crate::fen::SLOW_ELECTIONS;
 use fen_cluster::local::Layout;
 use page::{Block, Directive, Page, calls_in, code_in, links_in, output_matches};
 use std::collections::BTreeMap;
@@ -78,7 +79,9 @@ fn shell(directory: &Path, script: &str) -> Command {
     let path = std::env::var("PATH").unwrap_or_default();
     let mut command = Command::new("timeout");
     command.args(["120", "sh", "-eu", "-c", script]).current_dir(directory);
-    command.env("PATH", format!("{programs}:{path}")).stdin(Stdio::null());
+    // The system's temporary directory may be in memory, which benchmarks reject.
+    command.env("TMPDIR", env!("CARGO_TARGET_TMPDIR"));
+    command.env("PATH", format!("{programs}:{path}")).env(SLOW_ELECTIONS, "1").stdin(Stdio::null());
     command
 }
 
@@ -94,6 +97,7 @@ impl BackgroundCommand {
         let mut child = Command::new(FEN)
             .args(command.split_whitespace().skip(1))
             .current_dir(directory)
+            .env(SLOW_ELECTIONS, "1")
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

@@ -284,7 +284,7 @@ fn killed_import_resumes_to_the_same_result() {
     let mut import =
         fen(&[]).args(bank.arguments("killed")).args(["--batch", "5"]).stdout(Stdio::null()).spawn().unwrap();
     while !has_mark(&bank.path("killed/imports")) && import.try_wait().unwrap().is_none() {
-        std::thread::yield_now();
+        std::thread::sleep(std::time::Duration::from_millis(1));
     }
     import.kill().unwrap();
     import.wait().unwrap();

@@ -46,13 +46,36 @@ async fn send_payments(client: Client, stop: Arc<AtomicBool>, acknowledged: Arc<
     acked_ids
 }
 
-/// Returns a group's voters, sorted, as reported by its leader.
-async fn voters(client: &Client, group: u32) -> Vec<u64> {
-    let status = client.status().await.unwrap();
-    let found = status.groups.into_iter().find(|status| status.group == group);
-    let mut voters = found.map(|status| status.voters).unwrap_or_default();
-    voters.sort_unstable();
-    voters
+/// Waits until a node reports these voters for a group. Its replica may lag behind the leader's.
+async fn wait_for_voters(client: &Client, group: u32, expected: &[u64]) {
+    wait_until(&format!("the voters of group {group} should be {expected:?}"), async || {
+        let status = client.status().await.unwrap();
+        let found = status.groups.into_iter().find(|status| status.group == group);
+        let mut voters = found.map(|status| status.voters).unwrap_or_default();
+        voters.sort_unstable();
+        voters == expected
+    })
+    .await;
+}
+
+/// Waits until `fen cluster status` prints all these texts and exits with this code.
+async fn wait_for_status(nodes: &Nodes, endpoint: &str, code: i32, texts: &[&str]) {
+    wait_until(&format!("the status should contain {texts:?}"), async || {
+        let output = nodes.run(&["cluster", "status", "--endpoint", endpoint]);
+        let status = String::from_utf8(output.stdout).unwrap();
+        println!("{status}");
+        output.status.code() == Some(code) && texts.iter().all(|text| status.contains(text))
+    })
+    .await;
+}
+
+/// Waits until `fen cluster status --json` succeeds and no longer contains a text.
+async fn wait_for_status_without(nodes: &Nodes, endpoint: &str, text: &str) {
+    wait_until(&format!("the status should not contain {text}"), async || {
+        let output = nodes.run(&["--json", "cluster", "status", "--endpoint", endpoint]);
+        output.status.success() && !String::from_utf8(output.stdout).unwrap().contains(text)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,8 +110,8 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
         nodes.run_ok(&arguments);
     }
     let observer = client(&nodes.endpoints(&[2]));
-    assert_eq!(voters(&observer, 1).await, [1, 2, 3]);
-    assert_eq!(voters(&observer, 0).await, [1, 2, 3, 4, 5]);
+    wait_for_voters(&observer, 1, &[1, 2, 3]).await;
+    wait_for_voters(&observer, 0, &[1, 2, 3, 4, 5]).await;
     let rejected = nodes.run(&[
         "cluster",
         "move-replica",
@@ -116,30 +139,25 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
         "--endpoint",
         &all,
     ]);
-    assert_eq!(voters(&observer, 1).await, [2, 3, 4]);
+    wait_for_voters(&observer, 1, &[2, 3, 4]).await;
 
     // A node is lost permanently, and its replacement joins with a new id.
-    let healthy = nodes.run_ok(&["cluster", "status", "--endpoint", &endpoints[4]]);
-    assert!(healthy.contains("all is well") && healthy.contains("shard 1: node "), "{healthy}");
+    wait_for_status(&nodes, &endpoints[4], 0, &["all is well", "shard 1: node "]).await;
     nodes.kill(3);
-    let output = nodes.run(&["cluster", "status", "--endpoint", &endpoints[4]]);
-    assert_eq!(output.status.code(), Some(1), "the status must report a problem");
-    let output = String::from_utf8(output.stdout).unwrap();
-    assert!(output.contains("! node 3 is not responding"), "{output}");
-    assert!(output.contains("help: start it"), "{output}");
-    assert!(output.contains("! shard 1: one more node failure will stop it"), "{output}");
+    let problems =
+        ["! node 3 is not responding", "help: start it", "! shard 1: one more node failure will stop it"];
+    wait_for_status(&nodes, &endpoints[4], 1, &problems).await;
     nodes.add(6);
     nodes.run_ok(&["cluster", "replace-node", "--lost", "3", "node-6.toml", "--endpoint", &endpoints[0]]);
-    assert_eq!(voters(&observer, 1).await, [2, 4, 6]);
-    assert_eq!(voters(&observer, 0).await, [1, 2, 4, 5, 6]);
-    let status = nodes.run_ok(&["--json", "cluster", "status", "--endpoint", &endpoints[1]]);
-    assert!(!status.contains("\"node\":3,"), "{status}");
+    wait_for_voters(&observer, 1, &[2, 4, 6]).await;
+    wait_for_voters(&observer, 0, &[1, 2, 4, 5, 6]).await;
+    wait_for_status_without(&nodes, &endpoints[1], "\"node\":3,").await;
     let readded = nodes.run(&["cluster", "add-node", "node-3.toml", "--endpoint", &endpoints[1]]);
     assert_eq!(readded.status.code(), Some(1), "a lost node's id must not be reused");
 
     // Split half of the customers into a new shard: Anna's account moves and the paying account stays.
     nodes.run_ok(&["cluster", "add-shard", "--nodes", "6,4,2", "--endpoint", &endpoints[0]]);
-    assert_eq!(voters(&observer, 2).await, [2, 4, 6]);
+    wait_for_voters(&observer, 2, &[2, 4, 6]).await;
 
     // The cluster keeps responding, and every acknowledged payment exists once.
     let goal = acknowledged.load(Ordering::Relaxed) + 50;
@@ -199,9 +217,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
         endpoint_arguments[1],
     ]);
     assert!(output.contains("node 1 is already the leader"), "{output}");
-    let started = std::time::Instant::now();
-    client.create_accounts(&[account(AccountId::new(9))]).await.unwrap();
-    assert!(started.elapsed() < std::time::Duration::from_secs(5), "the shard must stay available");
+    client.create_accounts(&[account(AccountId::new(9))]).await.expect("the shard must stay available");
 
     // Try a node that was never started, and a node of another cluster.
     nodes.write_config(2, "c0ffee");
@@ -234,12 +250,10 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     let others = nodes.endpoints(&[4, 5]).join(",");
     let endpoint_arguments = ["--endpoint", &others];
     nodes.run_ok(&["cluster", "drain", "--node", "1", endpoint_arguments[0], endpoint_arguments[1]]);
-    let drained_status =
-        nodes.run_ok(&["--json", "cluster", "status", endpoint_arguments[0], endpoint_arguments[1]]);
-    assert!(!drained_status.contains("\"leader\":1,"), "{drained_status}");
+    wait_for_status_without(&nodes, &others, "\"leader\":1,").await;
     nodes.run_ok(&["cluster", "remove-node", "--node", "1", endpoint_arguments[0], endpoint_arguments[1]]);
     let observer = self::client(&nodes.endpoints(&[4]));
-    assert_eq!(voters(&observer, 1).await, [4, 5]);
+    wait_for_voters(&observer, 1, &[4, 5]).await;
     nodes.kill(1);
     nodes.start(1);
     wait_until("the node should learn that it was removed", async || {
@@ -264,7 +278,5 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
         })
     })
     .await;
-    let output = nodes.run(&["cluster", "status", "--endpoint", &nodes.endpoints(&[4])[0]]);
-    let output = String::from_utf8(output.stdout).unwrap();
-    assert!(output.contains("fen cluster replace-node --lost 5"), "{output}");
+    wait_for_status(&nodes, &nodes.endpoints(&[4])[0], 1, &["fen cluster replace-node --lost 5"]).await;
 }

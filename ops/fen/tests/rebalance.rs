@@ -28,8 +28,7 @@ impl ZonedCluster {
         for (node, zone) in (1..).zip(["a", "b", "c", "a"]) {
             nodes.write_config(node, "c0ffee");
             let config = std::fs::read_to_string(nodes.config(node)).unwrap();
-            let tempo = "heartbeat_ms = 100\nelection_ms_min = 400\nelection_ms_max = 800";
-            let config = format!("zone = \"{zone}\"\n{config}[tempo]\n{tempo}\n[balancer]\n{balancer}\n");
+            let config = format!("zone = \"{zone}\"\n{config}[balancer]\n{balancer}\n");
             std::fs::write(nodes.config(node), config).unwrap();
             nodes.start(node);
         }

@@ -40,24 +40,26 @@ fn client(nodes: &Nodes, address: &str, name: &str) -> Client {
 async fn certificates_are_renewed_and_revoked_while_a_node_runs() {
     let (nodes, address) = secured_node();
     let (clerk, thief) = (client(&nodes, &address, "clerk"), client(&nodes, &address, "thief"));
-    thief.status().await.unwrap();
-    let days = async || clerk.health().await.unwrap().certificate_days.unwrap();
-    assert!((364..=365).contains(&days().await));
+    // The clients have a short timeout, because a rejected one retries until it expires.
+    wait_until("the node accepts the client", async || thief.status().await.is_ok()).await;
+    let days = async || clerk.health().await.ok().and_then(|health| health.certificate_days);
+    wait_until("the certificate is valid for a year", async || matches!(days().await, Some(364..=365))).await;
 
     nodes.run_ok(&["cluster", "issue", "--authority", "authority", "--days", "90", "node-1.toml"]);
-    wait_until("timed out waiting for the node to load the new certificate", async || days().await <= 90)
-        .await;
+    wait_until("timed out waiting for the node to load the new certificate", async || {
+        matches!(days().await, Some(..=90))
+    })
+    .await;
 
     nodes.run_ok(&["cluster", "revoke", "--authority", "authority", "thief/client.pem"]);
     std::fs::copy(nodes.directory().join("authority/revoked.pem"), nodes.directory().join("revoked.pem"))
         .unwrap();
     wait_until("timed out waiting for the revoked client to be rejected", async || {
-        thief.status().await.is_err()
+        let rejected = thief.status().await;
+        rejected.is_err_and(|error| error.to_string().contains("the client's certificate has been revoked"))
     })
     .await;
-    let rejected = thief.status().await.unwrap_err().to_string();
-    assert!(rejected.contains("the client's certificate has been revoked"), "{rejected}");
-    clerk.status().await.unwrap();
+    wait_until("other clients are still accepted", async || clerk.status().await.is_ok()).await;
 
     // The cluster distributes the revocation to its nodes. Use a different client for this, because a node
     // may disconnect the revoked one before responding to it.
@@ -121,8 +123,12 @@ fn incomplete_and_cross_origin_requests_are_rejected() {
         if has_response { String::from_utf8_lossy(&status_line[9..]).into_owned() } else { "429".to_owned() }
     };
     let half = vec![b' '; 9 << 20];
-    let (first, second) = (send("", 10 << 20, &half), send("", 10 << 20, &half));
-    let mut statuses = [read_status(first), read_status(second)];
+    let send_two = || [send("", 10 << 20, &half), send("", 10 << 20, &half)].map(read_status);
+    // On a busy machine, the first request can time out before the second has arrived.
+    let mut statuses = std::iter::repeat_with(send_two)
+        .take(30)
+        .find(|statuses| *statuses != ["408", "408"])
+        .expect("the two requests overlap");
     statuses.sort();
     assert_eq!(statuses, ["408", "429"], "one request times out, and together they exceed the size limit");
 

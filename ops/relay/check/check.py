@@ -88,7 +88,9 @@ class Nodes:
 
     def __init__(self, fen: Path, work: Path) -> None:
         self.fen, self.folder, self.log = fen, work / "cluster", work / "cluster.log"
-        port = 20000 + os.getpid() % 10000
+        # Below the ephemeral range, and apart from the ports of the checks that run at the same time.
+        port = 24000 + os.getpid() % 1000
+        self.watch_port = port + 200
         command = [str(fen), "dev", "--data", str(self.folder), "--port", str(port), "--shards", str(SHARDS)]
         with self.log.open("w") as log:
             self.dev = subprocess.Popen(command, stdout=log, stderr=log)
@@ -148,7 +150,7 @@ def configure(nodes: Nodes, broker: Broker, receiver: Receiver, work: Path) -> N
 cluster = {json.dumps(nodes.addresses)}
 certificates = "cluster"
 state = "state"
-watch_address = "127.0.0.1:{nodes.addresses[0].split(":")[1].replace("2", "3", 1)}"
+watch_address = "127.0.0.1:{nodes.watch_port}"
 [[webhook]]
 name = "endpoint"
 url = "http://127.0.0.1:{receiver.port}/events"
@@ -216,7 +218,7 @@ def read_kafka(broker: Broker) -> Iterator[tuple[int, dict]]:
     for partition in range(SHARDS):
         consumer.assign([TopicPartition(TOPIC, partition, 0)])
         while True:
-            message = consumer.poll(10)
+            message = consumer.poll(PATIENCE_SECONDS)
             assert message is not None, "Kafka is silent"
             error = message.error()
             if error is not None:
@@ -270,7 +272,7 @@ def main() -> None:
         nodes, broker, receiver = Nodes(asked.fen.resolve(), work), Broker({TOPIC: SHARDS, POSITIONS: 1}), Receiver()
         relay = None
         try:
-            with Client(nodes.addresses, certificates=nodes.folder) as fen:
+            with Client(nodes.addresses, certificates=nodes.folder, timeout=120) as fen:
                 fen.create_accounts([Account(id=number, ledger=156, code=1) for number in (BANK, WANTED, OTHER)]).check()
             configure(nodes, broker, receiver, work)
             relay = Relay(asked.fen.resolve(), work)

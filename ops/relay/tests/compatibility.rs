@@ -18,7 +18,7 @@ const RELAY: &str = env!("CARGO_BIN_EXE_fen-relay");
 const CLUSTER_PORT: &str = "21651";
 /// The webhook's address in the fixture's configuration. The test replaces it with a free port.
 const RECORDED_WEBHOOK: &str = "127.0.0.1:21659";
-const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A child process, interrupted and awaited on drop.
 struct Process(Child);
@@ -48,7 +48,7 @@ fn start_cluster(directory: &Path) -> Process {
     assert!(program.is_file(), "{} is missing: run `cargo build --package fen`", program.display());
     let fen = || {
         let mut command = Command::new(&program);
-        command.current_dir(directory).env_remove("FEN_TOKEN");
+        command.current_dir(directory).env_remove("FEN_TOKEN").env("FEN_TEST_SLOW_ELECTIONS", "1");
         command
     };
     let dev = ["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", CLUSTER_PORT];

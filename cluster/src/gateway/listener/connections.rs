@@ -285,9 +285,10 @@ mod tests {
         let (_shutdown_tx, shutdown) = watch::channel(());
         let serving = ClientListener { listener, acceptor: None, router, timeouts, limits }.serve(shutdown);
         let mut client = TcpStream::connect(address).await.unwrap();
+        // Sent before the server starts its timeouts.
+        client.write_all(request).await.unwrap();
         let mut received = Vec::new();
         let exchange = async {
-            client.write_all(request).await.unwrap();
             client.read_to_end(&mut received).await.unwrap();
         };
         tokio::select! { () = serving => panic!("the server stopped unexpectedly"), () = exchange => {} }

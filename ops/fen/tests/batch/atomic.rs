@@ -107,7 +107,7 @@ fn atomic_file_survives_interruption() {
         let deadline = Instant::now() + Duration::from_mins(1);
         while outcomes_in(&data) < outcomes_min && child.try_wait().unwrap().is_none() {
             assert!(Instant::now() < deadline, "no progress within a minute");
-            std::thread::yield_now();
+            std::thread::sleep(Duration::from_millis(1));
         }
         child.kill().unwrap();
         child.wait().unwrap();
@@ -131,7 +131,7 @@ fn cancelling_atomic_file_releases_reservations() {
     let deadline = Instant::now() + Duration::from_mins(1);
     while outcomes_in(&data) < 1 && child.try_wait().unwrap().is_none() {
         assert!(Instant::now() < deadline, "no progress within a minute");
-        std::thread::yield_now();
+        std::thread::sleep(Duration::from_millis(1));
     }
     child.kill().unwrap();
     child.wait().unwrap();

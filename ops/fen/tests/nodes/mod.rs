@@ -10,7 +10,9 @@ use std::time::Duration;
 
 /// The binary under test.
 pub(crate) fn fen() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_fen"))
+    let mut command = Command::new(env!("CARGO_BIN_EXE_fen"));
+    command.env(crate::fen::SLOW_ELECTIONS, "1");
+    command
 }
 
 /// Node processes in a temporary directory, killed on drop.
@@ -143,8 +145,8 @@ impl Drop for Nodes {
 pub(crate) async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
         while !condition().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("{description}"));
+    tokio::time::timeout(Duration::from_mins(2), waiting).await.unwrap_or_else(|_| panic!("{description}"));
 }

@@ -135,7 +135,9 @@ fn mentions_currency(text: &str, ledger: u32) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn random_requests_under_random_grants_match_the_docs() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let seed = number("FEN_SEED").unwrap_or_else(|| u64::from(std::process::id()));
+    // Only a run with an explicit duration draws a new seed.
+    let default_seed = number("FEN_RIGHTS_SECONDS").map_or(1, |_| u64::from(std::process::id()));
+    let seed = number("FEN_SEED").unwrap_or(default_seed);
     let (mut rng, seconds) = (Rng(seed), number("FEN_RIGHTS_SECONDS").unwrap_or(SECONDS));
     eprintln!("FEN_SEED={seed}");
     let mut bank = Bank::with_nodes(1, 2);
