@@ -122,9 +122,15 @@ async fn restored(backups: &Path, restore_point: &RestorePoint) -> TestCluster {
 
 async fn check(test_cluster: &TestCluster, restore_point: u64, calls: &[Call]) {
     assert_consistent(&test_cluster.client).await;
-    for (first, sent_at, acked_at) in calls {
-        let ids: Vec<_> = (*first..first + BATCH).map(|number| payment(number).id).collect();
-        let found = test_cluster.client.lookup_transfers(&ids).await.unwrap();
+    let ids: Vec<_> =
+        calls.iter().flat_map(|(first, ..)| *first..first + BATCH).map(|number| payment(number).id).collect();
+    let mut all_found = Vec::new();
+    for chunk in ids.chunks(1_000) {
+        all_found.extend(test_cluster.client.lookup_transfers(chunk).await.unwrap());
+    }
+    assert_eq!(all_found.len(), ids.len());
+    for ((_, sent_at, acked_at), found) in calls.iter().zip(all_found.chunks(usize::try_from(BATCH).unwrap()))
+    {
         if *acked_at < restore_point {
             assert!(
                 found.iter().all(Option::is_some),

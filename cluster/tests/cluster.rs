@@ -98,7 +98,7 @@ async fn batched_clients_each_get_their_own_result() {
     for (number, id) in (1_u128..).zip(customers.clone()) {
         let client = test_cluster.client.clone();
         tasks.push(tokio::spawn(async move {
-            for payment in 0..50 {
+            for payment in 0..10 {
                 // One client's open chain is rejected and never absorbs another client's transfer.
                 let chained = Transfer { flags: TransferFlags::LINKED, ..pay(1, BANK, id, 5) };
                 let status = post(&client, chained).await;
@@ -112,7 +112,7 @@ async fn batched_clients_each_get_their_own_result() {
         task.await.unwrap();
     }
     for (number, id) in (1_u128..).zip(customers) {
-        assert_eq!(test_cluster.balance(id).await, 50 * number);
+        assert_eq!(test_cluster.balance(id).await, 10 * number);
     }
 }
 

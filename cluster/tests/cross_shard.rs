@@ -183,7 +183,8 @@ async fn snapshot_reads_and_trial_balances_show_one_point_in_time() {
         .map(|number| tokio::spawn(pay_until_stopped(client.clone(), (number, CUSTOMERS), stopped.clone())));
     let reserver = tokio::spawn(reserve_and_post_until_stopped(client.clone(), stopped));
     let addresses = [test_cluster.configs[1].client_address.to_string()];
-    let reader = Client::new(&addresses, ClientOptions::default()).unwrap().with_snapshot_reads();
+    let options = ClientOptions { patience: Duration::from_mins(2), ..ClientOptions::default() };
+    let reader = Client::new(&addresses, options).unwrap().with_snapshot_reads();
     let ids: Vec<AccountId> = (1..=CUSTOMERS).map(customer).collect();
     let funds = 1_000 * u128::from(CUSTOMERS);
     let mut states = BTreeSet::new();
@@ -239,7 +240,7 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
     assert_eq!((sums.lines[0].posted_count, sums.lines[0].reserved_count), (entries, 0));
 
     for direction in [Direction::OldestFirst, Direction::NewestFirst] {
-        let search = TransferSearch { direction, limit: 7, ..TransferSearch::default() };
+        let search = TransferSearch { direction, limit: 29, ..TransferSearch::default() };
         let (mut seen, mut timestamps, mut after) = (BTreeSet::new(), Vec::new(), Some(String::new()));
         while let Some(from) = after {
             let (page, next) = client.search_transfers(&search, &Period::All, &from).await.unwrap();

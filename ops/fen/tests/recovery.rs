@@ -1,6 +1,7 @@
 //! Disaster recovery and readiness, with real processes: no command reports a success that it has not verified.
 
 use crate::nodes::{Nodes, wait_until};
+use fen_api::{Client, ClientOptions};
 use fen_cluster::local::Layout;
 use serde_json::{Value, json};
 use std::fs;
@@ -151,6 +152,12 @@ async fn a_planned_switchover_needs_a_standby_and_loses_nothing() {
     let mut sites = Sites::new().await;
     assert!(sites.rejected(PRIMARY, &FENCE).contains("no standby"));
     sites.follow("archive");
+    // A fence waits only a few seconds for the first report of a standby.
+    let primary = Client::new(&[sites.address(PRIMARY)], ClientOptions::default()).unwrap();
+    wait_until("the primary knows the standby", async || {
+        !primary.status().await.unwrap().standbys.is_empty()
+    })
+    .await;
     sites.pay(2);
     assert_eq!(sites.succeed(PRIMARY, &FENCE)["standby"], "north");
     let takeover = sites.succeed(STANDBY, &PROMOTE);
