@@ -14,6 +14,7 @@
 //! | `slot_ownership` | which customers the shard serves after a split |
 //! | `snapshot`, [`shard_dir`] | ledger copies for backups and new replicas; the ledger's on-disk location |
 
+mod audit_cache;
 pub mod books;
 pub(crate) mod caller;
 pub mod cross_shard_transfer;

@@ -6,9 +6,8 @@
 //! of a name that the file does not otherwise mention is only a re-export.
 //!
 //! **Parents and children.** Rust code commonly spreads one type and its helpers over a module and its
-//! children, so a file's imports of items that an ancestor defines are not counted. Every other import counts,
-//! including those from a parent to a child and between two children. To break a cycle, move the shared item
-//! into a file of its own.
+//! children, so a cycle is allowed if it runs through a module and otherwise only through that module's
+//! descendants. To break any other cycle, move the shared item into a file of its own.
 //!
 //! **Limits.** The sources are read as tokens, so method calls and macro expansions are not seen, nor is a
 //! function named like a child module. Test code and the deprecated aliases in
@@ -258,7 +257,6 @@ fn file_imports(sources: &[(String, String)]) -> Imports {
         for path in &module.paths {
             if let Some((owner, Some(name))) = resolve(&modules, importer, path, REEXPORTS_MAX)
                 && owner != importer
-                && !importer.starts_with(&format!("{owner}::"))
             {
                 let imported = imports.entry(importer.to_owned()).or_default();
                 imported.entry(owner.to_owned()).or_default().insert(name.to_owned());
@@ -266,6 +264,56 @@ fn file_imports(sources: &[(String, String)]) -> Imports {
         }
     }
     imports
+}
+
+fn is_descendant(module: &str, ancestor: &str) -> bool {
+    module.strip_prefix(ancestor).is_some_and(|rest| rest.starts_with("::"))
+}
+
+/// Returns the imports whose importer and owner satisfy a predicate.
+fn filtered(imports: &Imports, keep: &dyn Fn(&str, &str) -> bool) -> Imports {
+    let mut imports = imports.clone();
+    for (importer, imported) in &mut imports {
+        imported.retain(|owner, _| keep(importer, owner));
+    }
+    imports
+}
+
+/// Returns the modules that `from` imports, directly or indirectly, avoiding the ancestors of `below`.
+fn reachable<'a>(imports: &'a Imports, from: &'a str, below: &str) -> BTreeSet<&'a str> {
+    let (mut pending, mut found) = (vec![from], BTreeSet::new());
+    while let Some(module) = pending.pop() {
+        for next in imports.get(module).into_iter().flat_map(BTreeMap::keys) {
+            if !is_descendant(below, next) && found.insert(next.as_str()) {
+                pending.push(next);
+            }
+        }
+    }
+    found
+}
+
+/// Describes the cycles between files, except those that stay within one module and its descendants.
+fn file_cycles(imports: &Imports) -> Vec<String> {
+    let mut found = cycles(&filtered(imports, &|importer, owner| !is_descendant(importer, owner)));
+    // The remaining cycles contain an import from an ancestor. They count if they leave that ancestor's subtree.
+    let upward = imports
+        .iter()
+        .flat_map(|(importer, imported)| imported.keys().filter(move |owner| is_descendant(importer, owner)));
+    for parent in upward.collect::<BTreeSet<_>>() {
+        let is_inside = |module: &str| module == parent.as_str() || is_descendant(module, parent);
+        let mut outside = reachable(imports, parent, parent);
+        outside.retain(|module| !is_inside(module));
+        let reenters =
+            |module: &&str| imports.get(*module).is_some_and(|to| to.keys().any(|to| is_inside(to)));
+        for other in outside.into_iter().filter(reenters) {
+            if reachable(imports, other, parent).contains(parent.as_str()) {
+                let imports = filtered(imports, &|_, owner| !is_descendant(parent, owner));
+                let (there, back) = (path(&imports, parent, other), path(&imports, other, parent));
+                found.push(format!("import cycle {:?}, then {:?}", there.unwrap(), back.unwrap()));
+            }
+        }
+    }
+    found
 }
 
 /// Reduces the imports between files to those between top-level modules, each with the importing files.
@@ -334,7 +382,7 @@ fn imports_are_acyclic_and_layered() {
     for name in &names {
         let imports = file_imports(&read_sources(&workspace.join(name).join("src")).unwrap());
         let top_level = top_level_imports(&imports);
-        let found = cycles(&imports).into_iter().chain(cycles(&top_level));
+        let found = file_cycles(&imports).into_iter().chain(cycles(&top_level));
         violations.extend(found.map(|cycle| format!("{name}: {cycle}")));
         if name == "cluster" {
             assert!(top_level.contains_key("gateway"), "the layer modules were not found");
@@ -359,7 +407,7 @@ fn cycles_are_detected_through_every_path_syntax() {
             ("crate::a::b", "use super::c::C; pub struct B;"),
             ("crate::a::c", &format!("pub struct C; {text}")),
         ];
-        cycles(&imports_of(&sources)).len()
+        file_cycles(&imports_of(&sources)).len()
     };
     for text in [
         "use crate::a::b::B;",
@@ -385,7 +433,7 @@ fn cycles_are_detected_through_every_path_syntax() {
 fn a_child_may_import_its_parent_but_not_through_another_file() {
     let count = |child: &str| {
         let (parent, other) = ("pub struct A; fn f() { b::g() }", "use crate::a::A; pub struct C;");
-        cycles(&imports_of(&[
+        file_cycles(&imports_of(&[
             ("crate", ""),
             ("crate::a", parent),
             ("crate::a::b", child),
@@ -395,6 +443,17 @@ fn a_child_may_import_its_parent_but_not_through_another_file() {
     };
     assert_eq!(count("use super::A; impl A {} fn g() {}"), 0);
     assert_eq!(count("use crate::c::C; fn g() {}"), 1);
+}
+
+#[test]
+fn a_cycle_that_is_closed_by_an_import_from_a_parent_is_detected() {
+    let sources = [
+        ("crate", ""),
+        ("crate::a", "use crate::c::C; pub struct A;"),
+        ("crate::a::b", "use super::A; pub struct B;"),
+        ("crate::c", "use crate::a::b::B; pub struct C;"),
+    ];
+    assert_eq!(file_cycles(&imports_of(&sources)).len(), 1);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 use std::time::Instant;
 
 /// A pending reply; see [`Ledger::submit`](crate::Ledger::submit). Block on it or `.await` it.
-#[must_use = "the answer says what became of the command"]
+#[must_use = "the reply reports the outcome of the command"]
 pub struct Ticket {
     pub(crate) receiver: oneshot::Receiver<LedgerResult<Reply>>,
     pub(crate) stop: StopReason,

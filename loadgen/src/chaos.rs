@@ -193,7 +193,11 @@ fn runner(
             "round {rounds}: {description}; no response for {} ms; {} transfers acknowledged so far, {}",
             outage.as_millis(),
             outcome.acknowledged,
-            if outcome.faults.is_empty() { "all present exactly once" } else { "AND THE BOOKS ARE WRONG" }
+            if outcome.faults.is_empty() {
+                "all present exactly once"
+            } else {
+                "AND THE LEDGER IS INCORRECT"
+            }
         ));
     }
     Ok(outcome)

@@ -57,6 +57,7 @@ pub struct Node {
     /// The all-inclusive price per year.
     pub yuan_per_year: f64,
     /// The number of CPUs.
+    #[serde(alias = "cpus")]
     pub processors: f64,
     /// Memory, in gibibytes.
     pub memory_gibibytes: f64,
@@ -79,6 +80,7 @@ pub struct Usage {
     /// The retention period of transfers.
     pub retention_years: f64,
     /// The target utilisation of a node's memory and CPUs, as a fraction.
+    #[serde(alias = "utilisation")]
     pub fill: f64,
     /// Memory reserved for the operating system, in gibibytes. The program's own usage is measured.
     pub reserved_gibibytes: f64,
@@ -86,6 +88,7 @@ pub struct Usage {
     pub shards_per_node: f64,
     /// The multiplier on single-node CPU time per transfer that covers the gateway, consensus and encryption.
     /// Runs with several replicas already include this overhead.
+    #[serde(alias = "cpu_overhead")]
     pub processor_overhead: f64,
     /// The fraction of transfers between customers on different shards. Postings to and from the bank's own
     /// accounts never cross shards.
@@ -364,11 +367,11 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     let usage = &prices.usage;
     let positive = [
         ("node.yuan_per_year", prices.node.yuan_per_year),
-        ("node.processors", prices.node.processors),
+        ("node.cpus", prices.node.processors),
         ("node.memory_gibibytes", prices.node.memory_gibibytes - usage.reserved_gibibytes),
         ("usage.accounts", usage.accounts),
         ("usage.replicas", usage.replicas),
-        ("usage.fill", usage.fill),
+        ("usage.utilisation", usage.fill),
         ("usage.cross_shard_cpu_factor", usage.cross_shard_cpu_factor),
         ("usage.scale_out_cpu_factor", usage.scale_out_cpu_factor),
     ];

@@ -131,7 +131,7 @@ impl Deployment {
         report.connections = (!matches!(self, Self::InProcess(..))).then_some(connections * plan.processes);
         report.setting = match self {
             Self::InProcess(..) => {
-                "client and ledger in one process; one node, on disk before it is answered".to_owned()
+                "client and ledger in one process; one node, durable before the response".to_owned()
             }
             Self::Nodes { has_tls, .. } => format!(
                 "{} and the client on one machine, {} TLS; durable on a quorum before the response",
@@ -144,7 +144,10 @@ impl Deployment {
             ),
             Self::External { cluster, addresses, .. } => {
                 (report.shards, report.replicas) = cluster.topology()?;
-                format!("the cluster at {}; processor, memory and disk are the client's", addresses.join(","))
+                format!(
+                    "the cluster at {}; CPU, memory and disk figures are the client's",
+                    addresses.join(",")
+                )
             }
         };
         Ok(report)

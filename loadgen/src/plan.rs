@@ -312,7 +312,8 @@ impl Plan {
         }
         if self.scenario == Scenario::Receivables && (!self.batch.is_multiple_of(2) || self.accounts < 30) {
             return invalid(
-                "receivables go on in pairs: --batch is even, and --accounts at least 30".to_owned(),
+                "receivables are assigned in pairs: --batch must be even, and --accounts at least 30"
+                    .to_owned(),
             );
         }
         if self.scenario == Scenario::Decisions && self.in_flight != 1 {

@@ -365,7 +365,7 @@ fn population(report: &RunReport) -> String {
         report.crossing_percent.map_or(String::new(), |percent| format!(", {percent} % cross-shard"));
     let rejected = match report.refused_percent {
         0 => String::new(),
-        percent => format!(", {percent} % to be refused"),
+        percent => format!(", {percent} % to be rejected"),
     };
     format!("{} accounts ({}){cross_shard}{rejected}", with_separators(report.accounts), report.hot)
 }

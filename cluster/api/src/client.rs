@@ -69,6 +69,7 @@ pub type ClientFuture<'a, T> = BoxFuture<'a, Result<T, ClientError>>;
 #[derive(Clone, Debug)]
 pub struct ClientOptions {
     /// Overall timeout: a call fails after this long without a response.
+    #[doc(alias = "timeout")]
     pub patience: Duration,
     /// Timeout per attempt, after which the client tries another node even if this one still responds to
     /// pings. It exceeds the node's own timeout, because a duplicate request duplicates the work. Doubled on
@@ -76,6 +77,20 @@ pub struct ClientOptions {
     pub attempt: Duration,
     /// TLS settings. Without them the connection is plaintext, which nodes accept on loopback only.
     pub security: Option<ClientSecurity>,
+}
+
+impl ClientOptions {
+    /// Sets the overall timeout of a call, [`patience`](Self::patience).
+    #[must_use]
+    pub fn with_timeout(self, timeout: Duration) -> Self {
+        Self { patience: timeout, ..self }
+    }
+
+    /// Sets the timeout of each attempt, [`attempt`](Self::attempt).
+    #[must_use]
+    pub fn with_attempt_timeout(self, timeout: Duration) -> Self {
+        Self { attempt: timeout, ..self }
+    }
 }
 
 impl Default for ClientOptions {

@@ -341,7 +341,7 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
         };
         problems.push(Problem::new(
             format!("node {node}: its certificate {expiry}"),
-            "fen cluster issue writes a new one; put it in place of the old: the node reads it by itself",
+            "replace it with one from fen cluster issue; the node reloads it automatically",
         ));
     }
     let rejected = |reason: &String| {

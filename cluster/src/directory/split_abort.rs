@@ -25,7 +25,7 @@ pub enum SplitChange {
 impl Directory {
     /// Changes the split that creates shard `group`.
     pub(super) fn change_split(&mut self, group: u32, change: SplitChange) -> Result<(), String> {
-        let too_late = || format!("the split has taken effect: shard {group} cannot be cancelled any more");
+        let too_late = || format!("the split has taken effect: shard {group} can no longer be cancelled");
         if self.shards.iter().any(|shard| shard.group == group) {
             return Err(too_late());
         }

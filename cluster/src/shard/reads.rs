@@ -15,7 +15,6 @@ mod proofs;
 mod reports;
 mod search;
 
-pub(crate) use audit::AuditCache;
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 
 use crate::error::ServeError;

@@ -22,8 +22,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
-const SETTING: &str =
-    "client and ledger in one process, which is killed with SIGKILL; another opens its directory";
+const SETTING: &str = "client and ledger in one process, which is killed with SIGKILL; a new process reopens the data directory";
 
 /// The role of a child process in this scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -190,7 +190,7 @@ impl Selection {
     /// Connects to the ledger and returns its business date.
     fn connect_with_date(&self) -> Result<(Box<dyn Connection>, Day), ExportError> {
         if self.from.is_some() || self.to.is_some() {
-            let words = "deposits and customers are exported as they stand on the business date: leave out --from and --to";
+            let words = "deposits and customers are exported as of the business date: omit --from and --to";
             return Err(ExportError::Usage(words.to_owned()));
         }
         let connection = self.books()?;

@@ -244,7 +244,7 @@ impl Selection {
         visit: &mut dyn FnMut(&LoanResponse, FirstDraw) -> Result<usize, ExportError>,
     ) -> Result<WrittenRecords, ExportError> {
         if self.from.is_some() || self.to.is_some() {
-            let words = "loans are exported as they stand on the business date: leave out --from and --to";
+            let words = "loans are exported as of the business date: omit --from and --to";
             return Err(ExportError::Usage(words.to_owned()));
         }
         let connection = self.books()?;

@@ -35,7 +35,7 @@ const LOANS_MAX: usize = 500;
 pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     selection.reject_consent_filter()?;
     if !selection.is_unfiltered() {
-        let message = "loans are exported whole: leave out --from, --to, --ledger and --account";
+        let message = "loans are exported in full: omit --from, --to, --ledger and --account";
         return Err(ExportError::Usage(message.to_owned()));
     }
     let Some(ledger) = selection.ledger()? else {

@@ -68,7 +68,7 @@ struct Grant {
     /// The largest amount without approval by a second person. Needs one --ledger, which gives the currency.
     #[arg(long, value_name = "AMOUNT", requires = "ledger")]
     up_to: Option<String>,
-    /// The largest amount that the person moves alone in one day, all together. Needs one --ledger. On a terminal, fen asks for it where --up-to is
+    /// The total that the person may move in one day without approval. Needs one --ledger. On a terminal, fen asks for it where --up-to is
     /// given: many small payments are the way around that.
     #[arg(long, value_name = "AMOUNT", requires = "ledger")]
     per_day: Option<String>,
@@ -105,12 +105,12 @@ struct List {
     reach: ClusterArgs,
 }
 
-/// Enforce roles: from now on, what no role allows is refused. Needs two security officers.
+/// Enforce roles: from now on, any request that no role allows is denied. Needs two security officers.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen access close --endpoint 127.0.0.1:7001 --certificates sun
 
-Until then nodes only log what they would refuse: read those logs first. Roles cannot be switched off again.")]
+Until then, nodes only log the requests that they would deny: check those logs first. Enforcement cannot be disabled.")]
 struct Close {
     #[command(flatten)]
     reach: ClusterArgs,

@@ -26,7 +26,7 @@ use std::fmt::Write as _;
   fen account 1 --entries 20 --data ./books --json
   fen account 1 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-Exit codes: 0 found, 1 no account with this id, 3 the books cannot be opened.")]
+Exit codes: 0 found, 1 no account with this id, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     act: Option<Action>,

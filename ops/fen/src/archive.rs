@@ -28,8 +28,8 @@ command can be interrupted and repeated. Books find moved segments through the l
 disk is missing, only what is on it cannot be read.
 
 On a cluster every node moves its own segments. With --to they go below that directory, such as the mount of another disk, which must exist on
-every node and be writable for its service; without it they stay on the node's disk, in `journal/archive` of each shard's books, and free no room.
-Nodes that do not answer are named: repeat the command for them.")]
+every node and be writable for its service; without it they stay on the node's disk, in `journal/archive` of each shard's ledger, and free no disk space.
+Nodes that do not respond are listed: repeat the command for them.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,

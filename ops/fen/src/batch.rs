@@ -54,7 +54,7 @@ use std::time::Instant;
 Formats: pain.001.001.03/.09/.11, pain.008.001.02/.08/.10, CSV and NDJSON, recognised by content. ops/examples/batch.toml explains the fields
 of CSV and NDJSON. Submitting a file again resumes it: no item is carried out twice.
 
-All or nothing: a pain file asks for it by the authorisation ALL-OR-NOTHING in its group header (Authstn/Prtry), NDJSON by the first line
+All or nothing: a pain file requests it with the authorisation ALL-OR-NOTHING in its group header (Authstn/Prtry), NDJSON by the first line
 {\"message_id\": \"M-1\", \"all_or_nothing\": true}. CSV cannot.
 
 Loans in pain files: the purpose (Purp/Cd) LOAN disburses, LOAR repays. RmtInf/Strd/CdtrRefInf/Ref is the loan's id,

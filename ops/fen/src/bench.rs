@@ -48,13 +48,13 @@ transfers    large batches, as fast as possible
 singles      many clients, each with one transfer at a time
 mixed        transfers, reservations and their ends, look-ups and statements together
 restart      kill a process under load, and measure how soon another one serves its books
-disburse     pay out microloans, one to each borrower
+disburse     disburse microloans, one to each borrower
 repay        every borrower pays the first instalment when it is due
 day-end      close half a month day by day, with a thirtieth of the loans due each day, while transfers run
 interest     post a quarter's interest to every account while transfers run; change the rate before and after
 batch        process a payment file, then another one beside single transfers
 failover     kill the leader of three nodes under load
-shenzhen     a month of a city: a salary day, evenings of shopping, 900,000 loans paid out a day among 11,679,400
+shenzhen     a month of a city: a salary day, evenings of shopping, 900,000 loans disbursed a day among 11,679,400
              borrowers, day-ends, and with --replicas 3 a leader killed on salary day; scaled by --loans
 receivables  pass on parts of what 1,000 buyers owe
 decisions    decide loans by a model of 1,200 features and 300 trees, and pay each out in the same call
@@ -64,7 +64,7 @@ compare      compare two reports
 
 With one replica the ledger runs in this process, unless --server is given; with more, each node is a process on this machine. Books are durable, in a temporary directory that is
 deleted afterwards unless --data names one.
-Exit codes: 0 the books have exactly what was acknowledged, 1 they do not; then no figures are printed.")]
+Exit codes: 0 the ledger holds exactly what was acknowledged, 1 it does not, and no results are printed.")]
 pub(crate) struct Arguments {
     /// The workload.
     #[arg(value_enum)]
@@ -132,7 +132,7 @@ pub(crate) struct Arguments {
     /// The percentage of transfers between two shards [default: as accounts are chosen].
     #[arg(long, value_name = "PERCENT", conflicts_with = "endpoint")]
     crossing: Option<u8>,
-    /// The percentage of transfers that are refused for lack of funds.
+    /// The percentage of transfers that are rejected for lack of funds.
     #[arg(long, value_name = "PERCENT", default_value_t = 0)]
     refused: u8,
     /// Stop sending after this many seconds.
@@ -144,10 +144,10 @@ pub(crate) struct Arguments {
     /// Test a running cluster, by its nodes' client addresses. What the test books stays there; use another --seed for each test.
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', conflicts_with_all = ["replicas", "shards", "data"])]
     endpoint: Vec<String>,
-    /// With --endpoint: the folder with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
+    /// With --endpoint: the directory with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
     #[arg(long, value_name = "DIR", requires = "endpoint")]
     certificates: Option<PathBuf>,
-    /// Keep the books in this directory, which must be new or empty.
+    /// Keep the ledger in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Write a self-contained HTML page with charts.

@@ -208,7 +208,7 @@ struct MoveReplica {
 While their data is copied, the customers being moved can read but not pay; their clients retry automatically. The cluster finishes the change even
 if the command is interrupted: `fen cluster status` shows progress.")]
 struct AddShard {
-    /// The nodes that get its replicas, separated by commas. The first one copies the books.
+    /// The nodes that get its replicas, separated by commas. The first one copies the ledger.
     #[arg(long, value_delimiter = ',', required = true)]
     nodes: Vec<u64>,
     /// The shard to take customers from [default: the one with the most slots].

@@ -44,7 +44,7 @@ pub(crate) struct ClusterArgs {
     /// A node's client address, as host:port. Several, separated by commas, are tried in turn.
     #[arg(long, value_name = "ADDRESS", required = true, value_delimiter = ',')]
     endpoint: Vec<String>,
-    /// The folder with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
+    /// The directory with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
     #[arg(long, value_name = "DIR")]
     certificates: Option<PathBuf>,
 }
@@ -90,7 +90,7 @@ impl ClusterArgs {
     pub(crate) fn client_without_token(&self) -> Result<Client, Failure> {
         let security = self.certificates.as_deref().map(|dir| security(dir, false)).transpose();
         let security = security.map_err(Failure::unreachable)?;
-        let options = ClientOptions { patience: DEFAULT_TIMEOUT, security, ..ClientOptions::default() };
+        let options = ClientOptions { security, ..ClientOptions::default() }.with_timeout(DEFAULT_TIMEOUT);
         Client::new(&self.endpoint, options).map_err(failure)
     }
 

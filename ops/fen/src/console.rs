@@ -36,7 +36,7 @@ pub(crate) struct Arguments {
     /// Use a cluster: a node's client address, as host:port.
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', conflicts_with = "data")]
     endpoint: Vec<String>,
-    /// With --endpoint: the folder with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
+    /// With --endpoint: the directory with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
     #[arg(long, value_name = "DIR", requires = "endpoint")]
     certificates: Option<PathBuf>,
 }

@@ -32,8 +32,8 @@ use std::path::PathBuf;
 Day-end first carries out the day's payment files and standing instructions. Then it collects and bills what is due on loans, updates arrears, risk
 classes and provisions, posts deposit interest, and moves the business date on.
 
-It can be interrupted and repeated. A closed day cannot be reopened: on a terminal, fen asks before it closes a day that is not over by the calendar.
-Exit codes: 0 closed, 1 cannot be closed (already closed, or too far ahead), 3 the books cannot be opened.")]
+It can be interrupted and repeated. A closed day cannot be reopened: on a terminal, fen asks for confirmation before it closes a day that has not ended.
+Exit codes: 0 closed, 1 cannot be closed (already closed, or too far ahead), 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     act: Action,
@@ -51,7 +51,7 @@ enum Action {
         through: Option<Day>,
         #[command(flatten)]
         books: LedgerArguments,
-        /// The folder with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
+        /// The directory with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
         #[arg(long, value_name = "DIR")]
         files: Option<PathBuf>,
         /// Processing rules for standing instructions, in TOML; ops/examples/batch.toml explains them.

@@ -41,13 +41,13 @@ Each line is a case with its features, or the features alone. An unknown value i
 A decision is approve, refuse or refer (a person decides), with limit, rate, term, the main reasons, and the hashes that make it reproducible.
 While the policy's stop_file exists, every case is referred. docs/credit-decisions.md explains policies.
 
-With --data or --endpoint decisions are recorded in the books. Lines then need an "id", and each case is decided once. With --disburse, approved
-loans are paid out at once, to the "account" in the line; this is safe to repeat with the same id.
+With --data or --endpoint decisions are recorded in the ledger. Lines then need an "id", and each case is decided once. With --disburse, approved
+loans are disbursed immediately, to the "account" in the line; this is safe to repeat with the same id.
 
-A line that cannot be read gets the answer {"error": {"line", "field", "reason"}}. Exits 1 if there was one, or if a decision could not be recorded or
+An invalid line returns {"error": {"line", "field", "reason"}}. Exits 1 if there was one, or if a decision could not be recorded or
 paid out."#)]
 pub(crate) struct Arguments {
-    /// The credit policy, in TOML. Its models are in the same folder.
+    /// The credit policy, in TOML. Its models are in the same directory.
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
     /// Disburse approved loans at once, under this product.
@@ -101,7 +101,7 @@ fn books(arguments: &Arguments) -> Result<Option<Arc<dyn Connection>>, Failure> 
     let at = LedgerArguments::from(arguments.books.clone());
     match (arguments.books.is_missing(), arguments.disburse) {
         (true, None) => Ok(None),
-        (true, Some(_)) => Err(Failure::usage("--disburse needs the books: --data or --endpoint")),
+        (true, Some(_)) => Err(Failure::usage("--disburse needs a ledger: --data or --endpoint")),
         // Disbursement needs an existing ledger, whereas a decision may be the first entry in a new one.
         (false, Some(_)) => Ok(Some(at.open()?)),
         (false, None) => Ok(Some(at.open_or_create()?)),
@@ -160,7 +160,7 @@ impl<'b> LineDecider<'b> {
     ) -> Result<Self, Failure> {
         let decider = open_policy(policy).map_err(|error| file_failure(policy, &error))?;
         if books.is_none() && decider.policy().sandbox.is_some() {
-            let reason = "the policy has a sandbox, which the books count: --data or --endpoint";
+            let reason = "the policy has a sandbox, whose usage the ledger tracks: --data or --endpoint";
             return Err(Failure::usage(reason));
         }
         let recorder = books.map(|books| DecisionRecorder { connection: books, product: disburse });

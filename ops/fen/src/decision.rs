@@ -44,7 +44,7 @@ enum Action {
 Needs the same input lines, policy and models that `fen decide` had. Signed records are checked as of the time of the decision.
 Exit codes: 0 every decision is reproduced exactly, 1 otherwise; differences are printed.")]
 struct Check {
-    /// The credit policy, in TOML. Its models are in the same folder.
+    /// The credit policy, in TOML. Its models are in the same directory.
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
     #[command(flatten)]

@@ -109,7 +109,7 @@ async fn keep(mut cluster: LocalCluster, cluster_dir: &Path, json: bool) -> Resu
         format!("{}\n", serde_json::json!({"url": url}))
     } else {
         format!(
-            "\nThe three nodes go on until Ctrl-C. Their console, in a browser on this machine (the link works once; fen console \
+            "\nThe three nodes run until Ctrl-C. Their console, in a browser on this machine (the link works once; fen console \
              makes another):\n  {url}\n  fen console --endpoint {} --certificates {}\n",
             cluster.endpoints().join(","),
             cluster_dir.display()

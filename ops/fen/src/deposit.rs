@@ -36,7 +36,7 @@ use std::path::PathBuf;
 
 `fen day-end run` posts interest on the days that the product states. A product file has the fields of `fen interest`, an id and a ledger, and
 amounts in major units; see docs/deposit-terms.md.
-Exit codes: 0 done, 1 refused or not found, 3 the books cannot be opened.")]
+Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     act: Action,

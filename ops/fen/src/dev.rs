@@ -35,7 +35,7 @@ const SPREAD_TIMEOUT: Duration = Duration::from_mins(1);
 
 Ctrl-C stops the cluster; the same command continues with its data. To try a failure, kill a node: it is restarted after two seconds.")]
 pub(crate) struct Arguments {
-    /// The folder for data, configuration and certificates. Created if missing.
+    /// The directory for data, configuration and certificates. Created if missing.
     #[arg(long, value_name = "DIR", default_value = "fen-dev")]
     data: PathBuf,
     /// How many nodes, up to 24.

@@ -72,7 +72,7 @@ impl<W: Write> Write for ReplyWriter<W> {
     }
 }
 
-/// Where the books are that lines speak of.
+/// The ledger on which the commands run.
 #[derive(Args, Debug)]
 #[command(mut_arg("data", |data| data.help(
     "The ledger's data directory. Created if missing. Without it the ledger is in memory"
@@ -301,7 +301,7 @@ fn parse_line(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), Fiel
     if clock == Clock::Wall && matches!(command, ExecCommand::Tick(_)) {
         return Err(Path::Root
             .field("op")
-            .error("tick moves the clock of an in-memory ledger only; leave out --data and --endpoint"));
+            .error("tick moves the clock of an in-memory ledger only; omit --data and --endpoint"));
     }
     Ok((text, LineRequest::Command(command)))
 }

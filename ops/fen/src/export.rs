@@ -36,7 +36,7 @@ them (products, events, business dates, account limits), then each loan with sch
 A cluster is exported shard by shard, as of the start of the export. A transfer between two shards appears as each of them booked it.
 To import everything into new books: fen import accounts.csv all.csv loans.ndjson --data NEW
 
-The output file appears once it is complete. Exits 1 if part of the history is damaged: it is named, and the rest is exported.")]
+The output file appears once it is complete. Exits 1 if part of the history is corrupt: it is reported, and the rest is exported.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
     selection: Selection,

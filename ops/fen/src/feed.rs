@@ -16,7 +16,7 @@ use fen_store::disk::{OpenError, RealDisk};
 use std::path::Path;
 use std::time::Duration;
 
-/// Print the change feed as JSON lines: new accounts, transfers, and all other changes of the books.
+/// Print the change feed as JSON lines: new accounts, transfers, and all other changes to the ledger.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen feed --data ./books                          all of history
@@ -24,14 +24,14 @@ use std::time::Duration;
   fen feed --data ./books --ledger 156 --code 9101
   fen feed --endpoint 127.0.0.1:7001 --certificates fen-dev --follow
 
-Each line is an object with `position`, `change` and `account`, `transfer` or `command`. Changes are opened, transfer, expired, burned (a refused
+Each line is an object with `position`, `change` and `account`, `transfer` or `command`. Changes are opened, transfer, expired, burned (a rejected
 transfer's id, which cannot be used again) and applied (a command that moves no money, such as a limit, a product or a loan event). A command
 has the fields that `fen exec` takes; \"encoded\" is the whole command in hexadecimal. Disbursements and repayments appear as transfers.
 
 On a cluster, changes are in order within each shard, and a position covers all shards. A data directory can be open in only one program: --follow
 waits, and reads whenever it is free.
 
-If part of the history is damaged, a line {\"position\", \"gap\"} says which records are missing, and the feed continues; at its end the command exits 1.")]
+If part of the history is corrupt, a line {\"position\", \"gap\"} says which records are missing, and the feed continues; at its end the command exits 1.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,

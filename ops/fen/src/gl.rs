@@ -31,7 +31,7 @@ use std::path::{Path, PathBuf};
   fen gl close 2026-11 --data ./books
   fen gl close 2026 --data ./books
 
-The chart of accounts is the file chart.toml in the current folder, unless --chart names another. ops/examples/gl has two examples.")]
+The chart of accounts is the file chart.toml in the current directory, unless --chart names another. ops/examples/gl has two examples.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     act: Action,

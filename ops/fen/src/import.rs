@@ -39,7 +39,7 @@ const ROWS_IN_MEMORY_MAX: u64 = 250_000;
 
 Interrupted, the same command resumes. Without --data or --endpoint the file is only checked. A mapping can read transfers, accounts or loans
 (records = \"accounts\", \"loans\"); ops/examples/berka.toml explains every key.
-Exits 1 if a row was left out, unless it had been imported before.")]
+Exits 1 if a row was skipped, unless it had been imported before.")]
 #[command(mut_arg("data", |data| data.help("The ledger's data directory. Created if missing")))]
 pub(crate) struct Arguments {
     /// The CSV file. Several with the same columns are imported together, in order of date.
@@ -53,7 +53,7 @@ pub(crate) struct Arguments {
     guess: bool,
     #[command(flatten)]
     books: Address,
-    /// List rows whose balance in the file differs from the books' here [default: in DIR/imports].
+    /// List rows whose balance in the file differs from the ledger's in this file [default: in DIR/imports].
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
     /// Rows per batch. Each batch is durable before the next; smaller batches are slower.

@@ -29,7 +29,7 @@ use fen_workflows::loan::{InstalmentView, Minor};
   fen loan 0193b1f0-7a4e-7000-8000-000000000005 --data ./books --json
   fen loan 5 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-Exit codes: 0 found, 1 no loan with this id, 3 the books cannot be opened.")]
+Exit codes: 0 found, 1 no loan with this id, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     act: Option<LoanSubcommand>,

@@ -19,14 +19,14 @@ pub(crate) struct Completions {
     shell: Shell,
 }
 
-/// Write a man page for each command into a folder.
+/// Write a man page for each command into a directory.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen manual ~/.local/share/man/man1
 
 The Debian package installs them.")]
 pub(crate) struct Manual {
-    /// The folder. Created if missing.
+    /// The directory. Created if missing.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
 }

@@ -42,11 +42,11 @@ enum ModelCommand {
 #[command(after_help = "Example:
   fen model check risk.txt --keep models
 
-Exit codes: 0 usable, 1 refused, with line and field.")]
+Exit codes: 0 usable, 1 rejected, with line and field.")]
 struct Check {
     /// The model file.
     file: PathBuf,
-    /// Also copy the file to this folder, named by its hash.
+    /// Also copy the file to this directory, named by its hash.
     #[arg(long, value_name = "FOLDER")]
     keep: Option<PathBuf>,
 }

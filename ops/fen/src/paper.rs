@@ -38,7 +38,7 @@ const PAGE_ACCOUNTS: u32 = 1_000;
   fen paper schedule 5 --out schedule.csv --data ./books
 
 The bank's name, address, texts and font are read from paper.toml beside its payment files: docs/paper.md.
-Exit codes: 0 written, 1 there is nothing to write about, or no font has the letters of a name.")]
+Exit codes: 0 written, 1 the document has no content, or no font has the characters of a name.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     paper: DocumentCommand,
@@ -61,14 +61,14 @@ enum DocumentCommand {
         /// The month.
         #[arg(long, value_name = "YYYY-MM", value_parser = month)]
         month: (Day, Day),
-        /// The folder in which the files are put, such as one from which they are sent or printed.
+        /// The directory in which the files are put, such as one from which they are sent or printed.
         #[arg(long, value_name = "DIR")]
         folder: PathBuf,
         /// Write CSV instead of PDF.
         #[arg(long)]
         csv: bool,
-        /// Send each to its customer's e-mail address, as paper.toml says. What was sent lies in `sent` in the folder, and is not sent
-        /// again; the statements of customers without an address stay in the folder, to be printed.
+        /// Send each to its customer's e-mail address, as paper.toml says. What was sent lies in `sent` in the directory, and is not sent
+        /// again; the statements of customers without an address stay in the directory, to be printed.
         #[arg(long)]
         mail: bool,
         #[command(flatten)]
@@ -144,7 +144,7 @@ struct DocumentOptions {
     /// The language: en or zh [default: as paper.toml says, else en].
     #[arg(long, value_name = "LANGUAGE", value_parser = language)]
     language: Option<Language>,
-    /// The folder with paper.toml and payment files [default: batches in the data directory; with --endpoint ./batches].
+    /// The directory with paper.toml and payment files [default: batches in the data directory; with --endpoint ./batches].
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
     #[command(flatten)]

@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 
 Each file has one product, with the fields of `put_product` (`fen exec --help`): money in minor units, rates in per cent. Without --data or --endpoint
 files are only checked. A changed product becomes its next version; existing loans keep their terms.
-Exit codes: 0 in force (or valid, if only checked), 1 refused.")]
+Exit codes: 0 in force (or valid, if only checked), 1 rejected.")]
 #[command(mut_arg("data", |data| data.help("The ledger's data directory. Created if missing")))]
 pub(crate) struct Arguments {
     #[command(subcommand)]

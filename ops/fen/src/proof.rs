@@ -25,7 +25,7 @@ use crate::exit::{Exit, Failure};
 use clap::{Args, Subcommand};
 use std::path::{Path, PathBuf};
 
-/// Prove to others what is in the books: sign digests of the history, make proofs, check them.
+/// Prove the ledger's contents to others: sign digests of the history, make proofs, check them.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen proof key --name ledger.bank.example/retail --out retail.key

@@ -28,7 +28,7 @@ use serde_json::json;
   fen receivable list 4001 --data ./books
 
 When `fen day-end run` closes the due date, the buyer's account pays everyone who holds a part; see docs/receivables.md.
-Exit codes: 0 done, 1 refused or not found, 3 the books cannot be opened.")]
+Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     act: Action,

@@ -39,7 +39,7 @@ enum RuleCommand {
     Show(AccountArguments),
 }
 
-/// An account of the books.
+/// An account in the ledger.
 #[derive(Args, Debug)]
 struct AccountArguments {
     /// The account.

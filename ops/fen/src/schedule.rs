@@ -34,7 +34,7 @@ Amounts (in major units) and rates (in per cent) are strings. daily_rate can rep
 Optional fields: first_due_on, rounding.instalment_to, down_payment_percent, flat_base (financed|drawn),
 grace {principal, interest, interest_free}, disbursements [{on, amount}], later_draws (remaining_term|whole_term), fees [{on, amount}].
 
-In the answer annual_cost is the effective annual cost of the loan with all fees (internal rate of return, compound, over 365 days), in per cent;
+In the output, annual_cost is the effective annual cost of the loan with all fees (internal rate of return, compound, over 365 days), in per cent;
 null if less is repaid than was lent."#)]
 pub(crate) struct Arguments {
     /// Print a table instead of JSON.

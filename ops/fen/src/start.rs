@@ -45,7 +45,7 @@ The configuration file:
   election_ms_min = 60
   election_ms_max = 130
 
-SIGTERM and SIGINT shut the node down cleanly: first others lead what it leads. SIGHUP reads certificates and the limits in [clients] again. After a crash or kill it recovers by itself.")]
+SIGTERM and SIGINT shut the node down cleanly: it first transfers its leaderships. SIGHUP reloads certificates and the limits in [clients]. After a crash it recovers automatically.")]
 pub(crate) struct Arguments {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE")]

@@ -28,7 +28,7 @@ const PASSED_MESSAGE: &str =
 const ADVICE: &str =
     "VERIFICATION FAILED. Keep this directory as it is and restore from a backup or another replica.";
 
-/// Check the books: recalculate all balances, and verify every invariant and checksum.
+/// Check the ledger: recalculate all balances, and verify every invariant and checksum.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen verify --data ./books
@@ -41,7 +41,7 @@ Exit codes: 0 verification passed, 1 an error was found, 3 the ledger cannot be 
 pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,
-    /// With --endpoint: the folder with signed digests. The history must match them.
+    /// With --endpoint: the directory with signed digests. The history must match them.
     #[arg(long, value_name = "DIR", conflicts_with = "data")]
     digests: Option<PathBuf>,
 }

@@ -45,7 +45,7 @@ fn control(release: &Release, files: &[PackageFile]) -> Result<String, PackageEr
         "Package: fen\nVersion: {}\nArchitecture: {}\nMaintainer: Fen maintainers <maintainers@fen.example>\n\
          Installed-Size: {kilobytes}\nDepends: libc6{libc}, libgcc-s1\nRecommends: fonts-noto-cjk\nSection: database\nPriority: optional\n\
          Description: core-banking ledger\n Accounts, transfers, loans and payment files in double-entry books that are \
-         durable before\n they answer, on one machine or replicated over several.\n",
+         durable before\n they respond, on one machine or replicated over several.\n",
         release.version,
         architecture(release.machine),
     ))

@@ -6,6 +6,7 @@
 use super::{ShardReader, encoded, totals, totals_message};
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
+use crate::shard::audit_cache::{SealedTotals, SharedSealedAudit};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::wire;
@@ -18,46 +19,6 @@ use tokio::time::Instant;
 
 /// How long to wait for the log entry at which an audit is requested.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
-/// Minimum time for which the totals are cached for later audits. They use some memory per account.
-const CACHE_TTL_MIN: Duration = Duration::from_mins(1);
-
-type SharedSealedAudit = Arc<Mutex<SealedAudit>>;
-
-/// The totals of sealed history.
-struct SealedTotals {
-    sealed: SharedSealedAudit,
-    computed_at: Instant,
-    compute_time: Duration,
-    /// Whether an audit has used them. If so, the next audit rereads every file.
-    is_used: bool,
-}
-
-impl SealedTotals {
-    /// Returns whether the totals can be reused while other replicas are still summing; a caller that waits
-    /// for all replicas repeats its request.
-    fn is_reusable(&self) -> bool {
-        !self.is_used && self.is_fresh()
-    }
-
-    /// Returns whether the totals are still cached. They are cached for at least as long as they took to
-    /// compute.
-    fn is_fresh(&self) -> bool {
-        self.computed_at.elapsed() < self.compute_time.max(CACHE_TTL_MIN)
-    }
-}
-
-/// A replica's most recently computed totals.
-#[derive(Clone, Default)]
-pub(crate) struct AuditCache(Arc<tokio::sync::Mutex<Option<SealedTotals>>>);
-
-impl AuditCache {
-    /// Drops the totals once they have expired.
-    pub(crate) fn evict_expired(&self) {
-        if let Ok(mut cached) = self.0.try_lock() {
-            cached.take_if(|sums| !sums.is_fresh());
-        }
-    }
-}
 
 impl ShardReader<'_> {
     /// Sums sealed history in preparation for later audits.

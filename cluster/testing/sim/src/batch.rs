@@ -226,7 +226,7 @@ fn print_summary(totals: &SeedTotals, wall_time: Duration) {
     );
     println!("faults:");
     totals.faults.iter().for_each(|(kind, count)| println!("{count:>9}  {kind}"));
-    println!("reached:");
+    println!("coverage marks:");
     totals.marks.iter().for_each(|(name, count)| println!("{count:>9}  {name}"));
     for name in MARKS.iter().filter(|name| !totals.marks.contains_key(**name)) {
         println!("    never  {name}");

@@ -409,7 +409,7 @@ impl SimClient {
             match self.attempt(&call).await {
                 Ok(response) => {
                     if attempts > 1 {
-                        self.context.trace.cover("a client had to ask again");
+                        self.context.trace.cover("client retried");
                     }
                     return Ok(response);
                 }
@@ -451,7 +451,7 @@ impl SimClient {
         };
         // Drop one response in fifty.
         if self.rng.chance(20_000) {
-            self.context.trace.cover("an answer was lost on its way to the client");
+            self.context.trace.cover("response to a client lost");
             return Err(CallError::Retryable("the response was lost".to_owned()));
         }
         match response {

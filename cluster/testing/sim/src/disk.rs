@@ -108,7 +108,7 @@ impl DiskSession {
         {
             // The device receives the call. The RNG decides how much of it survives the crash.
             drop(operation(&inner.disk));
-            inner.trace.cover("the power went in the middle of a call");
+            inner.trace.cover("power failed during a disk call");
             self.end();
             return Err(stopped_error());
         }
@@ -128,9 +128,9 @@ impl DiskSession {
         (inner.writes_until_fault.fetch_sub(1, Ordering::SeqCst) == 0).then(|| {
             let kind = *inner.bad_write.lock().unwrap_or_else(PoisonError::into_inner);
             inner.trace.cover(match kind {
-                BadWrite::Lost => "a write of the books was lost",
-                BadWrite::Misdirected => "a write of the books was misdirected",
-                BadWrite::BitFlip => "a write of the books was garbled",
+                BadWrite::Lost => "ledger write lost",
+                BadWrite::Misdirected => "ledger write misdirected",
+                BadWrite::BitFlip => "ledger write corrupted",
             });
             kind
         })
@@ -152,7 +152,7 @@ impl Disk for DiskSession {
     }
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         if to.ends_with("CURRENT") {
-            self.inner.trace.cover("an image from a peer was put in force");
+            self.inner.trace.cover("snapshot from a peer installed");
         }
         self.call(|disk| disk.rename(from, to))
     }

@@ -85,7 +85,7 @@ fn main() -> ExitCode {
     }
     let time_budget = |minutes: u64| SeedBudget::Within(Duration::from_secs(minutes.saturating_mul(60)));
     let Some(budget) = options.seeds.map(SeedBudget::Seeds).or(options.minutes.map(time_budget)) else {
-        eprintln!("a seed, --seeds or --minutes: see --help");
+        eprintln!("specify a seed, --seeds or --minutes: see --help");
         return ExitCode::from(2);
     };
     let kind = match (options.sites, options.old_disks) {

@@ -88,7 +88,7 @@ impl Digests {
         let (digest, clock, other) =
             *self.seen.entry((shard, view.applied)).or_insert((view.digest, view.clock, node));
         if other != node {
-            trace.cover("two replicas were compared at one place of the log");
+            trace.cover("replicas compared at the same log position");
         }
         if digest != view.digest || clock != view.clock {
             trace.fail(&format!(

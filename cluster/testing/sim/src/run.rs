@@ -217,7 +217,7 @@ impl SimRun {
                 && let Ok(reason) = tokio::time::timeout(Duration::ZERO, node.failed()).await
             {
                 self.trace.log(&format!("node {} stopped itself: {reason}", index + 1));
-                self.trace.cover("a node stopped by itself after a fault of its disk");
+                self.trace.cover("node stopped after a disk error");
                 let downtime = self.rng.delay(0, 1_000);
                 self.stop(index, false, downtime).await;
             }
@@ -253,10 +253,10 @@ impl SimRun {
                 let known = self.terms.entry(group.group).or_insert(group.term);
                 if group.term > *known {
                     *known = group.term;
-                    self.trace.cover("a shard had a new term");
+                    self.trace.cover("new Raft term");
                     let shard_proposer = node.context().router.proposer(GroupId(group.group));
                     if shard_proposer.is_some_and(|proposer| proposer.open_cross_shard_transfers() > 0) {
-                        self.trace.cover("a new leader found transfers on their way");
+                        self.trace.cover("new leader found in-flight transfers");
                     }
                 }
             }
@@ -407,7 +407,7 @@ impl SimRun {
             let assigned = directory.shards.iter().filter(|shard| shard.holders.contains(&host.id));
             let absent = assigned.filter(|shard| router.proposer(GroupId(shard.group)).is_none()).count();
             if host.disk_corrupted && is_late && absent > 0 {
-                self.trace.cover("a shard refused to go on from a disk that lied");
+                self.trace.cover("shard stopped on silent disk corruption");
             } else {
                 missing += absent;
             }
@@ -474,7 +474,7 @@ impl SimRun {
                 self.sim_cluster.log_record.restore_at_random_time(&mut rng),
                 &self.trace,
             );
-            self.trace.cover("all logs were cut at one moment");
+            self.trace.cover("consistent cut taken across all logs");
         }
         oracle::loans::check_loans(&self.trace, &history, &replays);
         oracle::receivables::check_receivables(&self.sim_cluster, &history).await;

@@ -208,7 +208,7 @@ impl Cluster {
     }
 }
 
-const KILLED: &str = "a leader was killed between two lines";
+const KILLED: &str = "leader killed between two script lines";
 const VALID_RESPONSE: &str = "the cluster's response is valid for this release";
 
 impl Subject for Cluster {

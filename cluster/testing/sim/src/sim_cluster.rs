@@ -341,7 +341,7 @@ impl SimCluster {
             Err(fault) => {
                 disk_session.end();
                 if host.disk_corrupted {
-                    trace.cover("a node refused to go on from a disk that lied");
+                    trace.cover("node stopped on silent disk corruption");
                     trace.log(&format!("node {id} is abandoned: {fault}"));
                     host.lost = Some(fault.to_string());
                 } else {

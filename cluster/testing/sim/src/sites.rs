@@ -338,7 +338,7 @@ impl TwoSiteRun {
             None => true,
         };
         if is_rejected {
-            self.trace.cover("a standby's node on an older copy of its disk was refused");
+            self.trace.cover("standby node with a stale disk rejected");
             self.sites[1].stop(index, true).await;
             self.sites[1].hosts[index].lost = Some("its disk is a stale copy".to_owned());
         }
@@ -424,7 +424,7 @@ async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
     if failover.is_fence_confirmed {
         return Err("the takeover reports a confirmed fence, but the first site was down".to_owned());
     }
-    sim.trace.cover("a second site took over");
+    sim.trace.cover("standby site promoted");
     let pause = sim.rng.delay(1_000, 8_000);
     sim.supervise_for(pause).await;
     clients.iter().for_each(tokio::task::JoinHandle::abort);

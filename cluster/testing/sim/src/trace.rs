@@ -65,7 +65,7 @@ impl Trace {
 
     /// Records an oracle failure.
     pub fn fail(&self, message: &str) {
-        self.log(&format!("WRONG {message}"));
+        self.log(&format!("VIOLATION {message}"));
         self.lock_state().failures.push(message.to_owned());
     }
 

@@ -217,7 +217,7 @@ impl SimNetwork {
         if state.rng.chance(conditions.corruptions_ppm) {
             let index = state.rng.index(bytes.len());
             bytes[index] ^= 1 << state.rng.below(8);
-            self.trace.cover("a garbled byte was sent");
+            self.trace.cover("corrupt byte sent");
         }
         Some((state.rng.delay(conditions.delay_ms_min, conditions.delay_ms_max), Bytes::from(bytes)))
     }
@@ -346,7 +346,7 @@ impl AsyncWrite for PipeEnd {
         }
         let chunk = &buffer[..buffer.len().min(WINDOW_BYTES)];
         let Some((delay, chunk)) = self.network.send(from, to, chunk) else {
-            self.network.trace.cover("a connection broke");
+            self.network.trace.cover("connection broken");
             connection.reset = true;
             connection.wake();
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));

@@ -346,6 +346,6 @@ mod tests {
         assert_eq!(restore(&dirs, &restored).unwrap(), 2);
         assert_eq!(names(&restored), [Some("1".to_owned()), None, Some("3".to_owned())]);
         let without_keys = BackupDirs { encryption_keys: None, ..dirs };
-        assert!(restore(&without_keys, &restored).unwrap_err().to_string().contains("no key is named"));
+        assert!(restore(&without_keys, &restored).unwrap_err().to_string().contains("no key is specified"));
     }
 }

@@ -17,17 +17,17 @@ named! {
         /// AG01
         Forbidden = 4, "AG01", "the product or its limits forbid it";
         /// AG02
-        OperationInvalid = 5, "AG02", "this kind of payment is not known here";
+        OperationInvalid = 5, "AG02", "this kind of payment is not supported";
         /// AM01
         AmountZero = 6, "AM01", "the amount is zero";
         /// AM02
         AmountNotAllowed = 7, "AM02", "the amount is larger or smaller than allowed";
         /// AM03
-        CurrencyNotAllowed = 8, "AM03", "the currency is not the account's, or not known";
+        CurrencyNotAllowed = 8, "AM03", "the currency is unknown or differs from the account's";
         /// AM04
         FundsInsufficient = 9, "AM04", "there is not enough money in the account";
         /// AM05
-        Duplicate = 10, "AM05", "the same payment is there already";
+        Duplicate = 10, "AM05", "duplicate payment";
         /// AM10
         ControlSumWrong = 11, "AM10", "the control sum is not the sum of the items";
         /// AM12
@@ -47,13 +47,13 @@ named! {
         /// FF01
         FormatInvalid = 19, "FF01", "the file is not of its format";
         /// MS03
-        NotSpecified = 20, "MS03", "refused earlier; the first reason was not kept";
+        NotSpecified = 20, "MS03", "rejected earlier; the original reason was not stored";
         /// TM01
         CutOffPassed = 21, "TM01", "it came after the cut-off";
         /// NARR
         Narrative = 22, "NARR", "as told";
         /// ED05
-        SettlementFailed = 23, "ED05", "another item of a file that is taken as a whole was refused";
+        SettlementFailed = 23, "ED05", "another item of an all-or-nothing file was rejected";
         /// The code list has nothing for loans, so this uses "invalid structured creditor reference".
         LoanUnknown = 24, "RR09", "the loan is unknown";
     }

@@ -615,7 +615,7 @@ fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileErro
     if known.file.content == content_of_new(inspection.file.content) {
         let message = "only the new payments in this file were accepted";
         return FileError::of(Reason::MessageDuplicate, "", message)
-            .help("give --only-new again to go on with them; to pay the others once more, submit it under another --message-id");
+            .help("repeat with --only-new to resume them; to pay the others again, submit it under another --message-id");
     }
     let message = format!("message id '{}' was used for another file", inspection.file.message_id);
     FileError::of(Reason::MessageDuplicate, "", message).help("use a new message id for each new file")

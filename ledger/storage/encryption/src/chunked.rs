@@ -129,7 +129,7 @@ impl FileContent {
         if !is_encrypted(&file)? {
             return Ok(Self { file, size: length, sealed: None });
         }
-        let keys = keys()?.ok_or_else(|| io::Error::other("it is encrypted, and no key is named"))?;
+        let keys = keys()?.ok_or_else(|| io::Error::other("it is encrypted, and no key is specified"))?;
         let mut file_id = [0; FILE_ID_BYTES];
         file.read_exact_at(&mut file_id, MAGIC.len() as u64)?;
         let content = length.saturating_sub(HEADER_BYTES);
@@ -290,7 +290,10 @@ mod tests {
 
             assert!(open(&path, &keys(&new)).unwrap_err().to_string().contains("not given"));
             assert!(
-                FileContent::open(&path, || Ok(None)).unwrap_err().to_string().contains("no key is named")
+                FileContent::open(&path, || Ok(None))
+                    .unwrap_err()
+                    .to_string()
+                    .contains("no key is specified")
             );
             for cut in [
                 written.len() - 1,

@@ -64,7 +64,7 @@ impl DiskSpace {
                         return None;
                     }
                     if waiting.is_none() {
-                        tracing::warn!(fault = %error, "no room on the disk: what follows the log waits, and the log grows meanwhile");
+                        tracing::warn!(fault = %error, "disk full: checkpoints and sealing are paused, and the log keeps growing");
                         waiting = Some(self.wait());
                     }
                     std::thread::sleep(RETRY_INTERVAL);

@@ -14,13 +14,13 @@ use fen_terms::Day;
 /// Maximum number of lines in one node's response.
 const LINES_MAX: usize = 10_000;
 
-/// Show the audit trail: who did what, and what was refused.
+/// Show the audit trail: who did what, and what was denied.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen audit --about 1001 --from 2026-01-01 --endpoint 127.0.0.1:7001 --certificates auditor
   fen audit --who clerk-1 --op write_off --from 2026-12-01 --json --endpoint 127.0.0.1:7001 --certificates auditor
 
-Changes come first, then what was looked at. Every node has its own audit trail. Exits 1 if a node does not answer; its name is printed to standard error.")]
+Changes are listed first, then reads. Every node has its own audit log. Exits 1 if a node does not respond; its name is printed to standard error.")]
 pub(crate) struct Arguments {
     /// Only what this person or program requested or approved.
     #[arg(long, value_name = "NAME")]
@@ -31,7 +31,7 @@ pub(crate) struct Arguments {
     /// Only what was about this customer, account, loan, transfer, file or certificate: the number, or "loan 17".
     #[arg(long, value_name = "WHAT", default_value = "", hide_default_value = true)]
     about: String,
-    /// Only what changed something, or was refused to; not what was looked at.
+    /// Only changes and denied changes, not reads.
     #[arg(long)]
     changes: bool,
     /// From this day, UTC.

@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 #[command(after_help = "Example:
   fen access issue clerk-1 --request clerk-1.csr --authority /media/safe --out clerk-1 --days 90
 
-Writes client.pem and authority.pem. With --request, add the request's private key as client.key: then --certificates takes the folder.
-Without --request a private key is created too, as client.key: give the folder to nobody but its owner.")]
+Writes client.pem and authority.pem. With --request, add the request's private key as client.key: then --certificates takes the directory.
+Without --request a private key is created too, as client.key: give the directory only to its owner.")]
 pub(super) struct Arguments {
     /// The name: clerk-1 is a person, service/payroll a program.
     #[arg(value_name = "NAME")]
@@ -21,10 +21,10 @@ pub(super) struct Arguments {
     /// A certificate signing request (PEM). Its owner keeps the private key.
     #[arg(long, value_name = "FILE")]
     request: Option<PathBuf>,
-    /// The folder with the certificate authority: authority.pem and authority.key. It can be on a removable drive.
+    /// The directory with the certificate authority: authority.pem and authority.key. It can be on a removable drive.
     #[arg(long, value_name = "DIR", default_value = ".")]
     authority: PathBuf,
-    /// Write the certificate into this folder [default: the name].
+    /// Write the certificate into this directory [default: the name].
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// How many days the certificate is valid.
@@ -37,7 +37,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let Arguments { principal, days, .. } = arguments;
     let with_help = |error| {
         ca_failure(error).help(
-            "--authority names the folder with authority.pem and authority.key, --request the signing request",
+            "--authority names the directory with authority.pem and authority.key, --request the signing request",
         )
     };
     let read_error = |path: &Path, error| Failure::unreachable(format!("{}: {error}", path.display()));

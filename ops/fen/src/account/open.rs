@@ -17,7 +17,7 @@ use fen_workflows::order::open_account;
   fen account open 1001 --currency CNY --overdraft 500.00 --data ./books
   fen account open 1 --currency CNY --bank --code 1001 --data ./books    the bank's own cash: no limit
 
-Safe to repeat with the same id and options. Exit codes: 0 the account is open, 1 refused.")]
+Safe to repeat with the same id and options. Exit codes: 0 the account is open, 1 rejected.")]
 pub(crate) struct Arguments {
     /// The account's id [default: a new one, which is printed].
     #[arg(value_name = "ACCOUNT", value_parser = id)]

@@ -26,7 +26,7 @@ pub(super) struct Arguments {
     file: FileArguments,
     #[command(flatten)]
     books: Address,
-    /// The folder with earlier payment files [default: batches in the data directory; with --endpoint ./batches].
+    /// The directory with earlier payment files [default: batches in the data directory; with --endpoint ./batches].
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
 }

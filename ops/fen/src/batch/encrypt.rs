@@ -13,13 +13,13 @@ use std::path::PathBuf;
   fen batch encrypt --key files.key --data ./books
   fen batch encrypt --key-command 'vault kv get -field=key bank/files'       the files in ./batches, which go to a cluster
 
-Later commands read the key from the same place. If the key is lost, so are the files, but no payments: those are in the books.
+Later commands read the key from the same place. If the key is lost, so are the files, but no payments: those are in the ledger.
 To change the key, insert the new one as the first line of the file, repeat the command, then delete the old key.")]
 pub(super) struct Arguments {
     /// The ledger's data directory, which has the payment files.
     #[arg(long, value_name = "DIR", conflicts_with = "files")]
     data: Option<PathBuf>,
-    /// The folder with the payment files [default: ./batches].
+    /// The directory with the payment files [default: ./batches].
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
     /// The file with the key: 64 hexadecimal digits. Older keys can follow on further lines.

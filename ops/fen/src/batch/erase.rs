@@ -16,7 +16,7 @@ use fen_workflows::files::EraseResult;
   fen batch erase SALARIES-2026-03 --item E2E-77 --data ./books
 
 Also deletes the stored copy of the payment file. Statements then show its payments without these texts; `fen batch result` still shows all
-results. The payments themselves stay in the books, which never had the texts. On a cluster, also run this on the machine that submitted the file.")]
+results. The payments themselves stay in the ledger, which never stored the texts. On a cluster, also run this on the machine that submitted the file.")]
 pub(super) struct Arguments {
     /// The file's message id.
     message_id: String,

@@ -25,7 +25,7 @@ use uuid::Uuid;
   fen batch item SALARIES-2026-03 E2E-77 --data ./books
   fen batch item SALARIES-2026-03 E2E-77 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-Exits 1 if nothing was booked: the item was refused, or its day has not come.")]
+Exits 1 if nothing was booked: the item was rejected, or is not due yet.")]
 pub(super) struct Arguments {
     /// The file's message id.
     message_id: String,

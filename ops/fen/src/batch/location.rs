@@ -20,7 +20,7 @@ pub(super) const FILES: &str = "batches";
 pub(crate) struct BatchLocation {
     #[command(flatten)]
     at: LedgerArguments,
-    /// The folder with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
+    /// The directory with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
 }

@@ -40,7 +40,7 @@ pub(super) struct Arguments {
     form: Message,
     #[command(flatten)]
     books: LedgerArguments,
-    /// The folder with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
+    /// The directory with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
     /// Write to this file [default: standard output].

@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
   fen batch submit salaries.xml --data ./books --by anna --report answer.xml
 
 A file is held if it repeats payments of an earlier file: same initiating party, item ids and payees, but another message id. Check the
-payments that it names; if they are meant, submit the file with --confirm-repeats. With --only-new the others are paid, and these left out.")]
+payments that it names; if they are meant, submit the file with --confirm-repeats. With --only-new the others are paid, and these are skipped.")]
 pub(super) struct Arguments {
     #[command(flatten)]
     file: FileArguments,

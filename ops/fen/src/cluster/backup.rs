@@ -12,7 +12,7 @@ use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Under which keys a folder's backups lie, if they are encrypted.
+/// Under which keys a directory's backups lie, if they are encrypted.
 #[derive(Args, Debug)]
 pub(super) struct KeyArguments {
     /// Encrypt or decrypt the backup with the key in this file: 64 hexadecimal digits. Older keys can follow on further lines.
@@ -45,10 +45,10 @@ impl KeyArguments {
 The shards are reconciled: all money that left one shard must have arrived on another. Rerun the same command to resume an interrupted backup.
 Without --key, anyone with access to the directory can read the backup. ops/runbooks/Backup.md explains what else to back up and how to test a restore.")]
 pub(super) struct Backup {
-    /// The folder for the backup; it may have earlier ones.
+    /// The directory for the backup; it may have earlier ones.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
-    /// Read all files in the folder, and copy damaged ones again. Without it each run reads a seventh, so that a week of nightly runs reads all.
+    /// Read all files in the directory, and copy damaged ones again. Without it each run reads a seventh, so that a week of nightly runs reads all.
     #[arg(long)]
     check: bool,
     #[command(flatten)]
@@ -71,19 +71,19 @@ To a point in time after the last backup, if the old nodes archived their logs:
 
 `fen cluster archive` shows the possible points in time.")]
 pub(super) struct Restore {
-    /// The folder with the backups.
+    /// The directory with the backups.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// The configuration files of all nodes of the new cluster.
     #[arg(value_name = "CONFIG", required = true)]
     configs: Vec<PathBuf>,
-    /// The backup's file name in the folder [default: the latest].
+    /// The backup's file name in the directory [default: the latest].
     #[arg(long, value_name = "NAME.json")]
     backup: Option<String>,
     /// Restore to this point in time, from the last backup before it and the archived logs.
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
-    /// The folder with the log archive [default: as the configuration says].
+    /// The directory with the log archive [default: as the configuration says].
     #[arg(long, value_name = "DIR", requires = "until")]
     archive: Option<PathBuf>,
     /// Write only this node's data.
@@ -100,7 +100,7 @@ fn restore_target(until: &str, archive: Option<&Path>, configs: &[Config]) -> Re
     let configured = configs.iter().find_map(|config| config.archive.as_ref());
     let archive = archive.or(configured.map(|archive| archive.directory.as_path()));
     let archive = archive.ok_or_else(|| {
-        Failure::usage("--until needs the log archive: name its folder with --archive".to_owned())
+        Failure::usage("--until needs the log archive: name its directory with --archive".to_owned())
     })?;
     Ok(RestorePoint { nanoseconds, archive: archive.to_owned() })
 }
@@ -188,9 +188,7 @@ pub(super) fn back_up(options: &Backup, json: bool) -> Result<(), Failure> {
         "the backup is complete, but the ledger is inconsistent: {}",
         errors.join("; ")
     ))
-    .help(
-        "fen verify --endpoint names the transfers and says what helps; keep the earlier backups until then",
-    ))
+    .help("fen verify --endpoint lists the transfers and the remedy; keep the earlier backups until then"))
 }
 
 /// Runs `fen cluster restore`.

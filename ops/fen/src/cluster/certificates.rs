@@ -21,16 +21,16 @@ use std::path::{Path, PathBuf};
 Run it again to renew certificates, and copy the new files over the old ones: nodes reload them without a restart. Keep authority/authority.key
 off the nodes: anyone who has it can issue certificates.")]
 pub(super) struct Issue {
-    /// The folder with the certificate authority.
+    /// The directory with the certificate authority.
     #[arg(long, value_name = "DIR")]
     authority: PathBuf,
     /// How many days the certificates are valid.
     #[arg(long, value_name = "N", default_value_t = fen_net::CERTIFICATE_DAYS, value_parser = clap::value_parser!(u16).range(1..=3650))]
     days: u16,
-    /// Issue a client certificate with this name, into a folder of this name for --certificates.
+    /// Issue a client certificate with this name, into a directory of this name for --certificates.
     #[arg(long, value_name = "NAME", value_delimiter = ',', required_unless_present_any = ["configs", "nodes"])]
     client: Vec<String>,
-    /// Issue certificates for these node ids, into the folder `nodes`, for nodes whose configuration is written elsewhere, as in Kubernetes.
+    /// Issue certificates for these node ids, into the directory `nodes`, for nodes whose configuration is written elsewhere, as in Kubernetes.
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
     nodes: Vec<u64>,
     /// With --nodes: a further host name by which clients reach the nodes.
@@ -52,7 +52,7 @@ With --endpoint the cluster is notified, and all nodes close the affected connec
 If this machine cannot reach the cluster, copy authority/revoked.pem to one that can, and run: fen cluster revoke revoked.pem --endpoint ...
 Or copy it to every node, to the file that `revoked` names under [security] in the node's configuration.")]
 pub(super) struct Revoke {
-    /// The folder with the certificate authority. Without it FILE is a signed revocation list.
+    /// The directory with the certificate authority. Without it FILE is a signed revocation list.
     #[arg(long, value_name = "DIR", required_unless_present = "endpoint")]
     authority: Option<PathBuf>,
     /// The certificates to revoke; without --authority signed revocation lists.
@@ -61,7 +61,7 @@ pub(super) struct Revoke {
     /// Send the revocation to this cluster: a node's client address, as host:port. Several, separated by commas, are tried in turn.
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     endpoint: Vec<String>,
-    /// With --endpoint: the folder with a security officer's client certificate.
+    /// With --endpoint: the directory with a security officer's client certificate.
     #[arg(long, value_name = "DIR", requires = "endpoint")]
     certificates: Option<PathBuf>,
 }

@@ -16,7 +16,7 @@ const TEMPLATE: &str = include_str!("../../../deploy/node.toml");
 const ADDRESS_PLACEHOLDER: &str = "10.0.0.1";
 const CLUSTER_ID_PLACEHOLDER: &str = "00000000000000000000000000000000";
 
-/// Write the configurations and certificates of a new cluster: one folder for each machine.
+/// Write the configurations and certificates of a new cluster: one directory for each machine.
 #[derive(Args, Debug)]
 #[command(after_help = "Example, on a machine where no node runs:
   fen cluster prepare bank 10.0.0.1 10.0.0.2 10.0.0.3
@@ -27,7 +27,7 @@ const CLUSTER_ID_PLACEHOLDER: &str = "00000000000000000000000000000000";
 
 Keep bank/authority off the nodes: anyone who has its key can issue certificates.")]
 pub(super) struct Prepare {
-    /// A folder that does not exist yet.
+    /// A directory that does not exist yet.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
     /// The machines' addresses or names, as the other machines and clients reach them.

@@ -66,7 +66,7 @@ pub(super) fn report_lagging_nodes(lagging_nodes: &[String]) {
   fen customer find wang wei --data ./books
   fen customer find 王 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-Exit codes: 0 found, 1 nobody.")]
+Exit codes: 0 found, 1 no match.")]
 pub(super) struct Find {
     /// Parts of a name, in any order.
     #[arg(value_name = "TEXT", required = true)]
@@ -277,10 +277,10 @@ pub(super) fn unsettled(item: &Unsettled) -> Failure {
 /// Where copies of the customer file lie.
 #[derive(Args, Debug)]
 struct Folders {
-    /// The folder for names and contacts, encrypted under each customer's key.
+    /// The directory for names and contacts, encrypted under each customer's key.
     #[arg(value_name = "FOLDER")]
     records: PathBuf,
-    /// The folder for the customers' keys: elsewhere, in other hands.
+    /// The directory for the customers' keys: elsewhere, in other hands.
     #[arg(long, value_name = "FOLDER")]
     keys: PathBuf,
     /// Encrypt the copy of the keys under the key in this file: 64 hexadecimal digits.
@@ -298,7 +298,7 @@ impl Folders {
     }
 }
 
-/// Copy the customer file: names into one folder, the keys to them into another, where they expire.
+/// Copy the customer file: names into one directory, the keys to them into another, where they expire.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen customer backup /backup/customers --keys /safe/customers --data ./books

@@ -54,13 +54,13 @@ Accounts and transfers:
   lookup_accounts, lookup_transfers: ids
   get_account_transfers, get_account_balances, query_accounts, query_transfers: filter. What it leaves out does not narrow it
   create_accounts, more fields of an event: limit (how far the balance may exceed what the account's flag allows), opening_balance {side: debit|credit,
-    amount, contra_account_id, transfer_id}. At most 4,094 events then. If the opening balance is refused, the account is not opened, and the result
+    amount, contra_account_id, transfer_id}. At most 4,094 events then. If the opening balance is rejected, the account is not opened, and the result
     has the transfer's status as "opening_balance".
-  create_transfers with "balances": true: results also have debit_balances and credit_balances, null if refused
+  create_transfers with "balances": true: results also have debit_balances and credit_balances, null if rejected
   set_limits: events [{account_id, limit}]
   post_pending_chains, void_pending_chains: events [{id, pending_id}], at most 64. Post or void all open pending transfers of the linked chain that
     pending_id belongs to, or none, by transfers with the ids id, id + 1, ...
-  lookup_positions: ids. Account, limit and open pending transfers, all as of one moment
+  lookup_positions: ids. Account, limit and open pending transfers, all at one point in time
   tick: nanoseconds. Advances the clock; only in memory
 
 Loans (fields in the line, or several events in "events"; every event has id, loan_id and effective_on):
@@ -84,7 +84,7 @@ Deposits:
     overdraft_month_max, may_overdraw}
 <deposits>
   lookup_deposits: ids of accounts
-  lookup_deposit_products: all of them, with the terms in force
+  lookup_deposit_products: all of them, with their current terms
 
 Spending rules, holds, customers:
 <restrictions>
@@ -107,7 +107,7 @@ Receivables:
 
 A line that is not a valid command, or that fails on a full disk, returns {"error": {"line", "field", "reason", "code"}} and changes nothing.
 Without --data or --endpoint the ledger is in memory. Its clock starts at 2020-01-01T00:00Z, and advances by one nanosecond per event and by tick.
-Exit codes: 0 every line was carried out or refused by a status, 1 a line got an error, 3 the ledger cannot be opened, or stopped."#;
+Exit codes: 0 every line was executed or rejected with a status, 1 a line had an error, 3 the ledger cannot be opened, or stopped."#;
 
 #[cfg(test)]
 mod tests {

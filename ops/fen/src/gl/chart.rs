@@ -14,7 +14,7 @@ use fen_export::Address;
 use serde_json::json;
 use std::path::PathBuf;
 
-/// Check a chart of accounts: everything in the books must belong to exactly one of its accounts.
+/// Check a chart of accounts: everything in the ledger must belong to exactly one of its accounts.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen gl chart ops/examples/gl/small-bank.toml
@@ -23,7 +23,7 @@ use std::path::PathBuf;
 
 Each account of the chart has a number, a name and a kind (asset, liability, equity, income, expense), and lists what it contains: account codes,
 and control accounts of loan products. Without --data or --endpoint only the file itself is checked.
-Exit codes: 0 everything belongs to exactly one account, 1 something belongs to none or several; it is named.")]
+Exit codes: 0 everything belongs to exactly one account, 1 something belongs to none or several, and is listed.")]
 pub(super) struct Arguments {
     /// The chart of accounts, in TOML or CSV.
     #[arg(value_name = "FILE", default_value = "chart.toml")]

@@ -31,7 +31,7 @@ The period's last day must be closed (`fen day-end run`). `fen gl reopen` allows
 A business year begins in January, or in the month that the chart states as `year_begins`; 2026 is the one that begins in 2026. Named by its
 first and last month it may be of any length. Income and expense are transferred to retained earnings, booked on the present business date.
 Safe to repeat: late entries since the last time are closed then. Income in foreign currencies joins the bank's currency positions, and its
-value at --rates, each day's at its own rate, goes to retained earnings. What seems forgotten is named, such as a revaluation.
+value at --rates, each day's at its own rate, goes to retained earnings. Steps that appear to be missing are listed, such as a revaluation.
 Exit codes: 0 closed, 1 cannot be closed.")]
 pub(super) struct Arguments {
     /// The period, such as 2026-11, 2026-Q4, 2026 or 2026-04..2027-03.

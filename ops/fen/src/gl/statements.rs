@@ -61,7 +61,7 @@ pub(super) struct BalanceSheet {
   fen gl income 2026-01-01 2026-12-31 --previous --data ./books
   fen gl income 2026-12-01 2026-12-31 --detail 4010 --data ./books
 
-Both dates are inclusive. The entries that close a year are left out, so the statement is the same before and after the close.
+Both dates are inclusive. Year-end closing entries are excluded, so the statement is the same before and after the close.
 Exit codes: 0 printed, 1 something is missing in the chart.")]
 pub(super) struct Income {
     /// From this business date.

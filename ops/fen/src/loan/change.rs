@@ -19,7 +19,7 @@ use fen_workflows::input;
   fen loan prepay 5 5000.00 --data ./books
   fen loan prepay 5 5000.00 --from 1002 --data ./books
 
-Without --from the borrower's account pays. `fen loan repay 5 all` settles the loan. Exit codes: 0 repaid, 1 refused.")]
+Without --from the borrower's account pays. `fen loan repay 5 all` settles the loan. Exit codes: 0 repaid, 1 rejected.")]
 pub(crate) struct Prepay {
     #[command(flatten)]
     sum: LoanAmount,
@@ -54,7 +54,7 @@ impl LoanChargeKind {
   fen loan charge 5 20.00 --data ./books
   fen loan charge 5 20.00 --kind penalty --due-on 2026-04-01 --data ./books
 
-`fen loan waive` forgives it. Exit codes: 0 charged, 1 refused.")]
+`fen loan waive` forgives it. Exit codes: 0 charged, 1 rejected.")]
 pub(crate) struct Charge {
     #[command(flatten)]
     sum: LoanAmount,
@@ -74,7 +74,7 @@ pub(crate) struct Charge {
   fen loan waive 5 20.00 --data ./books
   fen loan waive 5 3.10 --kind penalty --data ./books
 
-Exit codes: 0 waived, 1 refused.")]
+Exit codes: 0 waived, 1 rejected.")]
 pub(crate) struct Waive {
     #[command(flatten)]
     sum: LoanAmount,
@@ -94,7 +94,7 @@ pub(crate) struct Waive {
   fen loan reschedule 5 --first-due-on 2026-06-01 --periods 24 --data ./books     all that is owed, over 24 instalments
   fen loan reschedule 5 --spread-overdue --data ./books
 
-A loan whose debt is spread anew is watched: docs/loans.md. Exit codes: 0 rescheduled, 1 refused.")]
+A restructured loan is put on the watch list: docs/loans.md. Exit codes: 0 rescheduled, 1 rejected.")]
 #[command(group = clap::ArgGroup::new("what").required(true).multiple(true)
     .args(["due", "rate", "periods", "first_due_on", "spread_overdue"]))]
 pub(crate) struct Reschedule {
@@ -128,7 +128,7 @@ pub(crate) struct Reschedule {
 #[command(after_help = "Example:
   fen loan sell 5 7001 --data ./books
 
-`fen gl balance-sheet` shows what buyers owe. Exit codes: 0 sold, 1 refused.")]
+`fen gl balance-sheet` shows what buyers owe. Exit codes: 0 sold, 1 rejected.")]
 pub(crate) struct Sell {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = id)]

@@ -25,7 +25,7 @@ use std::sync::Arc;
   fen loan disburse 1001 30000.00 --product 102 --annual-rate 12 --periods 12 --data ./books
   fen loan disburse 1001 500.00 --product 102 --loan 5 --data ./books             a further draw
 
-State only terms that the product leaves open. Exit codes: 0 disbursed, 1 refused.")]
+State only terms that the product leaves open. Exit codes: 0 disbursed, 1 rejected.")]
 pub(crate) struct Disburse {
     /// The borrower's account.
     #[arg(value_name = "ACCOUNT", value_parser = id)]
@@ -60,7 +60,7 @@ pub(crate) struct Disburse {
   fen loan repay 5 all --data ./books             settles the loan early
   fen loan repay 5 2150.00 --from 1002 --data ./books
 
-Without --from the borrower's account pays. Paying all that is owed today settles the loan. Exit codes: 0 repaid, 1 refused.")]
+Without --from the borrower's account pays. Paying all that is owed today settles the loan. Exit codes: 0 repaid, 1 rejected.")]
 pub(crate) struct Repay {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = id)]
@@ -81,7 +81,7 @@ pub(crate) struct Repay {
   fen loan write-off 5 --data ./books
   fen loan write-off 5 --reason \"bankrupt, file 2026/118\" --endpoint 127.0.0.1:7001 --certificates li
 
-Later payments on the loan are recoveries: `fen loan recover`. Exit codes: 0 written off, 1 refused.")]
+Later payments on the loan are recoveries: `fen loan recover`. Exit codes: 0 written off, 1 rejected.")]
 pub(crate) struct WriteOff {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = id)]
@@ -96,7 +96,7 @@ pub(crate) struct WriteOff {
   fen loan recover 5 300.00 --data ./books
   fen loan recover 5 300.00 --from 1002 --data ./books
 
-Without --from the borrower's account pays. Exit codes: 0 booked, 1 refused.")]
+Without --from the borrower's account pays. Exit codes: 0 booked, 1 rejected.")]
 pub(crate) struct Recover {
     #[command(flatten)]
     sum: LoanAmount,
@@ -113,7 +113,7 @@ pub(crate) struct Recover {
   fen loan refund 5 --data ./books
   fen loan refund 5 10.00 --data ./books
 
-The borrower's account gets it. Exit codes: 0 refunded, 1 refused.")]
+It is credited to the borrower's account. Exit codes: 0 refunded, 1 rejected.")]
 pub(crate) struct Refund {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = id)]

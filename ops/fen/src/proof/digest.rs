@@ -23,7 +23,7 @@ A digest protects history from the moment when someone else has a copy of it. Di
 pub(super) struct Arguments {
     #[command(flatten)]
     place: LedgerArguments,
-    /// With --endpoint: the folder with the digests.
+    /// With --endpoint: the directory with the digests.
     #[arg(long, value_name = "DIR", required_unless_present = "data", conflicts_with = "data")]
     digests: Option<PathBuf>,
     /// The signing key.

@@ -29,7 +29,7 @@ use zerocopy::IntoBytes as _;
   fen proof make --data ./books --from 2026-03-01.digest --to 2026-03-02.digest
   fen proof make --endpoint 127.0.0.1:7001 --certificates fen-dev --transfer 4711 --digests ./digests
 
-Without --digest or --key the newest signed digest is used: from the data directory, or on a cluster from the shard's folder under --digests.
+Without --digest or --key the newest signed digest is used: from the data directory, or on a cluster from the shard's directory under --digests.
 
 A transfer between two shards is proved where the payer is: as a reservation and its post.
 
@@ -39,7 +39,7 @@ Exits 1 if nothing can be proved: no such transfer, not covered by the digest ye
 pub(super) struct Arguments {
     #[command(flatten)]
     place: LedgerArguments,
-    /// With --endpoint: the folder with the digests.
+    /// With --endpoint: the directory with the digests.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "digest"])]
     digests: Option<PathBuf>,
     /// The transfer to prove.

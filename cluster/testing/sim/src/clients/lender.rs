@@ -142,11 +142,11 @@ impl Lender {
             self.business_date = self.business_date.max(step.business_date);
             if step.is_done {
                 if step.outcome.status == LoanStatus::Created {
-                    self.client.context.trace.cover("a day was closed");
+                    self.client.context.trace.cover("business day closed");
                 }
                 return;
             }
-            self.client.context.trace.cover("a day was closed chunk by chunk");
+            self.client.context.trace.cover("business day closed in several chunks");
         }
     }
 

@@ -85,7 +85,7 @@ impl Officers {
         }
         self.change(command).await;
         if !may_pay {
-            trace.cover("a payer lost his role");
+            trace.cover("payer's role revoked");
             self.barred_since.entry(payer).or_insert_with(|| trace.elapsed_ms());
         }
     }

@@ -202,9 +202,9 @@ impl Payroll {
             open(text.as_bytes(), &rules).and_then(|mut source| check(source.as_mut(), &mut |_| {}));
         let checked = checked.expect("the generated file is valid");
         let file = BatchFile {
-            key: FileIds::new("the town", message_id).key(),
+            key: FileIds::new("the cluster", message_id).key(),
             message_id: message_id.to_owned(),
-            initiator: "the town".to_owned(),
+            initiator: "the cluster".to_owned(),
             format: checked.format.name().to_owned(),
             content: Sha256::digest(text.as_bytes()).into(),
             items: checked.items,
@@ -245,7 +245,7 @@ impl Payroll {
             };
             match self.execute_file(text, *entry, &outcomes.0).await {
                 Some(Ok(finished)) if finished.state.has_ended() => {
-                    self.client.context.trace.cover("a payment file was done");
+                    self.client.context.trace.cover("payment file completed");
                     return finished.progress;
                 }
                 Some(finished) => self
@@ -254,7 +254,7 @@ impl Payroll {
                     .trace
                     .fail(&format!("the payment file ended unexpectedly: {finished:?}")),
                 None => {
-                    self.client.context.trace.cover("a payment file was cut off");
+                    self.client.context.trace.cover("payment file interrupted");
                     if self.client.rng.chance(500_000) {
                         outcomes.delete();
                     }
@@ -390,7 +390,7 @@ impl Payroll {
         let endpoint = lock(&self.client.context.endpoints)[node].clone();
         let Some(endpoint) = endpoint.filter(|_| self.client.rng.chance(700_000)) else { return };
         self.record_transfers(&transfers);
-        self.client.context.trace.cover("a command of a payment file came late");
+        self.client.context.trace.cover("payment file command delayed");
         self.orphaned.push(tokio::spawn(async move {
             let call = endpoint.gateway.submit_packed(packed(&transfers));
             tokio::select! {

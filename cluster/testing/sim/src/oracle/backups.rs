@@ -26,7 +26,7 @@ pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &Trace) -> Result<
     let snapshot = Cluster::begin_backup(gateway, Request::new(wire::BackupRequest {})).await;
     let snapshot = snapshot.map_err(|status| status.to_string())?.into_inner();
     let books = open_in_memory(gateway, &snapshot, Release::NEXT.behaviour).await?;
-    trace.cover("a backup was opened");
+    trace.cover("backup restored");
     if !snapshot.faults.is_empty() {
         trace.fail(&format!("the backup reports ledger errors: {:?}", snapshot.faults));
     }

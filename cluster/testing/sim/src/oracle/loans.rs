@@ -40,13 +40,13 @@ pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, Repl
             recorded.iter().filter(|outcome| outcome.status == LoanStatus::Created).collect();
         match (response.status, &created[..]) {
             (LoanStatus::Created | LoanStatus::Exists, [once]) if once.timestamp == response.timestamp => {
-                trace.cover("a loan event was done");
+                trace.cover("loan event applied");
             }
             (LoanStatus::Created | LoanStatus::Exists, []) => fail("acknowledged but lost"),
             (LoanStatus::Created | LoanStatus::Exists, [_]) => fail("applied with a different timestamp"),
             (_, [_, _, ..]) => fail("applied more than once"),
             (_, [_]) => fail("rejected but applied"),
-            (_, []) if recorded.contains(&response) => trace.cover("a loan event was refused"),
+            (_, []) if recorded.contains(&response) => trace.cover("loan event rejected"),
             (_, []) => fail(&format!("the client received {:?}, which no ledger returned", response.status)),
         }
     }

@@ -106,7 +106,9 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
     for payment in &trade.payments {
         match payment.status {
             Some(Status::Created | Status::Exists) => pay(&mut balances, &payment.transfer),
-            Some(rejected) if is_rule_violation(rejected) => trace.cover("a rule refused a payment"),
+            Some(rejected) if is_rule_violation(rejected) => {
+                trace.cover("payment rejected by a spending rule")
+            }
             Some(_rejected) => {}
             None => trace.fail(&format!("payment {} never received a response", payment.transfer.id)),
         }
@@ -218,7 +220,7 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
             return Err("a payment never completed".to_owned());
         }
         if assignment.has_failed {
-            trace.cover("a payment for a claim was refused");
+            trace.cover("payment for a receivable rejected");
             continue;
         }
         let amount = assignment.amount.get();
@@ -232,11 +234,11 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
             *held.entry(assignment.to).or_default() += amount;
         }
         trace.cover(match assignment.how {
-            How::Confirmed => "a claim was confirmed",
-            How::Passed => "a part of a claim was passed on",
-            How::Sold => "a part of a claim was sold",
-            How::Paid => "a claim was paid when it was due",
-            How::Returned => "who answered for a claim paid",
+            How::Confirmed => "receivable confirmed",
+            How::Passed => "receivable partly assigned",
+            How::Sold => "receivable partly sold",
+            How::Paid => "receivable paid at maturity",
+            How::Returned => "recourse on a receivable paid",
         });
         if matches!(assignment.how, How::Sold | How::Paid | How::Returned) {
             let (debit_account_id, credit_account_id) = (assignment.to, assignment.from);

@@ -95,7 +95,7 @@ pub fn check_registers(trace: &Trace, history: &History) {
         actions.sort_by_key(|(at_ms, is_response, process, _)| (*at_ms, *is_response, *process));
         let actions = actions.into_iter().map(|(_, _, process, action)| (process, action)).collect();
         if WGLChecker::<Register>::is_linearizable(Acts::from_actions(actions)) {
-            trace.cover("a small history was found in order");
+            trace.cover("short history checked for linearizability");
         } else {
             // Include the request and response times, so that the trace shows the violation.
             trace.fail(&format!("the history of account {account:?} is not linearizable: {operations:?}"));

@@ -122,7 +122,7 @@ fn check_shard(
     let mut states = States::new();
     for event in events {
         if is_blocked_by_in_flight_funds(model, event, sent) {
-            trace.cover("money on its way to another shard could not be spent");
+            trace.cover("in-flight cross-shard funds were not spendable");
             continue;
         }
         // A rejection marker has no timestamp if it is the shard's first record.

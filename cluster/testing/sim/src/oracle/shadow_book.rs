@@ -72,7 +72,7 @@ impl LogRecorder {
             self.trace.fail(&format!("shard {shard}: {violation}"));
         }
         if grants.rejected > 0 {
-            self.trace.cover("a shard refused what its log's grants forbid");
+            self.trace.cover("command denied by the grants in the shard's log");
         }
         if compared == 0 && !commands.is_empty() {
             self.trace.fail(&format!(
@@ -80,7 +80,7 @@ impl LogRecorder {
             ));
         }
         for _pulse in commands.iter().filter(|command| command.kind == kind::PULSE) {
-            self.trace.cover("a pulse let time pass");
+            self.trace.cover("pulse advanced the clock");
         }
         ReplayedLog { commands, date: book.shard().book().loans().business_date() }
     }

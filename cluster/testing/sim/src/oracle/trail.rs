@@ -222,7 +222,7 @@ impl Tracer<'_> {
             routes.iter().any(|route| *route != routes[0] || matches!(route, TransferRoute::CrossShard(..)));
         match routes[0] {
             _ if requests.len() > 1 && spans_shards => {
-                self.run_trace.cover("a chain over several shards was refused");
+                self.run_trace.cover("cross-shard chain rejected");
                 if responses.iter().any(|(_, _, status)| *status != Status::LinkedEventsCrossShards) {
                     self.fail(&requests[0].transfer, "a cross-shard chain was not rejected as such");
                 }
@@ -258,13 +258,13 @@ impl Tracer<'_> {
     ) {
         // Rejected by an earlier attempt at an unknown time. It changed no balance.
         if results.iter().any(|(_, status)| *status == Status::IdAlreadyFailed) {
-            return self.run_trace.cover("a lost refusal was found again as `id_already_failed`");
+            return self.run_trace.cover("retry after a lost rejection returned `id_already_failed`");
         }
         // Posted by an earlier attempt whose response was lost. A chain reports this once and stops there.
         let existing_index = results.iter().position(|(_, status)| *status == Status::Exists);
         let (last, expected) = match existing_index {
             Some(index) => {
-                self.run_trace.cover("a lost answer was found again as `exists`");
+                self.run_trace.cover("retry after a lost response returned `exists`");
                 let following = u64::try_from(requests.len() - 1 - index).unwrap_or(0);
                 let last = Timestamp::new(results[index].0.get() + following);
                 (last, vec![Status::Created; requests.len()])
@@ -273,7 +273,7 @@ impl Tracer<'_> {
         };
         let posted = expected.iter().all(|status| *status == Status::Created);
         if requests.len() > 1 {
-            self.run_trace.cover(if posted { "a chain was posted" } else { "a chain was refused" });
+            self.run_trace.cover(if posted { "chain posted" } else { "chain rejected" });
         }
         for (member, request) in requests.iter().enumerate() {
             let following = u64::try_from(requests.len() - 1 - member).unwrap_or(0);
@@ -283,9 +283,9 @@ impl Tracer<'_> {
             }
             let reserves = request.transfer.flags.contains(TransferFlags::PENDING);
             self.run_trace.cover(match (posted, reserves) {
-                (true, true) => "money was reserved",
-                (true, false) => "money moved",
-                (false, _) => "a transfer was refused",
+                (true, true) => "funds reserved",
+                (true, false) => "transfer posted",
+                (false, _) => "transfer rejected",
             });
         }
         let transfers = requests.iter().map(|request| request.transfer).collect();
@@ -335,7 +335,7 @@ impl Tracer<'_> {
             if leg_record.is_some() || matches!(client_status, Status::Created | Status::Exists) {
                 return self.fail(&requested, "posted without a reservation");
             }
-            self.run_trace.cover("a transfer between shards was refused by the payer's");
+            self.run_trace.cover("cross-shard transfer rejected by the payer's shard");
             if client_status != Status::IdAlreadyFailed {
                 self.add(source, single_event(client_timestamp, hold, client_status, Some(window)));
             }
@@ -367,7 +367,7 @@ impl Tracer<'_> {
             if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
                 self.fail(&requested, &format!("the payee's shard returned {rejection_status}, but the client received {client_status}"));
             }
-            self.run_trace.cover("a transfer between shards was refused by the payee's");
+            self.run_trace.cover("cross-shard transfer rejected by the payee's shard");
         }
         self.trace_settlement((source, target), &requested, leg_record.is_transfer(), window);
     }
@@ -411,7 +411,7 @@ impl Tracer<'_> {
                 self.trail.posted[index] = sent.posted;
                 self.add(source, single_event(paid.timestamp, outgoing, Status::Created, Some(window)));
                 self.add(target, single_event(arrived.timestamp, incoming, Status::Created, Some(window)));
-                self.run_trace.cover("a transfer between shards was settled");
+                self.run_trace.cover("cross-shard transfer settled");
             }
             (Some(_), _) => {
                 return self.fail(&requested, "the payer was debited, but the payee was not credited");
@@ -434,13 +434,13 @@ impl Tracer<'_> {
                 if paid.is_none() {
                     self.fail(&requested, "rejected but still reserved");
                 }
-                self.run_trace.cover("a transfer between shards was refused by the payee's");
+                self.run_trace.cover("cross-shard transfer rejected by the payee's shard");
             }
             (None, None) => {
                 if matches!(client_status, Status::Created | Status::Exists) {
                     return self.fail(&requested, "acknowledged as posted, but no record exists");
                 }
-                self.run_trace.cover("a transfer between shards was refused by the payer's");
+                self.run_trace.cover("cross-shard transfer rejected by the payer's shard");
                 if client_status != Status::IdAlreadyFailed {
                     self.add(source, single_event(client_timestamp, outgoing, client_status, Some(window)));
                 }
@@ -492,7 +492,7 @@ impl Tracer<'_> {
                 let amount = if moved { record.amount } else { fen_book::Amount::ZERO };
                 let settle = resolution(moved, Step::Settle, requested.id, amount);
                 self.add(source, event(&record, settle, moved.then_some(window)));
-                self.run_trace.cover("a transfer between shards was settled");
+                self.run_trace.cover("cross-shard transfer settled");
             }
             None if moved && !reserves => {
                 return self.fail(requested, "the payee was credited, but the payer was not debited");
@@ -527,9 +527,9 @@ impl Tracer<'_> {
                     event(&record, resolution(posted.is_some(), Step::LegEnd, pending_id, amount), window),
                 );
                 self.run_trace.cover(if resolver.is_some() {
-                    "a reservation between shards was ended"
+                    "cross-shard reservation resolved"
                 } else {
-                    "a reservation between shards lapsed"
+                    "cross-shard reservation expired"
                 });
             }
         }

@@ -65,7 +65,7 @@ impl SimRun {
         let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
         while !self.can_restore(node) || !self.is_reconciled().await || !self.can_restore(node) {
             if self.sim_cluster.hosts[node].image.is_none() || Instant::now() > deadline {
-                return self.trace.cover("an older copy of a disk was not tried");
+                return self.trace.cover("stale disk fault skipped");
             }
             self.supervise().await;
         }
@@ -89,7 +89,7 @@ impl SimRun {
             let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.failed()).await;
         }
         if self.is_rejected(id) {
-            self.trace.cover("a node that ran on an older copy of its disk was refused");
+            self.trace.cover("node with a stale disk rejected");
             self.sim_cluster.stop(node, true).await;
             self.pending_restarts.remove(&node);
             self.update_client_endpoint(node);
@@ -100,9 +100,9 @@ impl SimRun {
                 node: Some(new_node),
             }));
         } else if was_started_since {
-            self.trace.fail("a node runs on an older copy of its disk, and nobody refuses it");
+            self.trace.fail("a node with a stale disk was not rejected");
         } else {
-            self.trace.cover("an older copy of a disk lacked nothing");
+            self.trace.cover("restored disk image was current");
         }
     }
 }

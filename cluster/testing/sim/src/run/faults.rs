@@ -167,7 +167,7 @@ impl SimRun {
             let Some((path, size)) = ledger_files.get(self.rng.index(ledger_files.len())) else { break };
             let (offset, bit) = (self.rng.below(*size), u8::try_from(self.rng.below(8)).unwrap_or(0));
             if disk.flip(path, offset, bit) {
-                self.trace.cover("a bit of the books rotted");
+                self.trace.cover("bit flipped in the ledger's files");
             }
         }
         // Avoid the last write, which a crash may have torn.
@@ -176,7 +176,7 @@ impl SimRun {
             && let Some((path, size)) = log.iter().min()
             && disk.flip(path, self.rng.below(LOG_PREFIX_BYTES.min(*size)), 0)
         {
-            self.trace.cover("a bit of the log rotted");
+            self.trace.cover("bit flipped in the log");
         }
     }
 
@@ -188,9 +188,9 @@ impl SimRun {
             if status.is_leader && status.voters.contains(&NodeId(to)) {
                 let result = proposer.group().transfer_leadership(NodeId(to)).await;
                 self.trace.cover(if result.is_ok() {
-                    "leadership was handed over"
+                    "leadership transferred"
                 } else {
-                    "a hand-over was refused"
+                    "leadership transfer rejected"
                 });
                 return;
             }
@@ -203,9 +203,9 @@ impl SimRun {
             if let Some(proposer) = node.context().router.proposer(GroupId(shard)) {
                 let result = proposer.group().trigger_snapshot().await;
                 self.trace.cover(if result.is_ok() {
-                    "an image was asked for"
+                    "snapshot requested"
                 } else {
-                    "an image was refused"
+                    "snapshot request rejected"
                 });
             }
         }

@@ -68,7 +68,7 @@ impl SimRun {
         };
         match operator_request {
             Some(operator_request) => self.spawn_request(operator_request),
-            None => self.trace.cover("a change of members was not possible"),
+            None => self.trace.cover("membership change not possible"),
         }
     }
 
@@ -86,7 +86,7 @@ impl SimRun {
                 if !result.as_ref().is_err_and(|reason| reason.contains("does not respond")) {
                     break;
                 }
-                operator.context.trace.cover("a change was refused while a node was silent");
+                operator.context.trace.cover("membership change rejected because of an unresponsive node");
                 tokio::time::sleep(operator.rng.delay(100, 1_000)).await;
                 result = operator
                     .try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone()))
@@ -94,14 +94,14 @@ impl SimRun {
             }
             operator.context.trace.cover(match (&operator_request, result) {
                 (OperatorRequest::Upgrade(_), Err(_rejected)) => {
-                    "an upgrade was refused while a node did not know it"
+                    "upgrade rejected because a node does not support it"
                 }
-                (_, Err(_rejected)) => "a change of members was refused",
-                (OperatorRequest::Join(_), _) => "a node joined",
-                (OperatorRequest::Replace(_), _) => "a lost node was replaced",
-                (OperatorRequest::Move(_), _) => "a replica moved",
-                (OperatorRequest::Upgrade(_), _) => "a newer release's ways came into force",
-                (OperatorRequest::AddShard(_), _) => "a shard was asked for",
+                (_, Err(_rejected)) => "membership change rejected",
+                (OperatorRequest::Join(_), _) => "node joined",
+                (OperatorRequest::Replace(_), _) => "lost node replaced",
+                (OperatorRequest::Move(_), _) => "replica moved",
+                (OperatorRequest::Upgrade(_), _) => "behaviour version upgraded",
+                (OperatorRequest::AddShard(_), _) => "shard split requested",
             });
         }));
     }
@@ -196,7 +196,7 @@ impl SimRun {
         let others = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
         let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
         if rejected.any(|(_, reason)| reason.contains("a different data directory")) {
-            self.trace.cover("a node that had lost its disk was refused");
+            self.trace.cover("node with a lost disk rejected");
         }
         self.sim_cluster.stop(node, true).await;
     }
@@ -227,7 +227,7 @@ impl SimRun {
         let Some(directory) = self.directory() else { return };
         let highest = directory.shards.iter().map(|shard| shard.group).max().unwrap_or(0);
         if highest > self.sim_cluster.shards {
-            self.trace.cover("a shard was born");
+            self.trace.cover("shard created by a split");
             (self.sim_cluster.shards, self.sim_cluster.has_split) = (highest, true);
         }
     }

@@ -201,7 +201,7 @@ impl TwoSiteRun {
         if found.is_empty() {
             // Nothing from its archive was ever copied, so the site must be fenced manually
             // (`fen cluster fence`).
-            self.trace.cover("a site was not shut out by its archive");
+            self.trace.cover("site not fenced by its archive");
             return Ok(());
         }
         let fence = found.iter().find(|path| path.ends_with("fence")).ok_or("the fence file is missing")?;

@@ -28,7 +28,7 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(20);
 Before a planned switchover, a standby must confirm that it has caught up. If both sites share the log archive, it does so there and
 --successor is optional.")]
 pub(crate) struct Fence {
-    /// The id of the cluster to fence, so that nobody has to type it.
+    /// The id of the cluster to fence. Skips the confirmation prompt.
     #[arg(long, value_name = "CLUSTER")]
     confirm: Option<String>,
     /// A client address of the standby, or of the site that has taken over. Several, separated by commas, are tried in turn.

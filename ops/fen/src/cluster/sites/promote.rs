@@ -18,7 +18,7 @@ const DATA_LOSS_HELP: &str =
 #[command(after_help = "Example:
   fen cluster promote --endpoint 10.1.0.1:7001 --certificates li
 
-Where grants are in force, a second person gives the same command within an hour. Otherwise you are asked for the site's name; a script gives it
+If grants are enforced, a second person must run the same command within an hour. Otherwise fen prompts for the site's name; a script passes it
 with --confirm.
 
 All shards are cut at one point in time, so no payment is half applied. If the primary is down, whatever it had not archived is lost and it
@@ -26,7 +26,7 @@ cannot confirm the fence: the command warns of both. `fen cluster fence --lost` 
 
 The command is rejected if the standby cannot apply the whole archive, or if the primary keeps running without confirming the fence.")]
 pub(crate) struct Promote {
-    /// The standby site's name, so that nobody has to type it.
+    /// The standby site's name. Skips the confirmation prompt.
     #[arg(long, value_name = "SITE")]
     confirm: Option<String>,
     /// Take over although payments that the primary acknowledged are known to be missing, or the primary still accepts payments.
@@ -137,7 +137,7 @@ async fn await_takeover(reach: &ClusterArgs, client: &Client) -> Result<wire::Ta
         let standby = status.standby.unwrap_or_default();
         if debounce.persists(!standby.data_loss.is_empty()) {
             return Err(Failure::rejected(format!(
-                "the promotion is pending, and completes by itself once the cause is gone: {}",
+                "the promotion is pending, and completes automatically once the cause is resolved: {}",
                 describe_loss(&standby)
             ))
             .help(DATA_LOSS_HELP));
