@@ -18,26 +18,25 @@
 //! `REMOTE_FILES_MAX` remote files are queried. Among payments with the same id, payee and amount, only the
 //! first `DATE_CANDIDATES_MAX` unmatched ones are compared with an earlier payment.
 
+mod parties;
+mod remote;
+mod window;
+
 use crate::check::LISTED_ERRORS_MAX;
 use crate::file_store::{FileInspection, FileStore, FileStoreError};
 use crate::ids::FileIds;
-use crate::item::{FileElement, Item, ItemSource, Operation};
-use crate::item_hash::hash;
-use crate::item_outcomes::Spool;
+use crate::item::{FileElement, Item, ItemSource};
 use crate::ledger::PaymentLedger;
-use crate::outcome::{IsoStatus, Outcome};
-use crate::payment_index::{HashFilter, IndexedPayment, RUN_ITEMS as WINDOW};
 use crate::run::RunError;
 use crate::shared_ids::qualifier;
 use fen_book::batches::{BatchEntry, BatchFile};
-use fen_tabular::folded;
+use parties::is_same_party;
+use remote::find_in_remote_files;
 use std::collections::BTreeSet;
+use window::Window;
 
 /// Maximum number of remote files that are checked by querying the ledger.
 const REMOTE_FILES_MAX: usize = 64;
-
-/// Number of ids per ledger query.
-const LOOKUP_BATCH_SIZE: usize = 4_096;
 
 /// Two otherwise identical payments, one of which has no date, are duplicates if they are fewer than this
 /// many days apart.
@@ -217,45 +216,6 @@ fn merge_matches(found: &mut Vec<DuplicateMatch>, overlaps: &mut [FileOverlap], 
     found.dedup_by_key(|duplicate| duplicate.position);
 }
 
-/// Queries the ledger for the items not matched locally, under the ids they would have in remote files.
-fn find_in_remote_files(
-    ledger: &dyn PaymentLedger,
-    (files, remote_files): (&[BatchEntry], &[u32]),
-    inspected: &FileInspection,
-    mut items: Items<'_>,
-    (found, overlaps): (&[DuplicateMatch], &mut [FileOverlap]),
-) -> Result<Vec<DuplicateMatch>, RunError> {
-    let is_new = |(position, _): &(u64, Item)| {
-        found.binary_search_by_key(position, |duplicate| duplicate.position).is_err()
-    };
-    let mut remote_matches = Vec::new();
-    loop {
-        let mut batch = items.take(LOOKUP_BATCH_SIZE)?;
-        if batch.is_empty() {
-            return Ok(remote_matches);
-        }
-        batch.retain(is_new);
-        for file_index in remote_files {
-            let (Some(entry), Some(overlap)) =
-                (files.get(*file_index as usize), overlaps.get_mut(*file_index as usize))
-            else {
-                continue;
-            };
-            let before = remote_matches.len();
-            for (confidence, duplicate) in find_in_ledger(ledger, entry, inspected, &batch)? {
-                overlap.record(
-                    confidence,
-                    DuplicateMatch { file: *file_index, ..duplicate },
-                    &mut remote_matches,
-                );
-            }
-            let certain: Vec<u64> =
-                remote_matches[before..].iter().map(|duplicate| duplicate.position).collect();
-            batch.retain(|(position, _)| !certain.contains(position));
-        }
-    }
-}
-
 /// Builds the report of duplicate and new items.
 fn build_report(
     mut items: Items<'_>,
@@ -333,57 +293,6 @@ fn earlier_files(
     Ok(entries)
 }
 
-/// Legal form suffixes of company names, which some files include and others omit.
-const LEGAL_FORMS: [&str; 28] = [
-    "ltd",
-    "limited",
-    "inc",
-    "incorporated",
-    "corp",
-    "corporation",
-    "co",
-    "company",
-    "llc",
-    "llp",
-    "plc",
-    "pty",
-    "pte",
-    "gmbh",
-    "mbh",
-    "ag",
-    "kg",
-    "kgaa",
-    "ohg",
-    "ug",
-    "se",
-    "sa",
-    "sas",
-    "sarl",
-    "srl",
-    "spa",
-    "bv",
-    "nv",
-];
-
-/// Chinese legal form suffixes, longest first.
-const CHINESE_LEGAL_FORMS: [&str; 4] = ["有限责任公司", "股份有限公司", "有限公司", "公司"];
-
-/// Compares two party names, ignoring spacing, case and legal form.
-fn is_same_party(one: &str, other: &str) -> bool {
-    one == other || !one.is_empty() && !other.is_empty() && party_words(one) == party_words(other)
-}
-
-fn party_words(name: &str) -> Vec<String> {
-    let name = folded(name).replace('.', "");
-    let name = CHINESE_LEGAL_FORMS.iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name);
-    let words = name.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
-    let mut words: Vec<String> = words.map(str::to_owned).collect();
-    while words.len() > 1 && words.last().is_some_and(|word| LEGAL_FORMS.contains(&word.as_str())) {
-        words.pop();
-    }
-    words
-}
-
 /// A sequential reader of a file's items.
 struct Items<'a> {
     source: Box<dyn ItemSource + 'a>,
@@ -429,183 +338,6 @@ impl<'a> Items<'a> {
     }
 }
 
-/// Returns an item's date: its own, or else the date on which its file was accepted.
-fn day(item: &Item, file: &BatchFile) -> i32 {
-    item.on.map_or(file.first_on.get(), fen_terms::Day::number)
-}
-
-/// An id shared by more than this many payments to one payee identifies none of them. A different amount then
-/// means a different payment.
-const SHARED_ID_MAX: usize = 16;
-
-/// Maximum number of payments, identical except for their dates, that are examined for a matching date.
-const DATE_CANDIDATES_MAX: usize = 1_024;
-
-/// A set of slots, some of them taken. Each slot points to the next one that may be free.
-#[derive(Clone, Debug)]
-struct FreeSlots(Vec<usize>);
-
-impl FreeSlots {
-    fn all(count: usize) -> Self {
-        Self((0..=count).collect())
-    }
-
-    /// Returns the first free slot at or after `from`, or the number of slots if there is none.
-    fn first(&mut self, from: usize) -> usize {
-        let mut slot = from.min(self.0.len() - 1);
-        while self.0[slot] != slot {
-            let next = self.0[slot];
-            // Path halving: the next search along this chain takes half as many steps.
-            self.0[slot] = self.0[next];
-            slot = next;
-        }
-        slot
-    }
-
-    fn take(&mut self, slot: usize) {
-        self.0[slot] = slot + 1;
-    }
-}
-
-/// A window of the new file's items, sorted by their matching key.
-struct Window {
-    payments: Vec<IndexedPayment>,
-    /// The items not matched yet, so that none is counted twice.
-    free: FreeSlots,
-    /// The date of items that specify none.
-    first_on: i32,
-    filter: HashFilter,
-}
-
-impl Window {
-    fn read(items: &mut Items<'_>, file: &BatchFile) -> Result<Self, RunError> {
-        let mut payments = Vec::new();
-        while payments.len() < WINDOW
-            && let Some((position, item)) = items.next()?
-        {
-            payments.push(IndexedPayment::of(&item, position, items.source.format()));
-        }
-        payments.sort_unstable();
-        let free = FreeSlots::all(payments.len());
-        let filter = HashFilter::of(payments.iter().map(|payment| payment.hash));
-        Ok(Self { payments, free, first_on: file.first_on.get(), filter })
-    }
-
-    /// Searches an earlier file for the items. Returns `false` if that file or its outcomes are not stored
-    /// locally.
-    fn compare(
-        &mut self,
-        file_dir: &FileStore,
-        entry: &BatchEntry,
-        found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
-    ) -> Result<bool, RunError> {
-        let Ok(mut runs) = file_dir.index(entry) else { return Ok(false) };
-        let mut outcomes: Option<Spool> = None;
-        // Each payment of the earlier file matches at most one in the new file. Match equal amounts first.
-        let (mut free, mut others) = (self.free.clone(), Vec::new());
-        while let Some(run) = runs.next(&self.filter)? {
-            for previous in run {
-                let Some(matched) = self.best_match(&previous, entry, &mut free, true) else {
-                    others.extend(self.best_match(&previous, entry, &mut free, false).map(|_| previous));
-                    continue;
-                };
-                if !self.record_match(
-                    file_dir,
-                    entry,
-                    (&previous, matched),
-                    (&mut free, &mut outcomes),
-                    found,
-                )? {
-                    return Ok(false);
-                }
-            }
-        }
-        for previous in others {
-            if let Some(matched) = self.best_match(&previous, entry, &mut free, false)
-                && !self.record_match(
-                    file_dir,
-                    entry,
-                    (&previous, matched),
-                    (&mut free, &mut outcomes),
-                    found,
-                )?
-            {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    /// Returns the best match for an earlier payment, among items with the same amount or, if
-    /// `has_same_amount` is false, with any amount.
-    fn best_match(
-        &self,
-        previous: &IndexedPayment,
-        entry: &BatchEntry,
-        free: &mut FreeSlots,
-        has_same_amount: bool,
-    ) -> Option<(MatchConfidence, usize)> {
-        let min_amount = if has_same_amount { previous.amount } else { 0 };
-        let from =
-            self.payments.partition_point(|other| (other.hash, other.amount) < (previous.hash, min_amount));
-        let is_candidate = |other: &IndexedPayment| {
-            other.hash == previous.hash && (!has_same_amount || other.amount == previous.amount)
-        };
-        let count = self.payments[from..]
-            .iter()
-            .take(SHARED_ID_MAX + 1)
-            .take_while(|other| is_candidate(other))
-            .count();
-        if !has_same_amount && count > SHARED_ID_MAX {
-            return None;
-        }
-        let (mut slot, mut likely) = (free.first(from), None);
-        for _ in 0..DATE_CANDIDATES_MAX {
-            let Some(payment) = self.payments.get(slot).filter(|other| is_candidate(other)) else { break };
-            let days = ((payment.on, self.first_on), (previous.on, entry.file.first_on.get()));
-            match confidence(days, payment.amount == previous.amount) {
-                Some(MatchConfidence::Certain) => return Some((MatchConfidence::Certain, slot)),
-                Some(confidence) => likely = likely.or(Some((confidence, slot))),
-                None => {}
-            }
-            slot = free.first(slot + 1);
-        }
-        likely
-    }
-
-    /// Records an item as a duplicate if the earlier file paid or will pay it. Returns `false` if the earlier
-    /// payment's outcome is not available locally.
-    fn record_match(
-        &mut self,
-        file_dir: &FileStore,
-        entry: &BatchEntry,
-        (previous, (confidence, slot)): (&IndexedPayment, (MatchConfidence, usize)),
-        (free, outcomes): (&mut FreeSlots, &mut Option<Spool>),
-        found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
-    ) -> Result<bool, RunError> {
-        if outcomes.is_none() {
-            *outcomes = file_dir.outcomes(entry)?;
-        }
-        let Some(outcomes) = outcomes else { return Ok(false) };
-        let (payment, outcome) = (&self.payments[slot], outcomes.get(previous.position.into())?);
-        let Some(is_paid) = payment_state(entry, &outcome) else { return Ok(true) };
-        let duplicate = DuplicateMatch {
-            position: payment.position.into(),
-            is_changed: payment.amount != previous.amount,
-            file: 0,
-            is_paid,
-            earlier_amount: if outcome.moved > 0 { outcome.moved } else { previous.amount.into() },
-            has_explicit_id: payment.has_id,
-        };
-        free.take(slot);
-        if confidence == MatchConfidence::Certain {
-            self.free.take(slot);
-        }
-        found(confidence, duplicate);
-        Ok(true)
-    }
-}
-
 /// Decides whether two payments with the same id and payee are the same, from their specified dates and the
 /// dates on which their files were accepted.
 fn confidence(
@@ -620,82 +352,6 @@ fn confidence(
         _ if days_apart < SAME_LIST_WINDOW_DAYS => Some(MatchConfidence::IfSameList),
         _ => None,
     }
-}
-
-/// Returns `Some(true)` if an earlier file has paid an item, `Some(false)` if it will, and `None` if it never
-/// will.
-fn payment_state(entry: &BatchEntry, outcome: &Outcome) -> Option<bool> {
-    match outcome.status.iso_status() {
-        IsoStatus::Settled | IsoStatus::Changed => Some(true),
-        IsoStatus::Rejected => None,
-        IsoStatus::Pending if entry.state.has_ended() => (outcome.moved > 0).then_some(true),
-        IsoStatus::Pending => Some(outcome.moved > 0),
-    }
-}
-
-/// Queries the ledger for items under the ids that they would have in a remote file.
-fn find_in_ledger(
-    ledger: &dyn PaymentLedger,
-    entry: &BatchEntry,
-    inspected: &FileInspection,
-    items: &[(u64, Item)],
-) -> Result<Vec<(MatchConfidence, DuplicateMatch)>, RunError> {
-    let last = entry.next_on.max(entry.file.first_on).get();
-    // The ledger does not record the date specified by an item of the earlier file, but none is later than
-    // that file's last date.
-    let confidence = |item: &Item, has_same_amount| {
-        let on = day(item, &inspected.file).max(last);
-        confidence(((item.on.map(|_| on), on), (Some(last), last)), has_same_amount)
-    };
-    let mut candidates: Vec<&(u64, Item)> =
-        items.iter().filter(|(_, item)| confidence(item, true).is_some()).collect();
-    let (file_ids, mut found) = (FileIds::from_key(entry.file.key), Vec::new());
-    // Among items that share an id, the first uses the plain id and the others add a discriminator.
-    for is_first in [true, false] {
-        let id = |(position, item): &&(u64, Item)| {
-            let discriminator = item.disambiguator.clone().filter(|_| !is_first);
-            file_ids.item(&Item { disambiguator: discriminator, ..item.clone() }, *position)
-        };
-        if candidates.is_empty() {
-            break;
-        }
-        let transfers = ledger.transfers(&candidates.iter().map(id).collect::<Vec<u128>>())?;
-        let mut others = Vec::new();
-        for (candidate, transfer) in candidates.into_iter().zip(transfers) {
-            let (position, item) = candidate;
-            let Some(transfer) = transfer else {
-                // The first item with this id may have been rejected or omitted.
-                let is_shared =
-                    item.name().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
-                others.extend((is_shared && item.disambiguator.is_some()).then_some(candidate));
-                continue;
-            };
-            // A loan event is posted in parts, which differ from the item's amount.
-            let is_plain = item.operation == Operation::Transfer;
-            if is_plain && transfer.credit_account_id.get() != item.credit {
-                others.extend(item.disambiguator.is_some().then_some(candidate));
-                continue;
-            }
-            let is_changed = is_plain && transfer.amount.get() != item.amount;
-            let earlier_amount = transfer.amount.get();
-            let duplicate = DuplicateMatch {
-                position: *position,
-                is_changed,
-                file: 0,
-                is_paid: true,
-                earlier_amount,
-                has_explicit_id: item.name().is_some(),
-            };
-            let is_identified = !is_changed || item.name().is_some();
-            found.extend(
-                confidence(item, !is_changed)
-                    .filter(|_| is_identified)
-                    .map(|confidence| (confidence, duplicate)),
-            );
-        }
-        candidates = others;
-    }
-    Ok(found)
 }
 
 #[cfg(test)]
@@ -722,32 +378,5 @@ mod tests {
         );
         assert_eq!(confidence_of(None, tuesday, None, false), Some(MatchConfidence::IfSameList));
         assert_eq!(confidence_of(Some(next_week), monday, Some(monday), true), None, "weekly wages");
-    }
-
-    #[test]
-    fn slot_is_taken_only_once() {
-        let mut free = FreeSlots::all(4);
-        for slot in [1, 2, 0] {
-            free.take(slot);
-        }
-        assert_eq!([0, 1, 3, 4].map(|from| free.first(from)), [3, 3, 3, 4]);
-        free.take(3);
-        assert_eq!(free.first(0), 4);
-    }
-
-    #[test]
-    fn party_matches_with_or_without_legal_form() {
-        for name in [
-            "harbour  machines",
-            "Harbour Machines Ltd.",
-            "HARBOUR MACHINES CO., LTD",
-            "Harbour Machines S.A.",
-        ] {
-            assert!(is_same_party("Harbour Machines", name), "{name}");
-        }
-        assert!(is_same_party("海港机械有限公司", "海港机械"));
-        for (one, other) in [("Harbour Machines", "Harbour"), ("", "Ltd."), ("Ltd.", "Inc.")] {
-            assert!(!is_same_party(one, other), "{one} {other}");
-        }
     }
 }

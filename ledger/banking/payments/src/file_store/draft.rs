@@ -1,0 +1,73 @@
+//! Writes the directory of a payment file while the file is being validated.
+
+use super::inspection::{LedgerQueries, inspect_and_copy, totals};
+use super::{DUPLICATES_FILE, FileStoreError, SHARED_IDS_FILE, StoredFile, TOTALS_FILE, io_error_at};
+use crate::check::CheckedFile;
+use crate::encrypted::PaymentFilePart;
+use crate::ids::FileIds;
+use crate::rules::Rules;
+use crate::shared_ids::{Disambiguator, SharedIds};
+use crate::submission::{FileInspection, Submission};
+use crate::{payment_index, texts};
+use fen_book::batches::BatchFile;
+use std::collections::HashSet;
+use std::fs::File;
+use std::io::Write as _;
+use std::path::Path;
+
+/// Writes the contents of a payment file's directory.
+pub(super) fn write_draft(
+    draft: &Path,
+    path: &Path,
+    (rules, rules_text): (&Rules, &str),
+    submission: &Submission<'_>,
+    books: &LedgerQueries<'_>,
+    on_progress: &mut dyn FnMut(u64),
+) -> Result<FileInspection, FileStoreError> {
+    let copy_path = draft.join("file");
+    let copy = PaymentFilePart::create(&copy_path).map_err(io_error_at(&copy_path))?;
+    let extract_path = draft.join("extract");
+    let extract = PaymentFilePart::create(&extract_path).map_err(io_error_at(&extract_path))?;
+    let texts_path = draft.join(texts::FILE_NAMES[0]);
+    let texts = PaymentFilePart::create(&texts_path).map_err(io_error_at(&texts_path))?;
+    let index_path = draft.join(payment_index::NAME);
+    let index = PaymentFilePart::create(&index_path).map_err(io_error_at(&index_path))?;
+    let outputs = Some([copy.clone(), extract.clone(), texts.clone(), index.clone()]);
+    let inspected = inspect_and_copy(path, rules, submission, outputs, books, on_progress)?;
+    copy.finish().map_err(io_error_at(&copy_path))?;
+    extract.finish().map_err(io_error_at(&extract_path))?;
+    texts.finish().map_err(io_error_at(&texts_path))?;
+    index.finish().map_err(io_error_at(&index_path))?;
+    let names = FileIds::from_key(inspected.file.key);
+    let CheckedFile { shared_ids: shared, duplicates: twice, .. } = &inspected.checked;
+    if !shared.is_empty() {
+        // The items that share an id are known only after the first pass.
+        let shared = SharedIds { names: shared.clone(), duplicates: Some(twice.clone()) };
+        let filed = StoredFile { directory: draft.to_owned(), rules: rules.clone(), ids: names };
+        filed.write_texts(&mut Disambiguator::new(filed.file()?, shared), &mut |_| {})?;
+    }
+    texts::index(draft, names).map_err(io_error_at(&texts_path))?;
+    let (shared, duplicates) = (hash_bytes(shared), hash_bytes(twice));
+    let [_, disbursements, repayments] = inspected.checked.action_counts;
+    let loans = (disbursements + repayments > 0).then_some((texts::HAS_LOANS, &b""[..]));
+    let BatchFile { items, sum, ledger, .. } = inspected.file;
+    let totals = totals(items, sum, ledger);
+    let parts = [
+        ("rules.toml", rules_text.as_bytes()),
+        (TOTALS_FILE, totals.as_bytes()),
+        (SHARED_IDS_FILE, &shared[..]),
+        (DUPLICATES_FILE, &duplicates[..]),
+    ];
+    for (name, bytes) in parts.into_iter().chain(loans) {
+        let path = draft.join(name);
+        let mut file = File::create(&path).map_err(io_error_at(&path))?;
+        file.write_all(bytes).and_then(|()| file.sync_all()).map_err(io_error_at(&path))?;
+    }
+    Ok(inspected)
+}
+
+fn hash_bytes(hashes: &HashSet<u64>) -> Vec<u8> {
+    let mut hashes: Vec<u64> = hashes.iter().copied().collect();
+    hashes.sort_unstable();
+    hashes.iter().flat_map(|hash| hash.to_le_bytes()).collect()
+}

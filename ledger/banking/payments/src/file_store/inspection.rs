@@ -1,0 +1,185 @@
+//! Reads and validates a payment file, and derives the record under which it is registered.
+
+use super::{FileStoreError, io_error_at};
+use crate::check::{CheckedFile, check};
+use crate::encrypted::PaymentFilePart;
+use crate::extract::ExtractWriter;
+use crate::ids::FileIds;
+use crate::legacy_accounts::{KnownAccounts, ResolvingSource};
+use crate::open::open;
+use crate::payment_index::IndexingSource;
+use crate::reason::{FileError, Reason};
+use crate::rules::Rules;
+use crate::submission::{FileInspection, Submission};
+use crate::throttle::ThrottledSource;
+use crate::uploads;
+use data_encoding::HEXLOWER;
+use fen_book::batches::{Acceptance, BatchFile, TEXT_BYTES_MAX};
+use fen_book::{Amount, BusinessDate, LedgerCode};
+use sha2::{Digest as _, Sha256};
+use std::cell::RefCell;
+use std::collections::HashSet;
+use std::io::{self, BufReader, Read, Write as _};
+use std::path::Path;
+use std::rc::Rc;
+
+/// A reader that hashes its input, optionally copies it, and reports progress.
+struct HashingReader<'a> {
+    from: Box<dyn Read>,
+    copy: Option<PaymentFilePart>,
+    hash: Rc<RefCell<Sha256>>,
+    on_progress: &'a mut dyn FnMut(u64),
+}
+
+impl Read for HashingReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let size = self.from.read(buffer)?;
+        let chunk = buffer.get(..size).unwrap_or_default();
+        self.hash.borrow_mut().update(chunk);
+        if let Some(copy) = &mut self.copy {
+            copy.write_all(chunk)?;
+        }
+        (self.on_progress)(u64::try_from(size).unwrap_or(0));
+        Ok(size)
+    }
+}
+
+/// Reads a file to the end and summarises its contents without storing anything. `on_progress` is called with
+/// the size in bytes of each chunk.
+///
+/// # Errors
+/// Returns an error if the file is rejected.
+pub fn inspect(
+    path: &Path,
+    rules: &Rules,
+    submission: &Submission<'_>,
+    on_progress: &mut dyn FnMut(u64),
+) -> Result<FileInspection, FileStoreError> {
+    let books = LedgerQueries { commands: &|| 0, known: &|_| Ok(HashSet::new()) };
+    inspect_and_copy(path, rules, submission, None, &books, on_progress)
+}
+
+/// The ledger queries that are needed while a file is read.
+pub(super) struct LedgerQueries<'b> {
+    /// Returns the number of commands the ledger has received, so that reading can yield to other clients.
+    pub(super) commands: &'b dyn Fn() -> u64,
+    /// Looks up which accounts exist.
+    pub(super) known: &'b KnownAccounts<'b>,
+}
+
+/// Inspects a file. `outputs` receives a copy of the file, its extract, the payer texts and a payment index.
+pub(super) fn inspect_and_copy(
+    path: &Path,
+    rules: &Rules,
+    submission: &Submission<'_>,
+    outputs: Option<[PaymentFilePart; 4]>,
+    books: &LedgerQueries<'_>,
+    on_progress: &mut dyn FnMut(u64),
+) -> Result<FileInspection, FileStoreError> {
+    let from = uploads::open(path).map_err(io_error_at(path))?;
+    let (copy, outputs) = match outputs {
+        Some([copy, extract, texts, index]) => (Some(copy), Some((extract, texts, index))),
+        None => (None, None),
+    };
+    let hash = Rc::new(RefCell::new(Sha256::new()));
+    let reader = HashingReader { from, copy, hash: Rc::clone(&hash), on_progress };
+    let source = ResolvingSource::new(open(BufReader::with_capacity(1 << 20, reader), rules)?, books.known);
+    let mut source = ThrottledSource::new(source, books.commands);
+    let checked = match outputs {
+        Some((extract, texts, index)) => {
+            let extracting = ExtractWriter::new(source, extract, texts);
+            let mut indexing = IndexingSource::new(extracting, index).map_err(io_error_at(path))?;
+            let checked = check(&mut indexing, &mut |_| {})?;
+            indexing.finish().and_then(ExtractWriter::finish).map_err(io_error_at(path))?;
+            checked
+        }
+        None => check(&mut source, &mut |_| {})?,
+    };
+    let content: [u8; 32] = hash.borrow_mut().finalize_reset().into();
+    let file = describe(&checked, content, rules, submission)?;
+    Ok(FileInspection { checked, file, starts_on: None })
+}
+
+/// Builds the registry record for a file.
+fn describe(
+    checked: &CheckedFile,
+    content: [u8; 32],
+    rules: &Rules,
+    submission: &Submission<'_>,
+) -> Result<BatchFile, FileError> {
+    let head = &checked.head;
+    let header_id = Some(head.message_id.as_str()).filter(|id| !id.is_empty());
+    let message_id = match header_id.or(submission.message_id) {
+        Some(id) => id.to_owned(),
+        None => HEXLOWER.encode(&content[..16]),
+    };
+    let acceptance = match head.acceptance {
+        Acceptance::Items => Acceptance::Items,
+        Acceptance::Whole | Acceptance::Held => check_all_or_nothing(checked, submission.chain_max)?,
+    };
+    let earliest = rules.earliest_business_day(submission.today, submission.now);
+    // A payment due on a holiday is made on the next business day.
+    let rolled = |day| rules.holidays().map_or(day, |holidays| holidays.rolled(day));
+    let first_on = checked.first_on.map_or(earliest, |requested| rolled(requested).max(earliest));
+    Ok(BatchFile {
+        key: FileIds::new(&head.initiator, &message_id).key(),
+        message_id,
+        // The key is derived from the full name; the registry stores the name truncated to its limit.
+        initiator: head.initiator[..head.initiator.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
+        format: checked.format.name().to_owned(),
+        content: if submission.only_new { content_of_new(content) } else { content },
+        acceptance,
+        items: checked.items,
+        sum: sum_of(checked),
+        ledger: LedgerCode::new(checked.ledger),
+        first_on: BusinessDate::new(first_on.number()),
+        submitted_by: submission.by.to_owned(),
+        needs_release: rules.needs_approval(checked.sum),
+    })
+}
+
+/// Returns a file's total as the registry records it.
+pub(super) fn sum_of(checked: &CheckedFile) -> Amount {
+    let sum = if checked.ledger == 0 { checked.sum.0 } else { checked.minor };
+    Amount::new(if checked.requests_amount_due { 0 } else { sum })
+}
+
+/// Formats a file's item count, total amount and numeric currency code.
+pub(super) fn totals(items: u64, sum: Amount, ledger: LedgerCode) -> String {
+    format!("{items} {} {}", sum.get(), ledger.get())
+}
+
+/// Derives the content hash for a submission of only the new payments in a file. Submitting the complete file
+/// under the same message id therefore counts as a different file.
+pub fn content_of_new(content: [u8; 32]) -> [u8; 32] {
+    Sha256::new().chain_update(content).chain_update(b"only new payments").finalize().into()
+}
+
+/// Validates an all-or-nothing file, which must contain only transfers for a single day. It runs as one
+/// linked command if it fits, and through reservations otherwise.
+fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Acceptance, FileError> {
+    let rejected = |reason, message: String| Err(FileError::of(reason, "group header", message));
+    if let Some((position, id, error)) = checked.listed_errors.first() {
+        return rejected(
+            error.reason,
+            format!("item {position} '{id}': {}, and the file is all-or-nothing", error.message),
+        );
+    }
+    if !checked.duplicates.is_empty() {
+        return rejected(
+            Reason::EndToEndDuplicate,
+            "an id occurs twice, and the file is all-or-nothing".into(),
+        );
+    }
+    let [_, disbursements, repayments] = checked.action_counts;
+    if disbursements + repayments > 0 {
+        let message = "all-or-nothing is supported for transfers only, not for loans".to_owned();
+        return rejected(Reason::OperationInvalid, message);
+    }
+    if !checked.is_one_day {
+        let message = "all items of an all-or-nothing file must be for the same day".to_owned();
+        return rejected(Reason::DateInvalid, message);
+    }
+    let is_linked = usize::try_from(checked.items).is_ok_and(|items| items <= chain_max);
+    Ok(if is_linked { Acceptance::Whole } else { Acceptance::Held })
+}

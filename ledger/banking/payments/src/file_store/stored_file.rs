@@ -1,0 +1,228 @@
+//! Operations on one stored file: executing it, reading it, and erasing or replicating its payer texts.
+
+use super::inspection::{sum_of, totals};
+use super::{
+    DUPLICATES_FILE, FileStoreError, SHARED_IDS_FILE, StoredFile, TOTALS_FILE, has_outcomes, io_error_at,
+};
+use crate::check::check;
+use crate::encrypted::{self, PaymentFilePart};
+use crate::extract::Extract;
+use crate::item::{FileElement, Item, ItemSource, Texts};
+use crate::item_outcomes::Spool;
+use crate::ledger::{PaymentLedger, known_accounts};
+use crate::legacy_accounts::ResolvingSource;
+use crate::open::open;
+use crate::reason::{FileError, Reason};
+use crate::run::{FileRun, RunError, RunResult, run};
+use crate::shared_ids::{Disambiguator, SharedIds};
+use crate::texts::{self, RecordWriter, TextNodes};
+use fen_book::batches::{BatchEntry, BatchFile, BatchProgress};
+use fen_book::{AccountId, LedgerCode};
+use fen_terms::Day;
+use std::collections::HashSet;
+use std::fs::{self, File};
+use std::io::{self, BufReader};
+use std::path::PathBuf;
+
+impl StoredFile {
+    /// Executes the file's due items, in as many passes as needed. `on_progress` receives the progress of
+    /// each pass.
+    ///
+    /// # Errors
+    /// See [`RunError`]. Completed work is preserved, and calling again resumes it. Nothing is executed if
+    /// the file's totals differ from those in the registry.
+    pub fn execute<B: PaymentLedger + ?Sized>(
+        &self,
+        books: &B,
+        entry: &BatchEntry,
+        today: Day,
+        on_progress: &mut dyn FnMut(&BatchProgress),
+    ) -> Result<RunResult, RunError> {
+        self.verify_totals(&entry.file)?;
+        let mut spool = self.spool()?;
+        let mut entry = entry.clone();
+        loop {
+            let known = |ids: &[AccountId]| known_accounts(books, ids);
+            let mut source = ResolvingSource::new(self.source()?, &known);
+            // The source itself marks duplicate items.
+            let job = FileRun { entry: &entry, rules: &self.rules, duplicates: &HashSet::new(), today };
+            let outcome = run(books, &job, &mut source, &mut spool, on_progress)?;
+            if !outcome.state.is_decided() {
+                return Ok(outcome);
+            }
+            // The file was decided by this run or was cancelled; reload its entry to find out which.
+            let known = books.batches(Some(&entry.file.message_id))?;
+            let key = entry.file.key;
+            entry = known.into_iter().find(|known| known.file.key == key).unwrap_or(entry);
+        }
+    }
+
+    /// Verifies the registered totals. The submitter declares them, and they determine whether the file needs
+    /// approval.
+    fn verify_totals(&self, registered: &BatchFile) -> Result<(), RunError> {
+        if self.totals()? == totals(registered.items, registered.sum, registered.ledger) {
+            return Ok(());
+        }
+        let message = "no payments were made: the file's item count, sum or currency differs from its registry \
+             entry; cancel it and submit it under another message id";
+        Err(FileError::of(Reason::ControlSumWrong, "", message).into())
+    }
+
+    /// Returns the totals that were calculated when the file was stored.
+    fn totals(&self) -> Result<String, FileStoreError> {
+        let path = self.directory.join(TOTALS_FILE);
+        match fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let checked = check(self.source()?.as_mut(), &mut |_| {})?;
+                Ok(totals(checked.items, sum_of(&checked), LedgerCode::new(checked.ledger)))
+            }
+            read => read.map_err(io_error_at(&path)),
+        }
+    }
+
+    /// Returns the file's contents from the beginning, read from its extract as far as one exists.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read.
+    pub fn source(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
+        let (source, ids) = (self.raw_source()?, self.hashes(SHARED_IDS_FILE)?);
+        if ids.is_empty() {
+            return Ok(source);
+        }
+        let duplicates = if self.directory.join(DUPLICATES_FILE).exists() {
+            Some(self.hashes(DUPLICATES_FILE)?)
+        } else {
+            None
+        };
+        Ok(Box::new(Disambiguator::new(source, SharedIds { names: ids, duplicates })))
+    }
+
+    fn raw_source(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
+        let Ok(extract) = encrypted::read(&self.directory.join("extract")) else { return self.file() };
+        let file = || {
+            self.file().map_err(|error| match error {
+                FileStoreError::Rejected(error) => error,
+                FileStoreError::Io(path, error) => {
+                    FileError::format(path.display().to_string(), error.to_string())
+                }
+            })
+        };
+        Ok(Box::new(Extract::new(BufReader::with_capacity(1 << 18, extract), file)))
+    }
+
+    pub(super) fn file(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
+        let path = self.directory.join("file");
+        let file = encrypted::read(&path).map_err(io_error_at(&path))?;
+        Ok(open(BufReader::with_capacity(1 << 20, file), &self.rules)?)
+    }
+
+    /// Erases the payer texts of one payment or of all payments. The local copy of the file is deleted (the
+    /// sender has the original); the ids and amounts needed for status reports are retained. Returns `false`
+    /// if the file has no such payment.
+    ///
+    /// # Errors
+    /// Returns an error if the extract cannot replace the copy of the file, or an I/O operation fails.
+    pub fn erase(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
+        if !self.verify_and_sync_extract(item)? {
+            return Ok(false);
+        }
+        let copy = self.directory.join("file");
+        let store = texts::FILE_NAMES.map(|name| self.directory.join(name));
+        let has_store = store.iter().all(|path| path.exists());
+        if let Some(item) = item.filter(|_| has_store) {
+            texts::erase(&self.directory, self.ids, self.ids.item(item, 0))
+                .map_err(io_error_at(&store[0]))?;
+        }
+        let text_files: &[PathBuf] = if item.is_none() { &store } else { &[] };
+        for path in std::iter::once(&copy).chain(text_files).filter(|path| path.exists()) {
+            fs::remove_file(path).map_err(io_error_at(path))?;
+        }
+        File::open(&self.directory)
+            .and_then(|directory| directory.sync_all())
+            .map_err(io_error_at(&self.directory))?;
+        Ok(true)
+    }
+
+    /// Rewrites the payer texts of a file whose items do not carry them.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read or an I/O operation fails.
+    pub(crate) fn rewrite_texts(
+        &self,
+        texts: &mut dyn FnMut(&Item) -> Option<Texts>,
+    ) -> Result<(), FileStoreError> {
+        self.write_texts(self.source()?.as_mut(), &mut |item| item.texts = texts(item).map(Box::new))?;
+        texts::index(&self.directory, self.ids).map_err(io_error_at(&self.directory))
+    }
+
+    /// Writes the payer texts from `source` after applying `change`. Does not write their index.
+    pub(super) fn write_texts(
+        &self,
+        source: &mut dyn ItemSource,
+        change: &mut dyn FnMut(&mut Item),
+    ) -> Result<(), FileStoreError> {
+        let path = self.directory.join(texts::FILE_NAMES[0]);
+        let part = PaymentFilePart::create(&path).map_err(io_error_at(&path))?;
+        let mut recording = RecordWriter::new(part.clone());
+        while let Some(mut record) = source.next_element()? {
+            if let FileElement::Item(item) = &mut record {
+                change(item);
+            }
+            recording.append(&record, source.format()).map_err(io_error_at(&path))?;
+        }
+        recording.finish().and_then(|()| part.finish()).map_err(io_error_at(&path))
+    }
+
+    /// Replicates the payer texts to all cluster nodes, once. Returns the nodes that did not accept them,
+    /// each with the reason.
+    ///
+    /// # Errors
+    /// Returns an error if the texts cannot be read or no node is reachable.
+    pub fn replicate(&self, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
+        let shared =
+            texts::replicate(&self.directory, self.ids.key(), nodes).map_err(io_error_at(&self.directory))?;
+        Ok(shared?)
+    }
+
+    /// Verifies that the extract covers the entire file and syncs it to disk. Returns whether the file
+    /// contains the requested item.
+    fn verify_and_sync_extract(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
+        let path = self.directory.join("extract");
+        let corrupt_extract = || Err(FileError::format("", "the file's extract is corrupt"));
+        let file = encrypted::read(&path).map_err(io_error_at(&path))?;
+        let mut extract = Extract::new(BufReader::with_capacity(1 << 18, file), corrupt_extract);
+        let mut is_known = item.is_none();
+        while let Some(record) = extract.next_element()? {
+            let FileElement::Item(known) = &record else { continue };
+            is_known |= item.is_some_and(|item| item.name() == known.name());
+        }
+        File::open(&path).and_then(|file| file.sync_all()).map_err(io_error_at(&path))?;
+        Ok(is_known)
+    }
+
+    /// Opens the outcomes of the file's items.
+    ///
+    /// # Errors
+    /// Returns an error if the outcomes cannot be opened.
+    pub fn spool(&self) -> Result<Spool, FileStoreError> {
+        let path = self.directory.join("outcomes");
+        Spool::open(&path).map_err(io_error_at(&path))
+    }
+
+    /// Returns whether the item outcomes are stored here too. They are missing if the file was executed
+    /// elsewhere.
+    ///
+    /// # Errors
+    /// Returns an error if the outcomes file cannot be inspected.
+    pub fn has_outcomes(&self, entry: &BatchEntry) -> Result<bool, FileStoreError> {
+        has_outcomes(&self.directory, entry)
+    }
+
+    /// Reads the hashes of repeated ids from the named file.
+    fn hashes(&self, name: &str) -> Result<HashSet<u64>, FileStoreError> {
+        let path = self.directory.join(name);
+        let bytes = fs::read(&path).map_err(io_error_at(&path))?;
+        let chunks = bytes.chunks_exact(8);
+        Ok(chunks.map(|chunk| u64::from_le_bytes(chunk.try_into().unwrap_or_default())).collect())
+    }
+}

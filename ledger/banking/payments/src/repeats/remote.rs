@@ -1,0 +1,122 @@
+//! Finds the payments of earlier files that are not stored locally, by querying the ledger for their ids.
+
+use super::{DuplicateMatch, FileOverlap, Items, MatchConfidence, confidence};
+use crate::file_store::FileInspection;
+use crate::ids::FileIds;
+use crate::item::{Item, Operation};
+use crate::item_hash::hash;
+use crate::ledger::PaymentLedger;
+use crate::run::RunError;
+use fen_book::batches::{BatchEntry, BatchFile};
+
+/// Number of ids per ledger query.
+const LOOKUP_BATCH_SIZE: usize = 4_096;
+
+/// Queries the ledger for the items not matched locally, under the ids they would have in remote files.
+pub(super) fn find_in_remote_files(
+    ledger: &dyn PaymentLedger,
+    (files, remote_files): (&[BatchEntry], &[u32]),
+    inspected: &FileInspection,
+    mut items: Items<'_>,
+    (found, overlaps): (&[DuplicateMatch], &mut [FileOverlap]),
+) -> Result<Vec<DuplicateMatch>, RunError> {
+    let is_new = |(position, _): &(u64, Item)| {
+        found.binary_search_by_key(position, |duplicate| duplicate.position).is_err()
+    };
+    let mut remote_matches = Vec::new();
+    loop {
+        let mut batch = items.take(LOOKUP_BATCH_SIZE)?;
+        if batch.is_empty() {
+            return Ok(remote_matches);
+        }
+        batch.retain(is_new);
+        for file_index in remote_files {
+            let (Some(entry), Some(overlap)) =
+                (files.get(*file_index as usize), overlaps.get_mut(*file_index as usize))
+            else {
+                continue;
+            };
+            let before = remote_matches.len();
+            for (confidence, duplicate) in find_in_ledger(ledger, entry, inspected, &batch)? {
+                overlap.record(
+                    confidence,
+                    DuplicateMatch { file: *file_index, ..duplicate },
+                    &mut remote_matches,
+                );
+            }
+            let certain: Vec<u64> =
+                remote_matches[before..].iter().map(|duplicate| duplicate.position).collect();
+            batch.retain(|(position, _)| !certain.contains(position));
+        }
+    }
+}
+
+/// Returns an item's date: its own, or else the date on which its file was accepted.
+fn day(item: &Item, file: &BatchFile) -> i32 {
+    item.on.map_or(file.first_on.get(), fen_terms::Day::number)
+}
+
+/// Queries the ledger for items under the ids that they would have in a remote file.
+fn find_in_ledger(
+    ledger: &dyn PaymentLedger,
+    entry: &BatchEntry,
+    inspected: &FileInspection,
+    items: &[(u64, Item)],
+) -> Result<Vec<(MatchConfidence, DuplicateMatch)>, RunError> {
+    let last = entry.next_on.max(entry.file.first_on).get();
+    // The ledger does not record the date specified by an item of the earlier file, but none is later than
+    // that file's last date.
+    let confidence = |item: &Item, has_same_amount| {
+        let on = day(item, &inspected.file).max(last);
+        confidence(((item.on.map(|_| on), on), (Some(last), last)), has_same_amount)
+    };
+    let mut candidates: Vec<&(u64, Item)> =
+        items.iter().filter(|(_, item)| confidence(item, true).is_some()).collect();
+    let (file_ids, mut found) = (FileIds::from_key(entry.file.key), Vec::new());
+    // Among items that share an id, the first uses the plain id and the others add a discriminator.
+    for is_first in [true, false] {
+        let id = |(position, item): &&(u64, Item)| {
+            let discriminator = item.disambiguator.clone().filter(|_| !is_first);
+            file_ids.item(&Item { disambiguator: discriminator, ..item.clone() }, *position)
+        };
+        if candidates.is_empty() {
+            break;
+        }
+        let transfers = ledger.transfers(&candidates.iter().map(id).collect::<Vec<u128>>())?;
+        let mut others = Vec::new();
+        for (candidate, transfer) in candidates.into_iter().zip(transfers) {
+            let (position, item) = candidate;
+            let Some(transfer) = transfer else {
+                // The first item with this id may have been rejected or omitted.
+                let is_shared =
+                    item.name().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
+                others.extend((is_shared && item.disambiguator.is_some()).then_some(candidate));
+                continue;
+            };
+            // A loan event is posted in parts, which differ from the item's amount.
+            let is_plain = item.operation == Operation::Transfer;
+            if is_plain && transfer.credit_account_id.get() != item.credit {
+                others.extend(item.disambiguator.is_some().then_some(candidate));
+                continue;
+            }
+            let is_changed = is_plain && transfer.amount.get() != item.amount;
+            let earlier_amount = transfer.amount.get();
+            let duplicate = DuplicateMatch {
+                position: *position,
+                is_changed,
+                file: 0,
+                is_paid: true,
+                earlier_amount,
+                has_explicit_id: item.name().is_some(),
+            };
+            let is_identified = !is_changed || item.name().is_some();
+            found.extend(
+                confidence(item, !is_changed)
+                    .filter(|_| is_identified)
+                    .map(|confidence| (confidence, duplicate)),
+            );
+        }
+        candidates = others;
+    }
+    Ok(found)
+}

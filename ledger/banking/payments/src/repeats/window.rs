@@ -1,0 +1,208 @@
+//! Compares a window of the new file's items with the payment index of a file that is stored locally.
+
+use super::{DuplicateMatch, Items, MatchConfidence, confidence};
+use crate::file_store::FileStore;
+use crate::item_outcomes::Spool;
+use crate::outcome::{IsoStatus, Outcome};
+use crate::payment_index::{HashFilter, IndexedPayment, RUN_ITEMS as WINDOW};
+use crate::run::RunError;
+use fen_book::batches::{BatchEntry, BatchFile};
+
+/// An id shared by more than this many payments to one payee identifies none of them. A different amount then
+/// means a different payment.
+const SHARED_ID_MAX: usize = 16;
+
+/// Maximum number of payments, identical except for their dates, that are examined for a matching date.
+const DATE_CANDIDATES_MAX: usize = 1_024;
+
+/// A set of slots, some of them taken. Each slot points to the next one that may be free.
+#[derive(Clone, Debug)]
+struct FreeSlots(Vec<usize>);
+
+impl FreeSlots {
+    fn all(count: usize) -> Self {
+        Self((0..=count).collect())
+    }
+
+    /// Returns the first free slot at or after `from`, or the number of slots if there is none.
+    fn first(&mut self, from: usize) -> usize {
+        let mut slot = from.min(self.0.len() - 1);
+        while self.0[slot] != slot {
+            let next = self.0[slot];
+            // Path halving: the next search along this chain takes half as many steps.
+            self.0[slot] = self.0[next];
+            slot = next;
+        }
+        slot
+    }
+
+    fn take(&mut self, slot: usize) {
+        self.0[slot] = slot + 1;
+    }
+}
+
+/// A window of the new file's items, sorted by their matching key.
+pub(super) struct Window {
+    pub(super) payments: Vec<IndexedPayment>,
+    /// The items not matched yet, so that none is counted twice.
+    free: FreeSlots,
+    /// The date of items that specify none.
+    first_on: i32,
+    filter: HashFilter,
+}
+
+impl Window {
+    pub(super) fn read(items: &mut Items<'_>, file: &BatchFile) -> Result<Self, RunError> {
+        let mut payments = Vec::new();
+        while payments.len() < WINDOW
+            && let Some((position, item)) = items.next()?
+        {
+            payments.push(IndexedPayment::of(&item, position, items.source.format()));
+        }
+        payments.sort_unstable();
+        let free = FreeSlots::all(payments.len());
+        let filter = HashFilter::of(payments.iter().map(|payment| payment.hash));
+        Ok(Self { payments, free, first_on: file.first_on.get(), filter })
+    }
+
+    /// Searches an earlier file for the items. Returns `false` if that file or its outcomes are not stored
+    /// locally.
+    pub(super) fn compare(
+        &mut self,
+        file_dir: &FileStore,
+        entry: &BatchEntry,
+        found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
+    ) -> Result<bool, RunError> {
+        let Ok(mut runs) = file_dir.index(entry) else { return Ok(false) };
+        let mut outcomes: Option<Spool> = None;
+        // Each payment of the earlier file matches at most one in the new file. Match equal amounts first.
+        let (mut free, mut others) = (self.free.clone(), Vec::new());
+        while let Some(run) = runs.next(&self.filter)? {
+            for previous in run {
+                let Some(matched) = self.best_match(&previous, entry, &mut free, true) else {
+                    others.extend(self.best_match(&previous, entry, &mut free, false).map(|_| previous));
+                    continue;
+                };
+                if !self.record_match(
+                    file_dir,
+                    entry,
+                    (&previous, matched),
+                    (&mut free, &mut outcomes),
+                    found,
+                )? {
+                    return Ok(false);
+                }
+            }
+        }
+        for previous in others {
+            if let Some(matched) = self.best_match(&previous, entry, &mut free, false)
+                && !self.record_match(
+                    file_dir,
+                    entry,
+                    (&previous, matched),
+                    (&mut free, &mut outcomes),
+                    found,
+                )?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the best match for an earlier payment, among items with the same amount or, if
+    /// `has_same_amount` is false, with any amount.
+    fn best_match(
+        &self,
+        previous: &IndexedPayment,
+        entry: &BatchEntry,
+        free: &mut FreeSlots,
+        has_same_amount: bool,
+    ) -> Option<(MatchConfidence, usize)> {
+        let min_amount = if has_same_amount { previous.amount } else { 0 };
+        let from =
+            self.payments.partition_point(|other| (other.hash, other.amount) < (previous.hash, min_amount));
+        let is_candidate = |other: &IndexedPayment| {
+            other.hash == previous.hash && (!has_same_amount || other.amount == previous.amount)
+        };
+        let count = self.payments[from..]
+            .iter()
+            .take(SHARED_ID_MAX + 1)
+            .take_while(|other| is_candidate(other))
+            .count();
+        if !has_same_amount && count > SHARED_ID_MAX {
+            return None;
+        }
+        let (mut slot, mut likely) = (free.first(from), None);
+        for _ in 0..DATE_CANDIDATES_MAX {
+            let Some(payment) = self.payments.get(slot).filter(|other| is_candidate(other)) else { break };
+            let days = ((payment.on, self.first_on), (previous.on, entry.file.first_on.get()));
+            match confidence(days, payment.amount == previous.amount) {
+                Some(MatchConfidence::Certain) => return Some((MatchConfidence::Certain, slot)),
+                Some(confidence) => likely = likely.or(Some((confidence, slot))),
+                None => {}
+            }
+            slot = free.first(slot + 1);
+        }
+        likely
+    }
+
+    /// Records an item as a duplicate if the earlier file paid or will pay it. Returns `false` if the earlier
+    /// payment's outcome is not available locally.
+    fn record_match(
+        &mut self,
+        file_dir: &FileStore,
+        entry: &BatchEntry,
+        (previous, (confidence, slot)): (&IndexedPayment, (MatchConfidence, usize)),
+        (free, outcomes): (&mut FreeSlots, &mut Option<Spool>),
+        found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
+    ) -> Result<bool, RunError> {
+        if outcomes.is_none() {
+            *outcomes = file_dir.outcomes(entry)?;
+        }
+        let Some(outcomes) = outcomes else { return Ok(false) };
+        let (payment, outcome) = (&self.payments[slot], outcomes.get(previous.position.into())?);
+        let Some(is_paid) = payment_state(entry, &outcome) else { return Ok(true) };
+        let duplicate = DuplicateMatch {
+            position: payment.position.into(),
+            is_changed: payment.amount != previous.amount,
+            file: 0,
+            is_paid,
+            earlier_amount: if outcome.moved > 0 { outcome.moved } else { previous.amount.into() },
+            has_explicit_id: payment.has_id,
+        };
+        free.take(slot);
+        if confidence == MatchConfidence::Certain {
+            self.free.take(slot);
+        }
+        found(confidence, duplicate);
+        Ok(true)
+    }
+}
+
+/// Returns `Some(true)` if an earlier file has paid an item, `Some(false)` if it will, and `None` if it never
+/// will.
+fn payment_state(entry: &BatchEntry, outcome: &Outcome) -> Option<bool> {
+    match outcome.status.iso_status() {
+        IsoStatus::Settled | IsoStatus::Changed => Some(true),
+        IsoStatus::Rejected => None,
+        IsoStatus::Pending if entry.state.has_ended() => (outcome.moved > 0).then_some(true),
+        IsoStatus::Pending => Some(outcome.moved > 0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slot_is_taken_only_once() {
+        let mut free = FreeSlots::all(4);
+        for slot in [1, 2, 0] {
+            free.take(slot);
+        }
+        assert_eq!([0, 1, 3, 4].map(|from| free.first(from)), [3, 3, 3, 4]);
+        free.take(3);
+        assert_eq!(free.first(0), 4);
+    }
+}
