@@ -195,7 +195,7 @@ def main():
     binary = str(pathlib.Path(sys.argv[1]).resolve())
     folder = pathlib.Path(tempfile.mkdtemp())
     books, rules = str(folder / "books"), folder / "rules.toml"
-    rules.write_text("[open]\ncode = 2\n")
+    rules.write_text("[open]\ncode = 2\n[report]\nversion = 12\n")
     made = [transfers(folder, "pain.001.001.09", 50), transfers(folder, "pain.001.001.11", 7),
             transfers(folder, "pain.001.001.03", 5), debits(folder, "pain.008.001.08", 30),
             debits(folder, "pain.008.001.10", 4), debits(folder, "pain.008.001.02", 3)]
@@ -224,7 +224,7 @@ def main():
     # The answer to a file that is refused.
     broken, answer = folder / "broken.xml", folder / "broken.answer.xml"
     broken.write_text(made[0][0].read_text().replace("<NbOfTxs>50<", "<NbOfTxs>51<"))
-    fen(binary, "batch", "submit", str(broken), "--data", books, "--report", str(answer), codes=(1,))
+    fen(binary, "batch", "submit", str(broken), "--rules", str(rules), "--data", books, "--report", str(answer), codes=(1,))
     status_schema.validate(str(answer))
     assert "<Cd>AM18</Cd>" in answer.read_text()
     print("  pain.002 about a file that is refused: valid")

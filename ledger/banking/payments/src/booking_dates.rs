@@ -55,6 +55,32 @@ impl MoveReason {
     }
 }
 
+/// The arrival of a file after the cut-off time or on a non-business day.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LateArrival {
+    /// The business date on which the file arrived.
+    pub(crate) received_on: Day,
+    /// The first day on which items other than instant transfers are executed.
+    pub(crate) executes_from: Day,
+}
+
+impl LateArrival {
+    /// Returns the arrival of a submitted file, unless all its due items can be executed at once.
+    pub(crate) fn of(rules: &Rules, submission: &Submission<'_>) -> Option<Self> {
+        let executes_from = rules.earliest_business_day(submission.today, submission.now);
+        (executes_from > submission.today).then_some(Self { received_on: submission.today, executes_from })
+    }
+
+    pub(crate) fn encode(self) -> String {
+        format!("{} {}", self.received_on, self.executes_from)
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (received_on, executes_from) = text.split_once(' ')?;
+        Some(Self { received_on: Day::parse(received_on)?, executes_from: Day::parse(executes_from)? })
+    }
+}
+
 impl FileInspection {
     /// Adjusts the file for a ledger that has no business date yet.
     #[must_use]
@@ -91,14 +117,16 @@ impl FileInspection {
             // A loan that is valued from its own date is never moved, regardless of when it is entered.
             let keeps_day = is_past && rules.dates.past == PastDates::AsStated;
             let items = if keeps_day { transfers } else { transfers + loans };
-            if booked_on != requested_on && items > 0 {
-                let is_rejected = is_past && rules.dates.past == PastDates::Refuse;
-                moved_items.push(MovedItems {
-                    requested_on,
-                    booked_on: (!is_rejected).then_some(booked_on),
-                    items,
-                    reason,
-                });
+            let instant = self.checked.instant_days.get(&requested_on).copied().unwrap_or(0);
+            let instant = if self.checked.executes_instantly() { instant } else { 0 };
+            let is_rejected = is_past && rules.dates.past == PastDates::Refuse;
+            let groups =
+                [(instant, requested_on.max(today), MoveReason::Past), (items - instant, booked_on, reason)];
+            for (items, booked_on, reason) in groups {
+                if booked_on != requested_on && items > 0 {
+                    let booked_on = (!is_rejected).then_some(booked_on);
+                    moved_items.push(MovedItems { requested_on, booked_on, items, reason });
+                }
             }
         }
         moved_items

@@ -9,6 +9,7 @@ use crate::item::{Block, DUE, FileElement, FileHeader, Format, Item, ItemSource,
 use crate::item_hash::{full_hash, hash};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::values::{currency_code, money};
+use fen_book::batches::Acceptance;
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashSet};
@@ -47,6 +48,8 @@ pub struct CheckedFile {
     pub is_one_day: bool,
     /// The dates that items specify, each with its number of transfers and of loan events.
     pub days: BTreeMap<Day, [u64; 2]>,
+    /// The number of instant transfers on each of those dates that has any.
+    pub instant_days: BTreeMap<Day, u64>,
     /// The number of items of each kind: transfers, disbursements, repayments.
     pub action_counts: [u64; 3],
     /// Whether any item requests the amount due, which a control sum cannot include in advance.
@@ -62,6 +65,12 @@ pub struct CheckedFile {
 }
 
 impl CheckedFile {
+    /// Returns whether instant transfers are executed without waiting for a business day. In an all-or-nothing
+    /// file they wait for any other items.
+    pub(crate) fn executes_instantly(&self) -> bool {
+        self.head.acceptance == Acceptance::Items || self.instant_days.values().sum::<u64>() == self.items
+    }
+
     /// Returns the total of each currency in major units, with the currency's code.
     pub fn totals(&self) -> impl Iterator<Item = (String, &'static str)> {
         self.currency_sums.iter().map(|(ledger, minor)| (money(*minor, *ledger), currency_code(*ledger)))
@@ -109,6 +118,7 @@ struct FileValidator {
     has_immediate_items: bool,
     last_on: Option<Day>,
     days: BTreeMap<Day, [u64; 2]>,
+    instant_days: BTreeMap<Day, u64>,
     action_counts: [u64; 3],
     requests_amount_due: bool,
     errors: u64,
@@ -158,6 +168,9 @@ impl FileValidator {
                 self.last_on = self.last_on.max(Some(on));
                 if self.days.len() < DAYS_MAX || self.days.contains_key(&on) {
                     self.days.entry(on).or_default()[usize::from(item.operation != Operation::Transfer)] += 1;
+                    if item.is_instant {
+                        *self.instant_days.entry(on).or_default() += 1;
+                    }
                 }
             }
             None => self.has_immediate_items = true,
@@ -225,6 +238,7 @@ impl FileValidator {
             is_one_day: self.first_on == self.last_on
                 && !(self.has_immediate_items && self.first_on.is_some()),
             days: self.days,
+            instant_days: self.instant_days,
             action_counts: self.action_counts,
             requests_amount_due: self.requests_amount_due,
             errors: self.errors,

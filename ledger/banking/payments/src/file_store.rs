@@ -11,6 +11,7 @@ mod stored_file;
 pub use crate::submission::{FileInspection, Submission};
 pub use inspection::{content_of_new, inspect};
 
+use crate::booking_dates::LateArrival;
 use crate::ids::FileIds;
 use crate::item::{Item, Sum};
 use crate::item_outcomes::RECORD_BYTES;
@@ -20,7 +21,7 @@ use crate::rules::Rules;
 use crate::run::RunError;
 use crate::texts::{self, RegistrationSummary, RemittanceStore, TextNodes, erase_on_nodes};
 use data_encoding::HEXLOWER;
-use draft::write_draft;
+use draft::{write_draft, write_part};
 use fen_book::Amount;
 use fen_book::batches::{BatchEntry, BatchFile};
 use inspection::LedgerQueries;
@@ -39,6 +40,9 @@ const DUPLICATES_FILE: &str = "twice.alike";
 /// Name of the file that holds the totals, as formatted by `inspection::totals`. Releases before 0.3.0 did not write
 /// it.
 const TOTALS_FILE: &str = "totals";
+
+/// Name of the file that holds a [`LateArrival`]. It exists only if the file arrived late.
+const LATE_ARRIVAL_FILE: &str = "late";
 
 /// The payment file store. See the module documentation.
 #[derive(Clone, Debug)]
@@ -129,8 +133,15 @@ impl FileStore {
         let has_no_day = books.business_date().is_ok_and(|known| known.is_none());
         let inspected =
             inspected.map(|inspected| if has_no_day { inspected.for_new_ledger(rules) } else { inspected });
-        let result = inspected
-            .and_then(|inspected| self.commit_draft(books, &draft, &inspected.file).map(|()| inspected));
+        let result = inspected.and_then(|inspected| {
+            // A file that sets the ledger's first business date is not bound by today's cut-off.
+            if let Some(arrival) =
+                LateArrival::of(rules, submission).filter(|_| inspected.starts_on.is_none())
+            {
+                write_part(&draft.join(LATE_ARRIVAL_FILE), arrival.encode().as_bytes())?;
+            }
+            self.commit_draft(books, &draft, &inspected.file).map(|()| inspected)
+        });
         if result.is_err() {
             // Discard a rejected file. If removal fails, the next draft overwrites it.
             drop(fs::remove_dir_all(&draft));

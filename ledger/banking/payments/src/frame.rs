@@ -23,7 +23,13 @@ const FORMATS: [Format; 8] = [
     Format::DirectDebit(2),
 ];
 
-const OPERATIONS: [Operation; 3] = [Operation::Transfer, Operation::Disburse, Operation::Repay];
+/// The operations, and whether they are instant. A release that does not know an index reads the original file.
+const OPERATIONS: [(Operation, bool); 4] = [
+    (Operation::Transfer, false),
+    (Operation::Disburse, false),
+    (Operation::Repay, false),
+    (Operation::Transfer, true),
+];
 
 /// Encodes records. Numbers are prefixed with their byte count and strings with their length.
 pub(crate) struct FrameWriter<'a>(pub(crate) &'a mut Vec<u8>);
@@ -58,7 +64,8 @@ impl FrameWriter<'_> {
     fn item(&mut self, item: &Item) {
         self.text(&item.end_to_end_id);
         self.text(&item.instruction_id);
-        self.size(OPERATIONS.iter().position(|operation| *operation == item.operation).unwrap_or_default());
+        let operation = (item.operation, item.is_instant);
+        self.size(OPERATIONS.iter().position(|known| *known == operation).unwrap_or_default());
         for number in
             [item.debit, item.credit, item.loan_id, item.product_id, item.amount, u128::from(item.ledger)]
         {
@@ -148,10 +155,13 @@ impl<'a> FrameReader<'a> {
     }
 
     fn item(&mut self) -> Option<Item> {
+        let (end_to_end_id, instruction_id) = (self.text()?, self.text()?);
+        let (operation, is_instant) = *OPERATIONS.get(self.size()?)?;
         let mut item = Item {
-            end_to_end_id: self.text()?,
-            instruction_id: self.text()?,
-            operation: *OPERATIONS.get(self.size()?)?,
+            end_to_end_id,
+            instruction_id,
+            operation,
+            is_instant,
             debit: self.number()?,
             credit: self.number()?,
             loan_id: self.number()?,

@@ -175,6 +175,8 @@ pub struct Item {
     pub ledger: u32,
     /// The requested execution date. `None` means immediately.
     pub on: Option<Day>,
+    /// Whether this is an instant transfer, to which holidays and the cut-off time do not apply.
+    pub is_instant: bool,
     /// The terms specified for a new loan.
     pub terms: Option<Box<SpecifiedTerms>>,
     /// The validation error that prevents the item from being executed, if any.

@@ -56,6 +56,16 @@ pub struct Rules {
     pub dates: DateRule,
     /// Direct debits and collections.
     pub collect: CollectRule,
+    /// Status reports.
+    pub report: StatusReportRule,
+}
+
+/// Settings for status reports.
+#[derive(Deserialize, Clone, Copy, Default, Debug)]
+#[serde(deny_unknown_fields, default)]
+pub struct StatusReportRule {
+    /// The version of `pain.002`: 3, 10 or 12. If unset, it matches the version of the file.
+    pub version: Option<u8>,
 }
 
 /// The format of CSV files.
@@ -251,6 +261,9 @@ impl Rules {
         }
         if !(-12..=14).contains(&self.dates.zone_hours) {
             return Err("dates.zone_hours: must be from -12 to 14".into());
+        }
+        if !matches!(self.report.version, None | Some(3 | 10 | 12)) {
+            return Err("report.version: must be 3, 10 or 12".into());
         }
         self.zone()?;
         Ok(())

@@ -15,7 +15,7 @@
 
 mod collect;
 
-use crate::booking_dates;
+use crate::booking_dates::{self, LateArrival};
 use crate::ids::FileIds;
 use crate::item::{DUE, FileElement, Item, ItemSource, Operation, Sum};
 use crate::item_hash::hash;
@@ -94,6 +94,8 @@ pub struct FileRun<'a> {
     pub duplicates: &'a HashSet<u64>,
     /// The date to use if the ledger has no business date.
     pub today: Day,
+    /// The file's arrival, if it was after the cut-off time or on a non-business day.
+    pub late_arrival: Option<LateArrival>,
 }
 
 /// The result of a run.
@@ -320,12 +322,17 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     /// Returns the outcome implied by an item's date, if it is not yet due or is too late.
     fn outcome_by_date(&mut self, item: &Item) -> Option<Outcome> {
-        let on = self.holidays.rolled(item.on?);
+        let (requested, rejects_past) = (item.on?, self.job.rules.dates.past == PastDates::Refuse);
+        let rolled = self.holidays.rolled(requested);
+        // An item that only waits for the next business day is not late on that day.
+        let arrival = self.job.late_arrival.filter(|arrival| !rejects_past || rolled >= arrival.received_on);
+        let business_day = arrival.map_or(rolled, |arrival| rolled.max(arrival.executes_from));
+        let on = if item.is_instant { requested } else { business_day };
         if on > self.planner.today {
             self.next_due_on = Some(self.next_due_on.map_or(on, |next_due_on| next_due_on.min(on)));
             return Some(Outcome::default());
         }
-        let is_late = on < self.planner.today && self.job.rules.dates.past == PastDates::Refuse;
+        let is_late = rejects_past && business_day < self.planner.today;
         is_late.then(|| Outcome::rejected(Reason::DateInvalid))
     }
 

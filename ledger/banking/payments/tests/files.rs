@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod dates;
 mod golden;
 
 use fen_book::batches::Acceptance;

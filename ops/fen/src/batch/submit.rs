@@ -160,7 +160,7 @@ fn report_rejection(
         message_id.unwrap_or_default().clone_into(&mut head.message_id);
     }
     write_atomically(Some(report), |out| {
-        status_report::write_rejection(out, (&head, format), error, &utc_now())
+        status_report::write_rejection(out, (&head, format), processing_rules.rules(), error, &utc_now())
             .map_err(|error| Failure::unreachable(format!("{}: {error}", report.display())))
     })
 }

@@ -158,7 +158,7 @@ fn execute_file(
     let rules = Rules::default();
     let duplicates = check(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicates;
     let today = Day::from_number(first_day().get()).expect("the first business date is a valid day");
-    let job = FileRun { entry, rules: &rules, duplicates: &duplicates, today };
+    let job = FileRun { entry, rules: &rules, duplicates: &duplicates, today, late_arrival: None };
     let mut spool = Spool::open(outcomes)?;
     run(channel_end, &job, open(text.as_bytes(), &rules)?.as_mut(), &mut spool, &mut |_| {})
 }

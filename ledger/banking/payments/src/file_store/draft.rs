@@ -59,11 +59,15 @@ pub(super) fn write_draft(
         (DUPLICATES_FILE, &duplicates[..]),
     ];
     for (name, bytes) in parts.into_iter().chain(loans) {
-        let path = draft.join(name);
-        let mut file = File::create(&path).map_err(io_error_at(&path))?;
-        file.write_all(bytes).and_then(|()| file.sync_all()).map_err(io_error_at(&path))?;
+        write_part(&draft.join(name), bytes)?;
     }
     Ok(inspected)
+}
+
+/// Writes a small file durably.
+pub(super) fn write_part(path: &Path, bytes: &[u8]) -> Result<(), FileStoreError> {
+    let mut file = File::create(path).map_err(io_error_at(path))?;
+    file.write_all(bytes).and_then(|()| file.sync_all()).map_err(io_error_at(path))
 }
 
 fn hash_bytes(hashes: &HashSet<u64>) -> Vec<u8> {

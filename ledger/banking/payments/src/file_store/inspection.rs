@@ -121,6 +121,9 @@ fn describe(
     // A payment due on a holiday is made on the next business day.
     let rolled = |day| rules.holidays().map_or(day, |holidays| holidays.rolled(day));
     let first_on = checked.first_on.map_or(earliest, |requested| rolled(requested).max(earliest));
+    let first_instant_on = checked.instant_days.keys().next().filter(|_| checked.executes_instantly());
+    let first_on =
+        first_instant_on.map_or(first_on, |requested| first_on.min(submission.today.max(*requested)));
     Ok(BatchFile {
         key: FileIds::new(&head.initiator, &message_id).key(),
         message_id,

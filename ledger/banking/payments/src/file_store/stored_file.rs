@@ -2,8 +2,10 @@
 
 use super::inspection::{sum_of, totals};
 use super::{
-    DUPLICATES_FILE, FileStoreError, SHARED_IDS_FILE, StoredFile, TOTALS_FILE, has_outcomes, io_error_at,
+    DUPLICATES_FILE, FileStoreError, LATE_ARRIVAL_FILE, SHARED_IDS_FILE, StoredFile, TOTALS_FILE,
+    has_outcomes, io_error_at,
 };
+use crate::booking_dates::LateArrival;
 use crate::check::check;
 use crate::encrypted::{self, PaymentFilePart};
 use crate::extract::Extract;
@@ -40,12 +42,18 @@ impl StoredFile {
     ) -> Result<RunResult, RunError> {
         self.verify_totals(&entry.file)?;
         let mut spool = self.spool()?;
-        let mut entry = entry.clone();
+        let (mut entry, late_arrival) = (entry.clone(), self.late_arrival()?);
         loop {
             let known = |ids: &[AccountId]| known_accounts(books, ids);
             let mut source = ResolvingSource::new(self.source()?, &known);
             // The source itself marks duplicate items.
-            let job = FileRun { entry: &entry, rules: &self.rules, duplicates: &HashSet::new(), today };
+            let job = FileRun {
+                entry: &entry,
+                rules: &self.rules,
+                duplicates: &HashSet::new(),
+                today,
+                late_arrival,
+            };
             let outcome = run(books, &job, &mut source, &mut spool, on_progress)?;
             if !outcome.state.is_decided() {
                 return Ok(outcome);
@@ -54,6 +62,17 @@ impl StoredFile {
             let known = books.batches(Some(&entry.file.message_id))?;
             let key = entry.file.key;
             entry = known.into_iter().find(|known| known.file.key == key).unwrap_or(entry);
+        }
+    }
+
+    fn late_arrival(&self) -> Result<Option<LateArrival>, FileStoreError> {
+        let path = self.directory.join(LATE_ARRIVAL_FILE);
+        match fs::read_to_string(&path) {
+            Ok(text) => LateArrival::parse(&text)
+                .map(Some)
+                .ok_or_else(|| io_error_at(&path)(io::ErrorKind::InvalidData.into())),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(io_error_at(&path)(error)),
         }
     }
 

@@ -4,12 +4,13 @@
 //! disbursement and `LOAR` a repayment. The creditor's reference (`RmtInf/Strd/CdtrRefInf/Ref`) identifies
 //! the loan, the local instrument (`PmtTpInf/LclInstrm/Prtry`) its product, and `RmtInf/Strd/AddtlRmtInf` the
 //! terms of a new loan, as in `periods=12 annual_rate=7.2`. A group header with the authorisation
-//! `ALL-OR-NOTHING` requests atomic execution.
+//! `ALL-OR-NOTHING` requests atomic execution, and the local instrument code `INST` an instant transfer.
 //!
 //! Accounts are IBANs or the bank's own ids (`Othr/Id`), written in decimal, in `0x` hexadecimal or, if the
 //! rules define a namespace, as names. **Limits.** Those of the XML reader. An error in one item is recorded
 //! on that item; a schema violation rejects the file.
 
+use super::namespace::format_of;
 use super::schema::{CREDIT_TRANSFER, ContentModel, DIRECT_DEBIT, ElementLevel, SchemaVersion, Tag};
 use super::xml::{Fragment, Token, Xml};
 use crate::item::{
@@ -25,8 +26,6 @@ use std::io::Read;
 
 /// The proprietary authorisation that requests all-or-nothing execution.
 const ALL_OR_NOTHING: &str = "ALL-OR-NOTHING";
-
-const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:";
 
 /// The maximum length of a stored name, in characters.
 const TEXT_MAX: usize = 140;
@@ -46,6 +45,7 @@ struct BlockDefaults {
     product: Option<Result<u128, ItemError>>,
     error: Option<ItemError>,
     details: PaymentDetails,
+    is_instant: bool,
 }
 
 /// The item's own values, collected while it is parsed.
@@ -108,20 +108,11 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             xml.name().split_once(':').map_or(("", xml.name()), |(prefix, local)| (prefix, local));
         let declared = if prefix.is_empty() { "xmlns".to_owned() } else { format!("xmlns:{prefix}") };
         let namespace = xml.attribute(&declared).unwrap_or_default();
-        let format = match namespace.strip_prefix(NAMESPACE) {
-            Some("pain.001.001.03") => Format::CreditTransfer(3),
-            Some("pain.001.001.09") => Format::CreditTransfer(9),
-            Some("pain.001.001.11") => Format::CreditTransfer(11),
-            Some("pain.008.001.02") => Format::DirectDebit(2),
-            Some("pain.008.001.08") => Format::DirectDebit(8),
-            Some("pain.008.001.10") => Format::DirectDebit(10),
-            Some(_) | None => {
-                let message = namespace.strip_prefix(NAMESPACE).unwrap_or(namespace);
-                return Err(xml.format_error(format!("unsupported message type '{}'", excerpt(message))).help(
-                    "send pain.001.001.03, .09 or .11 (credit transfers), or pain.008.001.02, .08 or .10 (direct debits)",
-                ));
-            }
-        };
+        let format = format_of(namespace).map_err(|name| {
+            xml.format_error(format!("unsupported message type '{}'", excerpt(name))).help(
+                "send pain.001.001.03, .09 or .11 (credit transfers), or pain.008.001.02, .08 or .10 (direct debits)",
+            )
+        })?;
         if local != "Document" {
             return Err(xml.format_error(format!("the root is <{}>, not <Document>", excerpt(local))));
         }
@@ -221,6 +212,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Tag::Item => {
                 (self.draft, self.owner) = (Some(ItemDraft::default()), Tag::None);
                 if let Some(draft) = &mut self.draft {
+                    draft.item.is_instant = self.block_defaults.is_instant;
                     draft.texts.details.clone_from(&self.block_defaults.details);
                 }
                 if std::mem::take(&mut self.is_block_pending) {
@@ -416,7 +408,9 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 self.account(id, name);
             }
             Tag::Code if matches!(self.owner, Tag::Purpose | Tag::CategoryPurpose) => self.purpose(text),
+            Tag::Code if self.owner == Tag::LocalInstrument => self.set_instant(text == "INST"),
             Tag::Proprietary if self.owner == Tag::LocalInstrument => {
+                self.set_instant(false);
                 // Community instruments such as CORE are not products, so the error is reported only for a
                 // loan that needs a product.
                 let product = self.rules.id(text).ok_or_else(|| {
@@ -436,6 +430,14 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                     draft.leaf(tag, text, rules);
                 }
             }
+        }
+    }
+
+    /// Records whether the current item, or by default each item of the block, is an instant transfer.
+    fn set_instant(&mut self, is_instant: bool) {
+        match &mut self.draft {
+            Some(draft) => draft.item.is_instant = is_instant,
+            None => self.block_defaults.is_instant = is_instant,
         }
     }
 
@@ -499,6 +501,8 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             "LOAR" => Operation::Repay,
             _ => Operation::Transfer,
         };
+        item.is_instant &=
+            item.operation == Operation::Transfer && matches!(self.format, Format::CreditTransfer(_));
         if item.operation != Operation::Transfer {
             // For loan operations the reference identifies the loan.
             texts.reference.clear();
@@ -667,7 +671,7 @@ mod tests {
             )
         };
         let file = format!(
-            "<Document xmlns='{NAMESPACE}pain.008.001.08'><CstmrDrctDbtInitn><GrpHdr><MsgId>M</MsgId>\
+            "<Document xmlns='urn:iso:std:iso:20022:tech:xsd:pain.008.001.08'><CstmrDrctDbtInitn><GrpHdr><MsgId>M</MsgId>\
              <CreDtTm>2026-12-18T09:00:00</CreDtTm><NbOfTxs>2</NbOfTxs><InitgPty/></GrpHdr><PmtInf>\
              <PmtInfId>B</PmtInfId><PmtMtd>DD</PmtMtd><ReqdColltnDt>2026-12-18</ReqdColltnDt><Cdtr/>\
              <CdtrAcct>{account}</CdtrAcct><CdtrAgt/>{}{}{}</PmtInf></CstmrDrctDbtInitn></Document>",

@@ -5,6 +5,7 @@
 //! version. Deeper content (addresses, taxes, regulatory reporting) is skipped, subject to the limits.
 
 pub mod initiation;
+mod namespace;
 pub mod parallel;
 mod schema;
 pub mod writer;

@@ -1,5 +1,5 @@
-//! Writes `pain.002.001.12`: the status of a file, its blocks and its items. A rejected file gets only a
-//! group status.
+//! Writes `pain.002`: the status of a file, its blocks and its items. A rejected file gets only a group
+//! status. The elements and codes used here are the same in versions .03, .10 and .12.
 //!
 //! **Ids.** Each report has its own `MsgId`. The ids that it refers to are the same in all reports: those of
 //! the file, its blocks and its items, and for paid items `AcctSvcrRef`, which identifies the entry in the
@@ -11,12 +11,19 @@ use crate::iso::writer::XmlWriter;
 use crate::item::{DUE, FileHeader, Item, Operation, Sum};
 use crate::outcome::{IsoStatus, ItemStatus, Outcome};
 use crate::reason::{FileError, Reason};
+use crate::rules::Rules;
 use crate::values::{currency_code, format_id, money};
 use fen_book::batches::{BatchEntry, BatchState};
 use std::io::Write;
 
-/// The message name and version.
-pub const NAME: &str = "pain.002.001.12";
+/// Returns the report version that was published together with a file's format, unless the rules set one.
+fn message_name(format: &str, rules: &Rules) -> &'static str {
+    match (rules.report.version, format) {
+        (Some(3), _) | (None, "pain.001.001.03" | "pain.008.001.02") => "pain.002.001.03",
+        (Some(10), _) | (None, "pain.001.001.09" | "pain.008.001.08") => "pain.002.001.10",
+        _ => "pain.002.001.12",
+    }
+}
 
 /// Maximum length of the additional information, in characters.
 const ADDITIONAL_INFO_CHARACTERS_MAX: usize = 105;
@@ -29,10 +36,12 @@ const ADDITIONAL_INFO_CHARACTERS_MAX: usize = 105;
 pub fn write_rejection(
     out: impl Write,
     (head, format): (&FileHeader, &str),
+    rules: &Rules,
     error: &FileError,
     created: &str,
 ) -> std::io::Result<()> {
-    let mut writer = begin(out, &format!("{} {error}", head.message_id), created)?;
+    let mut writer =
+        begin(out, message_name(format, rules), &format!("{} {error}", head.message_id), created)?;
     writer.open("OrgnlGrpInfAndSts")?;
     writer.text("OrgnlMsgId", if head.message_id.is_empty() { "NOTPROVIDED" } else { &head.message_id })?;
     writer.text("OrgnlMsgNmId", format)?;
@@ -70,7 +79,7 @@ pub fn write(
         }
     }
     let subject = format!("{:032x} {}", entry.file.key, entry.changed_at);
-    let mut writer = begin(out, &subject, created)?;
+    let mut writer = begin(out, message_name(&entry.file.format, &stored_file.rules), &subject, created)?;
     writer.open("OrgnlGrpInfAndSts")?;
     writer.text("OrgnlMsgId", &entry.file.message_id)?;
     writer.text("OrgnlMsgNmId", &entry.file.format)?;
@@ -146,8 +155,8 @@ fn total(tally: &StatusTally) -> Sum {
     Sum(tally.iter().fold(0, |sum, (_, part)| sum.saturating_add(*part)))
 }
 
-fn begin<W: Write>(out: W, subject: &str, created: &str) -> std::io::Result<XmlWriter<W>> {
-    let mut writer = XmlWriter::message(out, NAME, "CstmrPmtStsRpt")?;
+fn begin<W: Write>(out: W, name: &str, subject: &str, created: &str) -> std::io::Result<XmlWriter<W>> {
+    let mut writer = XmlWriter::message(out, name, "CstmrPmtStsRpt")?;
     writer.open("GrpHdr")?;
     writer.text("MsgId", &message_id(subject, created))?;
     writer.text("CreDtTm", created)?;

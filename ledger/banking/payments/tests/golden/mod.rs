@@ -199,7 +199,7 @@ fn rejection_report_matches_golden_file() {
     let (header, format) = fen_payments::open::header(text.as_bytes(), &Rules::default());
     let error = FileError::of(Reason::ControlSumWrong, "group header", "CtrlSum says 1, the items come to 2");
     let mut out = Vec::new();
-    status_report::write_rejection(&mut out, (&header, format), &error, CREATED).unwrap();
+    status_report::write_rejection(&mut out, (&header, format), &Rules::default(), &error, CREATED).unwrap();
     assert_golden("refused.pain.002.xml", &out);
 }
 
