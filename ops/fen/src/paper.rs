@@ -17,7 +17,7 @@ use fen_customers::{CustomerFile, DetailField};
 use fen_ledger::{Account, AccountFlags, AccountId, AccountSearch, Direction, Period, TransferId};
 use fen_paper::{
     CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, Language,
-    StatementDays, is_address,
+    SentStatements, StatementDays, is_address,
 };
 use fen_terms::Day;
 use serde_json::json;
@@ -239,7 +239,7 @@ impl DocumentContext {
         &self,
         (document, account): (&CustomerDocument, AccountId),
         (format, bytes): (DocumentFormat, &[u8]),
-        (path, sent): (&Path, &Path),
+        (path, outbox): (&Path, &SentStatements),
     ) -> Result<bool, Failure> {
         let details = self.customers.details(fen_workflows::customer::of(account.get()))?;
         let addresses = details.as_ref().map_or("", |details| details.get(DetailField::Email));
@@ -247,9 +247,10 @@ impl DocumentContext {
         else {
             return Ok(false);
         };
+        let name = format!("{}.{}", document.file_name, format.extension());
+        outbox.record(&name, &document.named_customers).map_err(outbox_failure(outbox))?;
         document.send(address, (format, bytes), &self.settings).map_err(failure)?;
-        std::fs::rename(path, sent)
-            .map_err(|error| Failure::unreachable(format!("{}: {error}", sent.display())))?;
+        std::fs::rename(path, outbox.0.join(name)).map_err(outbox_failure(outbox))?;
         Ok(true)
     }
 }
@@ -295,6 +296,10 @@ fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<
     }
 }
 
+fn outbox_failure(outbox: &SentStatements) -> impl Fn(std::io::Error) -> Failure {
+    move |error| Failure::unreachable(format!("{}: {error}", outbox.0.display()))
+}
+
 /// Writes a month's statements, emails them if requested, and prints the counts.
 fn write_statements(
     context: &DocumentContext,
@@ -309,6 +314,14 @@ fn write_statements(
     let directory_to_create = if is_mailed { &sent_directory } else { folder };
     std::fs::create_dir_all(directory_to_create)
         .map_err(|error| Failure::unreachable(format!("{}: {error}", directory_to_create.display())))?;
+    let outbox = SentStatements(sent_directory.clone());
+    if is_mailed {
+        // The files directory may be read-only. Erasures then reach the outbox with the next run.
+        if let Err(error) = outbox.register(&context.folder) {
+            eprintln!("fen: {}: {error}", context.folder.display());
+        }
+        outbox.remove_erased(context.customers.as_ref()).map_err(outbox_failure(&outbox))?;
+    }
     let search = AccountSearch {
         flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
         limit: PAGE_ACCOUNTS,
@@ -352,7 +365,7 @@ fn write_statements(
             };
             DocumentContext::write(&bytes, Some(&path))?;
             written += 1;
-            if is_mailed && context.mail((&document, id), (format, &bytes), (&path, &sent))? {
+            if is_mailed && context.mail((&document, id), (format, &bytes), (&path, &outbox))? {
                 mailed += 1;
             }
         }

@@ -122,6 +122,20 @@ fn statements_are_mailed_once_to_customers_with_an_address() {
         "only the customer without an address remains"
     );
     assert_eq!(std::fs::read_to_string(&mails).unwrap(), mail, "nothing must be sent twice");
+
+    for command in ["account open 1003 --currency CNY", "customer 1003 --name Bernd --email b@mail.example"] {
+        bank.does(command);
+    }
+    for command in ["pay 1001 1003 1.00", "pay 1003 1001 1.00", "day-end run --through 2026-04-30"] {
+        bank.does(command);
+    }
+    bank.does(&send_command.replace("--month 2026-03", "--month 2026-04"));
+    let sent =
+        |name: &str| std::fs::read_to_string(outbox.join(format!("sent/statement-{name}.csv"))).unwrap();
+    assert!(sent("1003-2026-04").contains("Bernd") && sent("1001-2026-04").contains("Bernd"));
+    bank.does("customer erase 1003");
+    assert_eq!([sent("1003-2026-04"), sent("1001-2026-04")], ["", ""]);
+    assert!(sent("1001-2026-03").contains("Anna"));
 }
 
 #[test]

@@ -105,15 +105,20 @@ impl EntryStore {
                 // An entry that was erased gets a new key.
                 let key =
                     existing.as_ref().filter(|existing| !existing.is_erased()).map(|existing| existing.key);
-                let mut details = existing.map(SealedEntry::open).transpose()?.unwrap_or_default();
+                let current = existing.map(SealedEntry::open).transpose()?;
+                let mut details = current.clone().unwrap_or_default();
                 details.apply(&changes);
                 if number == 0 || details.get(DetailField::Name).is_empty() {
                     let message = format!("name: customer {number} has no name");
                     return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
                 }
-                SealedEntry::seal((self.kind, number), version, key, &details)
+                // A node's copy may be stale, so there even an unchanged entry needs a later version.
+                if self.node == 0 && current.as_ref() == Some(&details) {
+                    return Ok(None);
+                }
+                SealedEntry::seal((self.kind, number), version, key, &details).map(Some)
             });
-            encrypted_entries.collect()
+            encrypted_entries.filter_map(Result::transpose).collect()
         })
     }
 

@@ -291,6 +291,18 @@ mod tests {
     }
 
     #[test]
+    fn unchanged_customer_is_not_stored_again() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = CustomerStore::new(directory.path(), 0);
+        change(&store, 7, DetailField::Name, "Wang Wei", 1);
+        let before = bytes(directory.path());
+        change(&store, 7, DetailField::Name, "Wang Wei", 2);
+        assert_eq!(bytes(directory.path()), before);
+        change(&store, 7, DetailField::Phone, "138", 3);
+        assert_ne!(bytes(directory.path()), before);
+    }
+
+    #[test]
     fn batch_may_contain_a_customer_twice() {
         let directory = tempfile::tempdir().unwrap();
         let store = CustomerStore::new(directory.path().join("customers"), 0);

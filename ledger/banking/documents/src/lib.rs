@@ -6,8 +6,9 @@
 //! | `model` | the format-independent document model: lines, facts and tables |
 //! | `source` | the data sources: the ledger, the customer file and remittance texts |
 //! | `statement`, `receipt`, `loan`, `rate` | the document types |
+//! | `postings` | the postings of a loan event as one payment |
 //! | `format`, `pdf`, `pdf_writer`, `fonts`, `script`, `csv` | rendering |
-//! | `mail` | delivery by e-mail |
+//! | `mail`, `outbox` | delivery by e-mail, and the copies of what was sent |
 //!
 //! **Invariants.** The same ledger state produces a byte-identical document. Nothing is downloaded: Latin,
 //! Greek and Cyrillic glyphs are bundled, and other scripts come from installed fonts. A document is rejected
@@ -20,20 +21,25 @@ mod format;
 mod loan;
 mod mail;
 mod model;
+mod outbox;
 mod pdf;
 mod pdf_writer;
+mod postings;
 mod rate;
 mod receipt;
 mod script;
 mod settings;
 mod source;
 mod statement;
+#[cfg(test)]
+mod tests;
 
 pub use error::DocumentError;
 pub use fonts::Fonts;
 pub use format::DocumentFormat;
 pub use mail::is_address;
 pub use model::{CustomerDocument, DocumentColumn, DocumentTable};
+pub use outbox::SentStatements;
 pub use settings::{DocumentSettings, MailSettings};
 pub use source::DocumentSource;
 pub use statement::StatementDays;

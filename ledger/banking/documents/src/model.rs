@@ -1,6 +1,7 @@
 //! The format-independent model of a document.
 
 use fen_messages::Language;
+use std::collections::BTreeSet;
 
 /// A column of a table.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -58,6 +59,8 @@ pub struct CustomerDocument {
     pub table: Option<DocumentTable>,
     /// The closing paragraphs.
     pub closing: Vec<String>,
+    /// The customers whose details appear as the recipient or in a statement's entries.
+    pub named_customers: BTreeSet<u64>,
 }
 
 impl CustomerDocument {

@@ -2,6 +2,7 @@
 
 use crate::error::DocumentError;
 use crate::model::CustomerDocument;
+use crate::postings::payments;
 use crate::source::{DocumentSource, account_name};
 use crate::statement::is_customer_account;
 use fen_book::reversal::{TRIES_MAX, further_reversal_id, takes_back};
@@ -14,7 +15,7 @@ use fen_messages::labels::DocumentLabels;
 use fen_messages::{fill, message};
 use fen_terms::Day;
 use fen_workflows::customer;
-use fen_workflows::formatting::{has_user_id, id, money_in};
+use fen_workflows::formatting::{has_loan_event_id, id, money_in};
 use fen_workflows::language::format_day;
 use fen_workflows::language::spell_amount;
 
@@ -47,12 +48,15 @@ impl DocumentSource<'_> {
             payer.flags.contains(fen_book::AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
         });
         let reversal = self.reversal_of(&transfer)?;
-        let title = if reversal.is_some() { texts.receipt_reversed } else { texts.receipt };
+        let is_reversed = reversal.is_some() || self.is_reversed_loan_event(&transfer)?;
+        let title = if is_reversed { texts.receipt_reversed } else { texts.receipt };
         let mut document = self.document_for(if is_by_customer { from } else { to }, title);
         document.file_name = format!("receipt-{}", id(payment.get()));
         if let Some(reversal) = reversal {
             let date = self.booking_date(&reversal)?;
             document.text.push(fill!(texts.reversed_by, date, payment = id(reversal.id.get())));
+        } else if is_reversed {
+            document.text.push(texts.reversed.to_owned());
         }
         let (ledger, minor) = (transfer.ledger.get(), self.amount_paid(&transfer)?);
         document.add_fact(texts.made_on, self.booking_date(&transfer)?);
@@ -96,32 +100,40 @@ impl DocumentSource<'_> {
 
     /// Returns the amount paid. A loan event has one posting for each component, and the first has its id.
     fn amount_paid(&self, transfer: &Transfer) -> Result<u128, DocumentError> {
-        if !matches!(loan_posting(transfer), Some("disbursed" | "repaid" | "prepaid")) {
+        const POSTINGS_MAX: u32 = 64;
+        if !has_loan_event_id(transfer) || !transfer.flags.contains(TransferFlags::LINKED) {
             return Ok(transfer.amount.get());
         }
-        let mut event = self.connection.moved(transfer.user_data_128, vec![transfer.id.get()])?;
-        match event.amounts.pop().flatten().filter(|amount| *amount > 0) {
-            Some(amount) => Ok(amount),
-            None => self.sum_of_postings(transfer),
-        }
-    }
-
-    /// Adds up a loan event's postings on the customer's account. The loan has no record of a reversed event.
-    fn sum_of_postings(&self, first: &Transfer) -> Result<u128, DocumentError> {
-        const POSTINGS_MAX: u32 = 64;
-        let is_debit = is_customer_account(first.debit_account_id);
-        let account_of =
-            |posting: &Transfer| if is_debit { posting.debit_account_id } else { posting.credit_account_id };
-        let (account_id, period, direction) = (account_of(first), since(first), Direction::OldestFirst);
+        let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
+        let account_id = if is_customer_account(from) { from } else { to };
+        let (period, direction) = (since(transfer), Direction::OldestFirst);
         let query = StatementQuery { account_id, period, direction, after: None, limit: POSTINGS_MAX };
         let lines = self.connection.statement(query, None)?.map(|(page, _)| page.lines).unwrap_or_default();
-        let further = lines.iter().skip(1).map(|line| &line.transfer).take_while(|posting| {
-            !has_user_id(posting.id)
-                && posting.code == first.code
-                && posting.user_data_128 == first.user_data_128
-        });
-        let further = further.filter(|posting| account_of(posting) == account_id);
-        Ok(further.fold(first.amount.get(), |sum, posting| sum.saturating_add(posting.amount.get())))
+        let payment = payments(account_id, &lines).into_iter().find(|line| line.transfer.id == transfer.id);
+        payment.map(|line| line.transfer.amount.get()).ok_or_else(|| {
+            DocumentError::NotFound(message!("error-payment-does-not-exist", payment = id(transfer.id.get())))
+        })
+    }
+
+    /// Returns whether a posting belongs to a loan event that was reversed, which removes it from its loan.
+    fn is_reversed_loan_event(&self, transfer: &Transfer) -> Result<bool, DocumentError> {
+        const POSTINGS_MAX: u32 = 8_000;
+        let is_reversible = !matches!(loan_posting(transfer), Some("reversed" | "day-end"));
+        if !has_loan_event_id(transfer) || !is_reversible {
+            return Ok(false);
+        }
+        let events = match self.connection.moved(transfer.user_data_128, vec![transfer.id.get()]) {
+            // The caller may have access to the payer's account but not to the loan.
+            Err(ConnectionError::Rejected(_)) => return Ok(false),
+            events => events?,
+        };
+        if events.account.is_none() || events.amounts.iter().any(Option::is_some) {
+            return Ok(false);
+        }
+        // A posting's id need not be that of an event, so also require that the loan has a reversal.
+        let postings =
+            self.connection.loan_postings(transfer.user_data_128, Direction::NewestFirst, POSTINGS_MAX)?;
+        Ok(postings.iter().any(|posting| loan_posting(posting) == Some("reversed")))
     }
 
     /// Returns the transfer that reversed a payment or loan event, if any.

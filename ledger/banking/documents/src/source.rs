@@ -42,6 +42,10 @@ impl DocumentSource<'_> {
             language: self.language,
             title: title.to_owned(),
             holder: lines.filter(|line| !line.is_empty()).collect(),
+            named_customers: (!details.is_empty())
+                .then_some(customer::of(account.get()))
+                .into_iter()
+                .collect(),
             ..CustomerDocument::default()
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
+use crate::postings::payments;
 use crate::source::{DocumentSource, account_name};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
 use fen_customers::text_key;
@@ -47,8 +48,9 @@ impl DocumentSource<'_> {
         document.add_fact(labels.period, self.format_period(days));
         let net =
             |balances: Option<Balances>| balances.map_or_else(String::new, |balances| net(ledger, &balances));
+        let lines = payments(account, &statement.lines);
         let posted_lines: Vec<&StatementLine> =
-            statement.lines.iter().filter(|line| moves_money(&line.transfer)).collect();
+            lines.iter().filter(|line| moves_money(&line.transfer)).collect();
         let sum = |is_credit: bool| {
             let side_lines =
                 posted_lines.iter().filter(|line| (line.transfer.credit_account_id == account) == is_credit);
@@ -77,7 +79,7 @@ impl DocumentSource<'_> {
             vec![String::new(), name.to_owned(), String::new(), String::new(), balance]
         };
         table.push_bold(row(labels.opening, net(statement.opening)));
-        let descriptions = self.descriptions(account, &posted_lines);
+        let descriptions = self.descriptions(account, &posted_lines, &mut document.named_customers);
         table.rows.extend(
             posted_lines.iter().zip(descriptions).map(|(line, text)| entry(account, ledger, line, text)),
         );
@@ -143,20 +145,27 @@ impl DocumentSource<'_> {
         Ok(statement)
     }
 
-    /// Returns the description of each line: its type, counterparty and purpose.
-    fn descriptions(&self, account: AccountId, lines: &[&StatementLine]) -> Vec<String> {
+    /// Returns the description of each line: its type, counterparty and purpose. Adds the counterparties whose
+    /// names it uses to `named`.
+    fn descriptions(
+        &self,
+        account: AccountId,
+        lines: &[&StatementLine],
+        named: &mut BTreeSet<u64>,
+    ) -> Vec<String> {
         let labels = DocumentLabels::of(self.language);
         let mut remittance_texts =
             self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
-        let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
+        let text_keys: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
         // If the lookup fails, the statement has less detail but is still correct.
         let manual_purposes =
-            self.customers.and_then(|file| file.purposes(&payments).ok()).unwrap_or_default();
+            self.customers.and_then(|file| file.purposes(&text_keys).ok()).unwrap_or_default();
         let counterparties: BTreeSet<u64> =
             lines.iter().map(|line| customer::of(counterparty_of(account, &line.transfer).get())).collect();
         let mut counterparties: Vec<u64> = counterparties.into_iter().collect();
         let names: HashMap<u64, String> =
             self.customers.and_then(|file| file.names(&counterparties).ok()).unwrap_or_default();
+        named.extend(names.keys());
         counterparties.retain(|number| !names.contains_key(number));
         let internal_accounts = self.internal_accounts(&counterparties);
         let text = |(index, line): (usize, &&StatementLine)| {

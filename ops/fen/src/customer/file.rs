@@ -1,6 +1,7 @@
 //! `fen customer find`, `import`, `erase`, `backup`, `restore`: the customer file, which stores the names
 //! that the ledger does not.
 
+use crate::batch::Bank;
 use crate::books::{LedgerArguments, LedgerLocation, cluster};
 use crate::confirm;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -11,6 +12,7 @@ use fen_customers::backup::{BackupDirs, KEY_RETENTION_DAYS, Keys, back_up, resto
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerImport, CustomerMatches, CustomerStore, DetailField,
 };
+use fen_paper::SentStatements;
 use fen_tabular::TextEncoding;
 use fen_workflows::customer::{self, Unsettled};
 use serde_json::json;
@@ -239,7 +241,8 @@ pub(super) struct Erase {
 
 /// Runs the [`Erase`] command.
 pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
-    let (connection, number) = (options.books.open()?, customer::of(options.customer));
+    let bank = Bank::with_default_directory(options.books.open()?, options.books.directory());
+    let (connection, number) = (&bank.books, customer::of(options.customer));
     match customer::unsettled(connection.as_ref(), &customer::accounts(connection.as_ref(), number)?)? {
         None => {}
         Some(item) => {
@@ -254,8 +257,15 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
     {
         return Err(Failure::rejected(text!("cli-customer-nothing-was-erased")));
     }
-    let lagging_nodes = open_customer_file(&options.books)?.erase(number)?;
-    report_lagging_nodes(&lagging_nodes);
+    let file = open_customer_file(&options.books)?;
+    report_lagging_nodes(&file.erase(number)?);
+    let failure =
+        |path: &Path, error: std::io::Error| Failure::unreachable(format!("{}: {error}", path.display()));
+    for outbox in
+        SentStatements::registered(bank.directory()).map_err(|error| failure(bank.directory(), error))?
+    {
+        outbox.remove_erased(file.as_ref()).map_err(|error| failure(&outbox.0, error))?;
+    }
     print_stdout(&if json {
         json!({"customer": number.to_string(), "status": "erased"}).to_string() + "\n"
     } else {

@@ -63,6 +63,7 @@ document-penalties = Penalties
 document-reminder-text-manual = { $amount } of your loan { $loan } is past due, the oldest part for { $days } days. Please pay it into your account { $account } and instruct us to repay the loan from that account.
 document-receipt-reversed = Payment receipt (reversed)
 document-reversed-by = This payment was reversed on { $date } by payment { $payment }. The money was returned.
+document-reversed = This payment was reversed. The money was returned.
 document-reversal-of = Reversal of payment { $payment }
 document-mandate = mandate { $mandate }
 document-creditor-id = creditor id { $creditor }

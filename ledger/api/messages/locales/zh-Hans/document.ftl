@@ -63,6 +63,7 @@ document-penalties = 罚息及违约金
 document-reminder-text-manual = 您的贷款（编号 { $loan }）已逾期 { $amount }，最长逾期 { $days } 天。请将款项存入您的账户 { $account }，并办理还款手续。
 document-receipt-reversed = 付款回单（已冲正）
 document-reversed-by = 本笔付款已于 { $date } 冲正（编号 { $payment }），款项已退回。
+document-reversed = 本笔付款已冲正，款项已退回。
 document-reversal-of = 冲正付款 { $payment }
 document-mandate = 授权编号 { $mandate }
 document-creditor-id = 收款方识别码 { $creditor }

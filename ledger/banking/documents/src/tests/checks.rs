@@ -1,0 +1,201 @@
+//! Compares documents with the ledger: statements and receipts with the journal, and letters with the loan.
+
+use super::bank::{AMPLE_BALANCE, BORROWER, LOAN, Movement, TestBank};
+use crate::{CustomerDocument, DocumentError, DocumentSettings, DocumentSource, Language};
+use fen_book::loan::row::Row;
+use fen_book::loan::view::{LoanState, LoanView};
+use fen_workflows::language::format_day;
+use std::collections::BTreeMap;
+
+/// Checks documents, and counts them by kind.
+#[derive(Default)]
+pub(super) struct DocumentChecker {
+    settings: DocumentSettings,
+    pub(super) checked: BTreeMap<&'static str, u64>,
+}
+
+/// Parses the amount at the start of a text, in minor units. An empty cell is zero.
+fn minor(text: &str) -> i128 {
+    let digits = text.split(' ').next().unwrap().replace([',', '.'], "");
+    if digits.is_empty() { 0 } else { digits.parse().unwrap() }
+}
+
+/// Returns the value of the fact whose label starts with `label`.
+fn fact<'a>(document: &'a CustomerDocument, label: &str) -> &'a str {
+    let found = document.facts.iter().find(|(name, _)| name.starts_with(label));
+    &found.unwrap_or_else(|| panic!("no {label} in {document:?}")).1
+}
+
+/// Returns the amounts in a column. A column that is left out has only zeros.
+fn column(document: &CustomerDocument, header: &str) -> Vec<i128> {
+    let table = document.table.as_ref().unwrap();
+    let index = table.columns.iter().position(|column| column.name == header);
+    table.rows.iter().map(|row| index.map_or(0, |index| minor(&row[index]))).collect()
+}
+
+/// Checks that a document's table has exactly these instalments, and their totals.
+fn check_instalments(document: &CustomerDocument, rows: &[&Row], log: &[String]) {
+    let amounts = |row: &Row| {
+        [
+            row.due.principal,
+            row.due.interest,
+            row.due.fees,
+            row.due.penalties,
+            row.due.total(),
+            row.paid.total(),
+            row.waived.total() + row.written_off.total() + row.subsidised,
+            row.outstanding().total(),
+        ]
+    };
+    let headers =
+        ["Principal", "Interest", "Fees", "Penalties", "Total", "Paid", "Borne by others", "Still to pay"];
+    for (index, header) in headers.into_iter().enumerate() {
+        let mut expected: Vec<i128> = rows.iter().map(|row| amounts(row)[index].get()).collect();
+        expected.push(expected.iter().sum());
+        assert_eq!(column(document, header), expected, "{header} in {}: {log:#?}", document.title);
+    }
+    for (cells, row) in document.table.as_ref().unwrap().rows.iter().zip(rows) {
+        assert_eq!(cells[1], row.due_on.to_string(), "{log:#?}");
+    }
+}
+
+impl DocumentChecker {
+    fn source<'a>(&'a self, bank: &'a TestBank) -> DocumentSource<'a> {
+        let (connection, settings) = (bank.connection(), &self.settings);
+        DocumentSource { connection, customers: None, files: None, settings, language: Language::English }
+    }
+
+    fn count(&mut self, kind: &'static str) {
+        *self.checked.entry(kind).or_default() += 1;
+    }
+
+    /// Checks the statement, the letters, and the receipts that the last step may have created or changed.
+    pub(super) fn check_amounts(&mut self, bank: &TestBank) {
+        self.check_statement(bank);
+        let recent = bank.movements.len().saturating_sub(3);
+        for (index, movement) in bank.movements.iter().enumerate() {
+            if index >= recent || bank.reversed.contains(&movement.id.get()) {
+                self.check_receipt(bank, movement);
+            }
+        }
+        let (view, source) = (bank.view(), self.source(bank));
+        let letters = [source.schedule(LOAN), source.loan_rate(LOAN, None), source.reminder(LOAN)];
+        let is_open = view.given_up.is_none();
+        let expected = [is_open, is_open, is_open && view.overdue.total().is_positive()];
+        for (letter, is_expected) in letters.iter().zip(expected) {
+            let is_withheld = matches!(letter, Err(DocumentError::NothingToReport(_)));
+            assert!(if is_expected { letter.is_ok() } else { is_withheld }, "{letter:?}: {:#?}", bank.log);
+        }
+        if let [Ok(schedule), Ok(rate), _] = &letters {
+            self.check_schedule_and_rate(bank, &view, [schedule, rate]);
+        }
+        if let Ok(reminder) = &letters[2] {
+            self.check_reminder(bank, &view, reminder);
+        }
+    }
+
+    fn check_statement(&mut self, bank: &TestBank) {
+        let (statement, log) = (self.source(bank).statement(BORROWER, (None, None)).unwrap(), &bank.log);
+        let (mut paid_in, mut paid_out, mut balances) = (vec![0], vec![0], vec![0_i128]);
+        for movement in &bank.movements {
+            paid_in.push(movement.amount.max(0));
+            paid_out.push((-movement.amount).max(0));
+            balances.push(balances[balances.len() - 1] + movement.amount);
+        }
+        paid_in.push(0);
+        paid_out.push(0);
+        balances.push(bank.balance());
+        for (label, amounts) in [("Paid in", paid_in), ("Paid out", paid_out)] {
+            assert_eq!(column(&statement, label), amounts, "{label}: {log:#?}");
+            assert_eq!(minor(fact(&statement, label)), amounts.iter().sum::<i128>(), "{label}: {log:#?}");
+        }
+        assert_eq!(column(&statement, "Balance"), balances, "{log:#?}");
+        assert_eq!(["Opening", "Closing"].map(|label| minor(fact(&statement, label))), [0, bank.balance()]);
+        self.count("statement");
+    }
+
+    fn check_receipt(&mut self, bank: &TestBank, movement: &Movement) {
+        let (id, log) = (movement.id.get(), &bank.log);
+        let receipt =
+            self.source(bank).receipt(movement.id).unwrap_or_else(|error| panic!("{error}: {log:#?}"));
+        assert_eq!(minor(fact(&receipt, "Amount")), movement.amount.abs(), "receipt {id}: {log:#?}");
+        let is_reversed = bank.reversed.contains(&id);
+        assert_eq!(receipt.title.contains("reversed"), is_reversed, "receipt {id}: {log:#?}");
+        if let Some(on) = movement.on {
+            assert_eq!(fact(&receipt, "Date"), format_day(Language::English, on), "receipt {id}: {log:#?}");
+        }
+        self.count(if movement.postings > 1 { "receipt of several postings" } else { "receipt" });
+        if is_reversed {
+            self.count("reversed receipt");
+        }
+    }
+
+    fn check_schedule_and_rate(
+        &mut self,
+        bank: &TestBank,
+        view: &LoanView,
+        [schedule, rate]: [&CustomerDocument; 2],
+    ) {
+        let log = &bank.log;
+        assert_eq!(minor(fact(schedule, "Amount lent")), bank.draws.values().sum::<i128>(), "{log:#?}");
+        assert_eq!(minor(fact(schedule, "To settle")), view.payoff.get(), "{log:#?}");
+        for document in [schedule, rate] {
+            assert!(
+                fact(document, "Interest rate").starts_with(&format!("{} %", view.rate.percent)),
+                "{log:#?}"
+            );
+        }
+        check_instalments(schedule, &view.rows.iter().collect::<Vec<_>>(), log);
+        check_instalments(
+            rate,
+            &view.rows.iter().filter(|row| row.due_on >= view.as_of).collect::<Vec<_>>(),
+            log,
+        );
+        self.count("schedule");
+        self.count("rate");
+    }
+
+    fn check_reminder(&mut self, bank: &TestBank, view: &LoanView, reminder: &CustomerDocument) {
+        let (text, log) = (&reminder.text[1], &bank.log);
+        let overdue: Vec<&Row> = view
+            .rows
+            .iter()
+            .filter(|row| row.due_on < view.as_of && row.outstanding().total().is_positive())
+            .collect();
+        check_instalments(reminder, &overdue, log);
+        assert_eq!(minor(text), view.overdue.total().get(), "{log:#?}");
+        assert_eq!(column(reminder, "Still to pay").last(), Some(&minor(text)), "{log:#?}");
+        assert!(text.contains(&format!(" {} days", view.standing.days_past_due)), "{text}: {log:#?}");
+        self.count("reminder");
+    }
+
+    /// Acts on the documents: day-end must collect exactly if the reminder says so, and the schedule's settlement
+    /// amount must settle the loan. Then checks all receipts.
+    pub(super) fn check_promises(&mut self, bank: &mut TestBank) {
+        let reminder = self.source(bank).reminder(LOAN);
+        bank.set_balance(AMPLE_BALANCE);
+        if let Ok(reminder) = reminder {
+            bank.wait(1);
+            let (collected, text) = (AMPLE_BALANCE - bank.balance(), &reminder.text[1]);
+            let is_promised = text.contains("we collect");
+            assert!(
+                if is_promised { collected >= minor(text) } else { collected == 0 },
+                "{collected}, {text}: {:#?}",
+                bank.log
+            );
+            self.count(if is_promised { "collection" } else { "no collection" });
+        }
+        let before = bank.view();
+        if before.state == LoanState::Active && before.payoff.is_positive() {
+            let payoff = minor(fact(&self.source(bank).schedule(LOAN).unwrap(), "To settle"));
+            assert!(bank.prepay(payoff), "{:#?}", bank.log);
+            assert_eq!(bank.view().state, LoanState::Closed, "{:#?}", bank.log);
+            self.count("payoff");
+        }
+        self.check_amounts(bank);
+        let bank = &*bank;
+        for movement in &bank.movements {
+            self.check_receipt(bank, movement);
+        }
+    }
+}

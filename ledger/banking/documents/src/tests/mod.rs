@@ -1,0 +1,49 @@
+//! Checks every amount on every loan document against the ledger, after each step of the random event sequences
+//! that also test the loan invariants. `FEN_DOCUMENT_SEEDS=FIRST..END` runs that range of sequences.
+
+mod bank;
+mod checks;
+#[allow(dead_code, reason = "the loan invariant tests use the rest")]
+#[path = "../../../../testing/script/tests/loan_invariants/scenario.rs"]
+mod scenario;
+#[allow(dead_code, reason = "the loan invariant tests use the rest")]
+#[path = "../../../../testing/script/tests/loan_invariants/steps.rs"]
+mod steps;
+
+use bank::TestBank;
+use checks::DocumentChecker;
+use steps::{Rng, Step, random_setup};
+
+fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
+    let rng = &mut Rng(seed);
+    let setup = random_setup(rng);
+    // Half of the borrowers keep some money in their account, from which day-end can collect.
+    let kept = if seed.is_multiple_of(2) { 0 } else { setup.amount / 5 };
+    let mut bank = TestBank::disburse(&setup, kept);
+    for _ in 0..10 {
+        bank.step(&Step::random(rng));
+        checker.check_amounts(&bank);
+    }
+    checker.check_promises(&mut bank);
+}
+
+#[test]
+fn documents_agree_with_the_ledger_after_random_events() {
+    let range = std::env::var("FEN_DOCUMENT_SEEDS").unwrap_or_else(|_| "0..24".to_owned());
+    let (first, end) = range.split_once("..").expect("FEN_DOCUMENT_SEEDS has the form FIRST..END");
+    let mut checker = DocumentChecker::default();
+    let seeds = first.parse::<u64>().unwrap()..end.parse::<u64>().unwrap();
+    let failed: Vec<u64> = seeds
+        .filter(|seed| {
+            let check = std::panic::AssertUnwindSafe(|| check_sequence(*seed, &mut checker));
+            std::panic::catch_unwind(check).inspect_err(|_| eprintln!("seed {seed} failed")).is_err()
+        })
+        .collect();
+    assert!(failed.is_empty(), "these seeds failed: {failed:?}");
+    for kind in
+        ["statement", "receipt", "receipt of several postings", "schedule", "rate", "reminder", "payoff"]
+    {
+        assert!(checker.checked.contains_key(kind), "no {kind} was checked: {:?}", checker.checked);
+    }
+    println!("{:?}", checker.checked);
+}
