@@ -26,7 +26,7 @@ const CLUSTER: ClusterId = ClusterId(1);
 const GROUP: GroupId = GroupId(5);
 const TIMEOUT: Duration = Duration::from_mins(2);
 /// With the default timing, a stall of 200 ms causes an election, and a busy machine stalls that long all the time.
-const TIMING: RaftTiming = RaftTiming { heartbeat_ms: 100, election_ms_min: 500, election_ms_max: 1_000 };
+const TIMING: RaftTiming = RaftTiming { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
 
 /// Waits before a condition is checked again, without taking the CPU from the nodes.
 async fn pause() {
@@ -337,7 +337,7 @@ async fn idle_group_accepts_writes_immediately_and_fails_over_in_time() {
     nodes[leader].stop().await;
     assert_eq!(propose(&nodes, b"under another leader").await, 4);
     assert!(
-        stopped_at.elapsed() < Duration::from_millis(20 * TIMING.election_ms_max),
+        stopped_at.elapsed() < Duration::from_millis(10 * TIMING.election_ms_max),
         "{:?}",
         stopped_at.elapsed()
     );

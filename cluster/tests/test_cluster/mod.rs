@@ -25,7 +25,8 @@ pub const CNY: LedgerCode = LedgerCode::new(156);
 pub const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 
 /// With the default timing, a stall of 200 ms causes an election, and a busy machine stalls that long all the time.
-const TIMING: TimingConfig = TimingConfig { heartbeat_ms: 100, election_ms_min: 500, election_ms_max: 1_000 };
+const TIMING: TimingConfig =
+    TimingConfig { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
 
 /// Returns two addresses per node, on a loopback host unique to this cluster. No outgoing connection or other
 /// listener uses that host, so a restarted node always finds its ports free.
@@ -336,7 +337,7 @@ pub const PRODUCT: &str = r#"{"op":"put_product","id":"7","ledger":156,"daily_ra
 /// and the record was written after the call began.
 fn is_own_retry(started: SystemTime, timestamp: u64) -> bool {
     let is_slow =
-        started.elapsed().is_ok_and(|elapsed| elapsed.as_millis() >= u128::from(TIMING.election_ms_max));
+        started.elapsed().is_ok_and(|elapsed| elapsed.as_millis() >= u128::from(TIMING.election_ms_min));
     is_slow && UNIX_EPOCH + Duration::from_nanos(timestamp) >= started
 }
 

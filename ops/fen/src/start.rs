@@ -86,7 +86,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
 fn with_test_timing(mut config: Config) -> Config {
     let is_requested = cfg!(debug_assertions) && std::env::var_os("FEN_TEST_SLOW_ELECTIONS").is_some();
     if is_requested && config.tempo == TimingConfig::default() {
-        config.tempo = TimingConfig { heartbeat_ms: 100, election_ms_min: 500, election_ms_max: 1_000 };
+        config.tempo = TimingConfig { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
     }
     config
 }
