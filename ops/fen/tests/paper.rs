@@ -218,6 +218,9 @@ fn loan_letters_follow_the_product_and_the_state() {
     bank.does("day-end run --through 2026-04-10");
     assert!(bank.csv("reminder 6").contains("instruct us to repay"));
     assert!(bank.csv("reminder 7").contains("from which we collect it"));
+    bank.does("loan reschedule 7 --rate 8 --on 2026-04-08");
+    assert!(bank.csv("rate --loan 7 --from 2026-04-08").contains("is 8 % a year"));
+    bank.assert_rejected("rate --loan 7 --from 2026-04-07", "applies from 2026-04-08");
     bank.does("loan write-off 6");
     bank.assert_rejected("schedule 6", "the debt remains");
 }

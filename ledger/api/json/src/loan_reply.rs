@@ -100,6 +100,8 @@ responses! {
         // A cluster running the first release returns none of the following fields.
         rate: Option<String> [skip_serializing_if = "Option::is_none"] = Some(loan.rate.percent.to_string()),
         rate_per: Option<String> [skip_serializing_if = "Option::is_none"] = Some(rate_per(loan.rate.basis).to_owned()),
+        /// The date of the last change of the rate.
+        rate_since: Option<String> [skip_serializing_if = "Option::is_none"] = None,
         /// The annualised cost, including all fees.
         annual_cost: Option<String> = loan.annual_cost().to_response(),
         /// The part of `balances` that is owed today.

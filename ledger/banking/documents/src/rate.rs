@@ -20,7 +20,7 @@ impl DocumentSource<'_> {
     /// instalments.
     ///
     /// # Errors
-    /// Returns an error if the loan does not exist or a ledger query fails.
+    /// Returns an error if the loan does not exist, had another rate on that date, or a ledger query fails.
     pub fn loan_rate(&self, number: u128, from: Option<Day>) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
         let entry = self.loan(number)?;
@@ -29,6 +29,12 @@ impl DocumentSource<'_> {
             DocumentError::NothingToReport(message!("error-loan-has-no-stated-rate", loan = entry.name))
         })?;
         let from = from.or_else(|| Day::parse(&entry.loan.as_of)).unwrap_or(Day::MIN);
+        if let Some(date) =
+            entry.loan.rate_since.as_deref().and_then(Day::parse).filter(|since| from < *since)
+        {
+            let message = message!("error-loan-rate-applies-from", loan = entry.name, date);
+            return Err(DocumentError::NothingToReport(message));
+        }
         let mut document = self.document_for(entry.account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", entry.name);
         let (day, name) =

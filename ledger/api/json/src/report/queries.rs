@@ -249,7 +249,7 @@ reports! {
 
     /// Loans as of the business date, with their instalments.
     "lookup_loans" "/v1/loans/{what}" Loan
-    Loans(ids: Vec<LoanId>) -> LoanResponse, BY_ID, |book| each(ids, |id| book.loans().view(*id, book.accounts()));
+    Loans(ids: Vec<LoanId>) -> LoanResponse, BY_ID, |book| ids.iter().map(|id| loan_response(book, *id)).collect();
 
     /// The loans and credit lines of an account, in order of creation.
     "get_account_loans" "/v1/accounts/{id}/loans" Loan
@@ -322,6 +322,12 @@ fn results<T: for<'de> Deserialize<'de>>(replies: &[String]) -> serde_json::Resu
 /// Returns one result for each id.
 fn each<I, V, T: for<'v> From<&'v V>>(ids: &[I], find: impl Fn(&I) -> Option<V>) -> Vec<Option<T>> {
     ids.iter().map(|id| find(id).as_ref().map(T::from)).collect()
+}
+
+fn loan_response(book: &Book, id: LoanId) -> Option<LoanResponse> {
+    let view = book.loans().view(id, book.accounts())?;
+    let rate_since = book.loans().rate_since(id, book.accounts()).map(|day| day.to_string());
+    Some(LoanResponse { rate_since, ..LoanResponse::from(&view) })
 }
 
 /// Converts every value to a result.

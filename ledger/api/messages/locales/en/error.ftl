@@ -6,6 +6,7 @@ error-no-installed-font-has-character = no installed font has the character { $c
 error-loan-is-not-past-due = loan { $loan } is not past due
 error-loan-does-not-exist = loan { $loan } does not exist
 error-account-has-no-interest-rate = account { $account } has no interest rate of its own
+error-loan-rate-applies-from = the current rate of loan { $loan } applies from { $date }: specify that date or a later one
 error-loan-has-no-stated-rate = loan { $loan } has no stated rate
 error-payment-moved-no-money = { $payment } has no receipt: it reserved or released funds, and no money was paid
 error-payment-is-internal = { $payment } has no receipt: it is an entry between the bank's own accounts

@@ -6,6 +6,7 @@ error-no-installed-font-has-character = 本机没有字体含有“{ $character 
 error-loan-is-not-past-due = 贷款 { $loan } 没有逾期
 error-loan-does-not-exist = 没有贷款 { $loan }
 error-account-has-no-interest-rate = 账户 { $account } 没有自己的计息利率
+error-loan-rate-applies-from = 贷款 { $loan } 的现行利率自 { $date } 起适用：请指定该日或之后的日期
 error-loan-has-no-stated-rate = 贷款 { $loan } 没有利率
 error-payment-moved-no-money = { $payment } 没有回单：该笔仅预留或释放了资金，并未付款
 error-payment-is-internal = { $payment } 没有回单：该笔为银行内部账务

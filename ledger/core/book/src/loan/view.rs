@@ -145,6 +145,20 @@ impl LoanView {
 }
 
 impl Loans {
+    /// Returns the date from which a loan has its current rate, or `None` if its rate never changed.
+    pub fn rate_since(&self, id: LoanId, accounts: &Accounts) -> Option<Day> {
+        let loan = &*self.loan(id, accounts)?;
+        // Most loans are never rescheduled, and need not be folded.
+        let sets_rate =
+            |kind: &EventKind| matches!(kind, EventKind::ChangeRate { .. } | EventKind::Restructure { .. });
+        loan.events.iter().find(|event| sets_rate(&event.kind))?;
+        let rates = self.life(loan).rates;
+        rates.windows(2).rev().find_map(|pair| match pair {
+            [(_, before), (on, after)] if before != after => Some(*on),
+            _ => None,
+        })
+    }
+
     /// Returns the loan with this id as of the business date, if it exists.
     pub fn view(&self, id: LoanId, accounts: &Accounts) -> Option<LoanView> {
         let loan = &*self.loan(id, accounts)?;
