@@ -214,6 +214,7 @@ async fn approved_console_payment_keeps_its_purpose() {
     let (_, _, page) = bank.browse("anna", "POST", "/console/accounts/1001/pay", &form);
     assert!(page.contains("/console/proposals#1"), "{page}");
     assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
+    bank.log_in("bo").await;
     for account in ["1001", "1002"] {
         let page = bank.page("bo", &format!("/console/accounts/{account}"));
         assert!(page.contains("Tuition"), "{page}");
