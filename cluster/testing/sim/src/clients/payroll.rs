@@ -202,9 +202,9 @@ impl Payroll {
             open(text.as_bytes(), &rules).and_then(|mut source| check(source.as_mut(), &mut |_| {}));
         let checked = checked.expect("the generated file is valid");
         let file = BatchFile {
-            key: FileIds::new("the cluster", message_id).key(),
+            key: FileIds::new("the town", message_id).key(),
             message_id: message_id.to_owned(),
-            initiator: "the cluster".to_owned(),
+            initiator: "the town".to_owned(),
             format: checked.format.name().to_owned(),
             content: Sha256::digest(text.as_bytes()).into(),
             items: checked.items,
