@@ -212,7 +212,7 @@ impl Ledger {
     /// work in parallel.
     ///
     /// # Errors
-    /// [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`], [`LedgerError::Unreadable`]: nothing of it was done, and the ledger goes on.
+    /// [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`], [`LedgerError::Unreadable`]: nothing was applied, and the ledger keeps running.
     /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
         self.submit_for(None, body)

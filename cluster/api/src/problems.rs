@@ -40,16 +40,31 @@ pub struct Problem {
     pub help: &'static str,
 }
 
-impl Problem {
-    fn new(description: String, remedy: &'static str) -> Self {
-        Self { what: description, help: remedy }
+/// A problem with a stable code, on which programs can branch.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Diagnosis {
+    /// The kind of problem, such as `cannot_commit`. `docs/reference/error-codes.md` lists the codes.
+    pub code: &'static str,
+    /// The description and the remedy.
+    pub problem: Problem,
+}
+
+impl Diagnosis {
+    fn new(code: &'static str, description: String, remedy: &'static str) -> Self {
+        Self { code, problem: Problem { what: description, help: remedy } }
     }
 }
 
 impl ClusterStatus {
-    /// Returns the cluster's problems, most severe first.
-    pub fn troubles(&self) -> Vec<Problem> {
+    /// Returns the cluster's problems with their codes, most severe first.
+    pub fn diagnoses(&self) -> Vec<Diagnosis> {
         collect_problems(self)
+    }
+
+    /// Like [`Self::diagnoses`], without the codes.
+    pub fn troubles(&self) -> Vec<Problem> {
+        self.diagnoses().into_iter().map(|diagnosis| diagnosis.problem).collect()
     }
 
     /// Returns whether the cluster is initialised and has no problems.
@@ -58,12 +73,13 @@ impl ClusterStatus {
     }
 }
 
-fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
-    let mut problems: Vec<Problem> =
+fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
+    let mut problems: Vec<Diagnosis> =
         status.groups.iter().filter_map(|group| commit_problem(status, group)).collect();
     problems.extend(blocking_split(status));
     if status.has_left {
-        problems.push(Problem::new(
+        problems.push(Diagnosis::new(
+            "node_removed",
             format!("node {} has left the cluster: its view of the other nodes is stale", status.reply.node),
             "stop it (systemctl stop fen) and query another node",
         ));
@@ -73,14 +89,16 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
     // help.
     let is_rejected = |node: &u64| rejected.iter().any(|reason| rejected_node(reason) == Some(*node));
     let rejection_problems = rejected.iter().map(|reason| {
-        Problem::new(
+        Diagnosis::new(
+            "node_rejected",
             (*reason).clone(),
             "follow the remedy in the message; until then its peers reject its connections",
         )
     });
     problems.extend(rejection_problems);
     let unresponsive = status.silent.iter().filter(|(node, _)| !is_rejected(node)).map(|(node, error)| {
-        Problem::new(
+        Diagnosis::new(
+            "node_unresponsive",
             format!("node {node} is not responding: {error}"),
             "start it (systemctl start fen); if its addresses have changed: fen cluster move-node; if its disk is lost: fen cluster replace-node",
         )
@@ -102,9 +120,10 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
 }
 
 /// A shard split in the phase in which the customers that move cannot pay.
-fn blocking_split(status: &ClusterStatus) -> Option<Problem> {
+fn blocking_split(status: &ClusterStatus) -> Option<Diagnosis> {
     let split = status.reply.split.as_ref().filter(|split| split.blocks_customers)?;
-    Some(Problem::new(
+    Some(Diagnosis::new(
+        "split_blocks_customers",
         format!(
             "customers that move from {} to {} cannot pay until the split completes",
             name(split.parent),
@@ -115,9 +134,10 @@ fn blocking_split(status: &ClusterStatus) -> Option<Problem> {
 }
 
 /// This site's standbys that report an error.
-fn stalled_standbys(status: &ClusterStatus) -> impl Iterator<Item = Problem> {
+fn stalled_standbys(status: &ClusterStatus) -> impl Iterator<Item = Diagnosis> {
     status.reply.standbys.iter().filter(|standby| !standby.fault.is_empty()).map(|standby| {
-        Problem::new(
+        Diagnosis::new(
+            "standby_stalled",
             format!("standby {} cannot follow this site: {}", standby.site, standby.fault),
             "a failover would lose data: ops/runbooks/FenStandbyBehind.md",
         )
@@ -125,10 +145,11 @@ fn stalled_standbys(status: &ClusterStatus) -> impl Iterator<Item = Problem> {
 }
 
 /// Reports a fenced site, or a standby that is failing or lagging.
-fn site_problem(status: &ClusterStatus) -> Option<Problem> {
+fn site_problem(status: &ClusterStatus) -> Option<Diagnosis> {
     if let Some(fence) = &status.reply.fence {
         let successor = if fence.site.is_empty() { "another site" } else { &fence.site };
-        return Some(Problem::new(
+        return Some(Diagnosis::new(
+            "site_fenced",
             format!("this site is fenced: {successor} has taken over"),
             "customers are served by that site; to fail back, see ops/runbooks/SecondSite.md",
         ));
@@ -145,7 +166,8 @@ fn site_problem(status: &ClusterStatus) -> Option<Problem> {
     } else {
         return None;
     };
-    Some(Problem::new(
+    Some(Diagnosis::new(
+        "standby_behind",
         description,
         "check that the other site archives its logs and that they reach this site: \
          ops/runbooks/FenStandbyBehind.md",
@@ -167,7 +189,7 @@ fn rejected_nodes(status: &ClusterStatus) -> Vec<&String> {
 }
 
 /// Reports nodes that respond to clients but not to their groups' leaders.
-fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
+fn unreachable_replicas(status: &ClusterStatus) -> Vec<Diagnosis> {
     let lost = status.lost_nodes();
     let unresponsive = status
         .groups
@@ -175,7 +197,8 @@ fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
         .flat_map(|group| group.lags.iter().filter(|lag| lag.is_silent).map(|lag| (lag.node, group.leader)));
     let unresponsive: BTreeSet<(u64, u64)> = unresponsive.filter(|(node, _)| !lost.contains(node)).collect();
     let problem = |(node, leader): (u64, u64)| {
-        Problem::new(
+        Diagnosis::new(
+            "replica_unreachable",
             format!(
                 "node {node} is running but not responding to node {leader}, so it receives no entries \
                  from it"
@@ -188,7 +211,7 @@ fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
 
 /// Reports shards whose timestamps are ahead of the wall clock, using the smallest offset that any replica
 /// reports.
-fn time_ahead(status: &ClusterStatus) -> Vec<Problem> {
+fn time_ahead(status: &ClusterStatus) -> Vec<Diagnosis> {
     let mut smallest: BTreeMap<u32, u64> = BTreeMap::new();
     for group in
         status.healths.iter().flat_map(|health| &health.groups).filter(|group| group.time_ahead_ms > 0)
@@ -198,7 +221,8 @@ fn time_ahead(status: &ClusterStatus) -> Vec<Problem> {
     }
     let ahead = smallest.into_iter().filter(|(_, ms)| *ms > TIME_AHEAD_MS);
     let problem = |(group, ms): (u32, u64)| {
-        Problem::new(
+        Diagnosis::new(
+            "timestamps_ahead",
             format!("{}: payment timestamps are {} s ahead of the clock", name(group), count(ms / 1_000)),
             "a leader's clock was wrong; check that all clocks are correct now (chronyc tracking). \
              Timestamps advance at half speed until the clock catches up",
@@ -208,7 +232,7 @@ fn time_ahead(status: &ClusterStatus) -> Vec<Problem> {
 }
 
 /// Reports a group that cannot commit. A successful probe from any node means that it can.
-fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Problem> {
+fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
     let probes = status.healths.iter().flat_map(|health| &health.groups);
     let probes: Vec<&wire::GroupHealth> = probes.filter(|probes| probes.group == group.group).collect();
     let name = name(group.group);
@@ -226,11 +250,11 @@ fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<P
         None if group.leader == 0 => "it has no leader".to_owned(),
         None => return None,
     };
-    Some(Problem::new(format!("{name} cannot commit, {impact}: {reason}"), remedy))
+    Some(Diagnosis::new("cannot_commit", format!("{name} cannot commit, {impact}: {reason}"), remedy))
 }
 
 /// Reports nodes that cannot reach a group that others can, so that their clients cannot pay through it.
-fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Problem> {
+fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
     let probe = |health: &wire::HealthReply| {
         let probe = health.groups.iter().find(|probe| probe.group == group.group)?;
         Some((health.node, probe.fault.clone()))
@@ -240,7 +264,8 @@ fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Optio
     let (_, reason) = failed.first().filter(|_| !committed.is_empty())?;
     let nodes: Vec<String> = failed.iter().map(|(node, _)| node.to_string()).collect();
     let (nodes, name) = (nodes.join(", "), name(group.group));
-    Some(Problem::new(
+    Some(Diagnosis::new(
+        "partial_partition",
         format!("{name} can commit, but not requests sent through node {nodes}: {reason}"),
         "check the network between that node and the leader; as a workaround, move leadership to \
          another replica: fen cluster transfer-leader",
@@ -248,7 +273,7 @@ fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Optio
 }
 
 /// Reports stalled log archives, using the smallest lag that any replica reports.
-fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Problem>) {
+fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
     let mut all: BTreeMap<u32, &wire::ArchiveHealth> = BTreeMap::new();
     for archive in status.healths.iter().flat_map(|health| &health.archives) {
         let existing = all.entry(archive.group).or_insert(archive);
@@ -260,14 +285,16 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Problem>) {
         all.into_values().filter(|archive| archive.is_diverged || archive.behind_ms > ARCHIVE_BEHIND_MS)
     {
         if archive.is_diverged {
-            problems.push(Problem::new(
+            problems.push(Diagnosis::new(
+                "archive_diverged",
                 format!("{}: its log is not archived: {}", name(archive.group), archive.fault),
                 "acknowledged payments may be missing from this cluster: ops/runbooks/FenArchiveBehind.md",
             ));
             continue;
         }
         let cause = if archive.fault.is_empty() { String::new() } else { format!(": {}", archive.fault) };
-        problems.push(Problem::new(
+        problems.push(Diagnosis::new(
+            "archive_behind",
             format!(
                 "{}: its log archive is {} s behind{cause}",
                 name(archive.group),
@@ -280,7 +307,7 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Problem>) {
 }
 
 /// Reports lost and lagging replicas.
-fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Problem> {
+fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Diagnosis> {
     let name = name(group.group);
     let (lost, voters) = (status.lost_voters(group), group.voters.len());
     let mut problems = Vec::new();
@@ -291,11 +318,16 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Pr
         } else {
             "add a node so that one failure can be tolerated: fen cluster add-node"
         };
-        problems.push(Problem::new(format!("{name}: one more node failure will stop it"), remedy));
+        problems.push(Diagnosis::new(
+            "quorum_at_risk",
+            format!("{name}: one more node failure will stop it"),
+            remedy,
+        ));
     }
     // The lag of a replica that has not yet responded to a new leader is unknown.
     for lag in group.lags.iter().filter(|lag| lag.entries > LAG_ENTRIES_MAX && !lag.is_unheard) {
-        problems.push(Problem::new(
+        problems.push(Diagnosis::new(
+            "replica_behind",
             format!("{name}: node {} is {} entries behind", lag.node, count(lag.entries)),
             "wait if the lag is falling; otherwise check that the node is running, and the speed of \
              its disk and network",
@@ -305,11 +337,12 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Pr
 }
 
 /// Reports host conditions that may soon stop a node.
-fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
+fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis>) {
     let node = health.node;
     let free = health.disk_free_bytes;
     if health.disk_bytes > 0 && free < DISK_FREE_BYTES && free < health.disk_bytes / DISK_FREE_DIVISOR {
-        problems.push(Problem::new(
+        problems.push(Diagnosis::new(
+            "disk_low",
             format!(
                 "node {node}: only {} MiB of disk space is free ({} %)",
                 count(free >> 20),
@@ -323,7 +356,8 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
             health.clock_ahead_ms.unsigned_abs(),
             if health.clock_ahead_ms > 0 { "ahead of" } else { "behind" },
         );
-        problems.push(Problem::new(
+        problems.push(Diagnosis::new(
+            "clock_skew",
             format!(
                 "node {node}: its clock is {}.{:03} s {direction} most other nodes",
                 ms / 1_000,
@@ -339,13 +373,15 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
         } else {
             format!("expires in {days} {}", plural(u64::from(days.unsigned_abs()), "day", "days"))
         };
-        problems.push(Problem::new(
+        problems.push(Diagnosis::new(
+            "certificate_expiring",
             format!("node {node}: its certificate {expiry}"),
             "replace it with one from fen cluster issue; the node reloads it automatically",
         ));
     }
     let rejected = |reason: &String| {
-        Problem::new(
+        Diagnosis::new(
+            "node_excluded",
             format!("node {node}: {reason}"),
             "follow the remedy in the message; until then the node does not participate",
         )
@@ -379,6 +415,16 @@ mod tests {
             ..ClusterStatus::default()
         };
         status.troubles().into_iter().map(|problem| problem.what).collect()
+    }
+
+    #[test]
+    fn codes_do_not_depend_on_the_reported_text() {
+        let codes = |healths: Vec<wire::HealthReply>| -> Vec<&'static str> {
+            let status = ClusterStatus { groups: vec![group(1, 2)], healths, ..ClusterStatus::default() };
+            status.diagnoses().iter().map(|diagnosis| diagnosis.code).collect()
+        };
+        assert_eq!(codes(vec![health(1, "any"), health(2, "")]), ["partial_partition"]);
+        assert_eq!(codes(vec![health(1, "any"), health(2, "other")]), ["cannot_commit"]);
     }
 
     #[test]

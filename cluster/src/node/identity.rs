@@ -52,7 +52,7 @@ impl Identity {
     pub(crate) fn open(disk: &dyn Disk) -> io::Result<Self> {
         let (file, folder_id) = match disk.open(Path::new(FILE)) {
             Ok(file) => {
-                let folder_id = read_folder_id(&*file)?;
+                let folder_id = read_data_dir_id(&*file)?;
                 (file, folder_id)
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => create_file(disk)?,
@@ -111,7 +111,7 @@ fn corrupt() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{FILE} is corrupt"))
 }
 
-fn read_folder_id(file: &dyn File) -> io::Result<u64> {
+fn read_data_dir_id(file: &dyn File) -> io::Result<u64> {
     let mut bytes = [0; 16];
     file.read_at(&mut bytes, 0)?;
     let mut fields = read_u64s(&bytes);

@@ -111,7 +111,7 @@ impl Round<'_> {
             self.advance_split().await;
             self.steps.extend(self.router.record_existing_ids().await);
         }
-        self.record_folder_ids().await;
+        self.record_data_dir_ids().await;
         for node in &self.directory.leaving {
             if self.directory.groups().any(|shard| shard.holders.contains(node)) {
                 continue;
@@ -126,7 +126,7 @@ impl Round<'_> {
     }
 
     /// Records each node's data directory id, so that no node can return with a different directory.
-    async fn record_folder_ids(&mut self) {
+    async fn record_data_dir_ids(&mut self) {
         if self.directory.behaviour < LEAVING_SINCE {
             return;
         }

@@ -4,7 +4,7 @@
 use clap::Args;
 use std::path::PathBuf;
 
-/// See the module. A tool that cannot do without books requires `data` unless `endpoint` is there.
+/// The location of a ledger. A command that needs one requires `data` unless `endpoint` is given.
 #[derive(Args, Clone, Default, Debug)]
 pub struct Address {
     /// The ledger's data directory.

@@ -45,7 +45,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
 /// The number of accounts per limit lookup.
 const ACCOUNTS_MAX: usize = 8_189;
 
-/// Which records, and where from.
+/// The records to export, and their source.
 #[derive(Args, Debug)]
 #[command(mut_arg("data", |data| data.required_unless_present("endpoint")))]
 pub struct Selection {
@@ -75,7 +75,7 @@ pub struct Selection {
     consented: bool,
 }
 
-/// What is exported.
+/// The kind of record to export.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub enum ExportKind {
     /// Transfers, with posts, voids and expiries of reservations.

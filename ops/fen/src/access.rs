@@ -51,7 +51,7 @@ enum Command {
 #[command(after_help = "Example:
   fen access grant clerk-1 teller --ledger 156 --up-to 50000.00 --per-day 200000.00 --endpoint 127.0.0.1:7001 --certificates sun
 
-Roles: reader, teller, loan-officer, submitter, releaser, product-owner, operator, auditor, security-officer.
+Roles: reader, teller, loan-officer, submitter, releaser, product-owner, operator, auditor, security-officer, relay.
 Once roles are enforced, a second security officer must approve each grant: `fen approve`.")]
 struct Grant {
     /// The name: clerk-1 is a person, service/payroll a program.
@@ -79,7 +79,7 @@ struct Grant {
     reach: ClusterArgs,
 }
 
-/// Take one role, or all roles, from a person or a program.
+/// Revoke one role, or all roles, of a person or a program.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen access revoke clerk-1 --endpoint 127.0.0.1:7001 --certificates sun")]

@@ -161,7 +161,7 @@ impl From<Form> for Answer {
     }
 }
 
-/// Decide about a file: release what a second person must release, or cancel what is not done yet.
+/// Release a file that awaits a second person's approval, or cancel its remaining items.
 #[derive(Args, Debug)]
 struct DecisionArguments {
     /// The file's message id.
@@ -176,7 +176,7 @@ struct DecisionArguments {
     by: String,
 }
 
-/// Carry out everything that is due: files for this day, interrupted files, collections to retry.
+/// Execute everything that is due: files for this day, interrupted files, collections to retry.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen batch run --data ./books")]

@@ -28,7 +28,7 @@ use std::time::Duration;
 /// node's connections and on open files.
 const OWN_CONNECTIONS_MAX: u32 = 256;
 
-/// Run a load test: measure a ledger, then check its books.
+/// Run a load test: measure a ledger, then verify its contents.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen bench transfers --accounts 1000000 --report transfers.html
@@ -93,7 +93,7 @@ pub(crate) struct Arguments {
     /// Measure for this long instead of for a number of transfers [default for scale: 24].
     #[arg(long, value_name = "SECONDS", conflicts_with_all = ["transfers", "seconds"], value_parser = clap::value_parser!(u64).range(1..=86_400))]
     duration: Option<u64>,
-    /// How many shards.
+    /// The number of shards, all on the same nodes. To add nodes with the shards, use the `scale` workload.
     #[arg(long)]
     shards: Option<u32>,
     /// How many accounts [default: 10000; interest 1000000].

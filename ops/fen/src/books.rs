@@ -17,7 +17,7 @@ use std::time::Duration;
 /// Timeout for cluster requests, some of which scan every account or loan.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Where books are that a command cannot do without.
+/// The location of the ledger, for commands that require one.
 #[derive(Args, Clone, Debug)]
 #[command(mut_arg("data", |data| data.required_unless_present("endpoint")))]
 pub(crate) struct LedgerArguments {

@@ -70,7 +70,7 @@ struct Init {
     /// How many shards. More can be added later.
     #[arg(long, default_value_t = 1)]
     shards: u32,
-    /// How many nodes hold each shard, where there are so many: 3 or 5.
+    /// The replication factor, 3 or 5. A cluster with fewer nodes uses all of them.
     #[arg(long, default_value_t = 3)]
     replicas: u32,
     /// The configuration files of all nodes. The first one's certificates are used to connect.
@@ -138,7 +138,7 @@ struct Drain {
     reach: ClusterArgs,
 }
 
-/// Restart one node after another, while payments go on.
+/// Restart one node after another, without interrupting payments.
 #[derive(Args, Debug)]
 #[command(after_help = "Example, after a new release was installed on all machines:
   fen cluster restart --endpoint 127.0.0.1:7001
@@ -153,7 +153,7 @@ struct Restart {
     reach: ClusterArgs,
 }
 
-/// Remove a node for good. Its replicas move to other nodes, as far as there are enough.
+/// Remove a node permanently. Its replicas move to other nodes, if there are enough.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen cluster remove-node --node 4 --endpoint 127.0.0.1:7001
@@ -218,7 +218,7 @@ struct AddShard {
     watch: WatchArguments,
 }
 
-/// Finish an upgrade: put the new release's rules into force once all nodes run it.
+/// Finish an upgrade: enable the new release's rules once all nodes run it.
 #[derive(Args, Debug)]
 #[command(after_help = "Example, one node after another:
   systemctl stop fen; install the new release; systemctl start fen
@@ -235,7 +235,7 @@ struct Upgrade {
     watch: WatchArguments,
 }
 
-/// Which cluster, and whether to wait.
+/// The cluster, and whether to wait for the change.
 #[derive(Args, Debug)]
 struct WatchArguments {
     #[command(flatten)]

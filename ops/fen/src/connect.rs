@@ -38,7 +38,7 @@ fn token() -> Result<Option<Token>, ClientError> {
     token.map_err(ClientError::Setup)
 }
 
-/// Which cluster, and as whom.
+/// The cluster's addresses and the client's credentials.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ClusterArgs {
     /// A node's client address, as host:port. Several, separated by commas, are tried in turn.

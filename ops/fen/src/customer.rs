@@ -67,7 +67,7 @@ enum Action {
     Restore(file::Restore),
 }
 
-/// What is to be changed of a customer's record; `none` lifts a limit.
+/// Changes to a customer's record; `none` removes a limit.
 #[derive(Args, Debug)]
 struct Changes {
     /// The status: active; blocked or deceased (can be paid but not pay); closed (neither).

@@ -113,7 +113,7 @@ enum Action {
     },
 }
 
-/// Between two accounts that earn, in one currency and without a term.
+/// Between two interest-bearing accounts, in one currency and without a term.
 #[derive(Args, Debug)]
 struct Sweep {
     /// The account to sweep, such as a current account.

@@ -48,7 +48,7 @@ pub(crate) struct Arguments {
     snapshot: bool,
 }
 
-/// How whole numbers that can pass 2^53 are printed.
+/// How integers that can exceed 2^53 are printed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 enum NumberForm {
     /// As strings

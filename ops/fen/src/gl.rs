@@ -52,7 +52,7 @@ enum Action {
     Reconcile(reconcile::Arguments),
 }
 
-/// Books, and the chart by which they are told.
+/// A ledger and its chart of accounts.
 #[derive(Args, Debug)]
 struct ChartArguments {
     /// The chart of accounts, in TOML or CSV.

@@ -27,7 +27,7 @@ use std::sync::Arc;
 /// Number of accounts looked up per request.
 const PAGE_ACCOUNTS: u32 = 1_000;
 
-/// Write statements, receipts, schedules, reminders and notices of rates for customers, as PDF or CSV.
+/// Write statements, receipts, schedules, reminders and rate notices for customers, as PDF or CSV.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen paper statement 1001 --month 2026-11 --data ./books
@@ -114,7 +114,7 @@ enum DocumentCommand {
     },
 }
 
-/// Which days a statement is about.
+/// The period of a statement.
 #[derive(Args, Debug)]
 struct PeriodArguments {
     /// From this business date.
@@ -138,7 +138,7 @@ impl PeriodArguments {
     }
 }
 
-/// In which language, and from which books.
+/// The language and the ledger.
 #[derive(Args, Debug)]
 struct DocumentOptions {
     /// The language: en or zh [default: as paper.toml says, else en].
@@ -151,7 +151,7 @@ struct DocumentOptions {
     books: LedgerArguments,
 }
 
-/// Where a paper goes.
+/// The destination of a document.
 #[derive(Args, Debug)]
 struct DocumentTarget {
     /// The file to write, ending in .pdf or .csv; - writes a PDF to standard output [default: a PDF here, named by what it is].

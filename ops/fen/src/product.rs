@@ -18,7 +18,7 @@ use fen_ledger::LedgerError;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
-/// Check loan products written in TOML, and put them into force.
+/// Check loan products written in TOML, and register them.
 #[derive(Args, Debug)]
 #[command(subcommand_negates_reqs = true)]
 #[command(after_help = "Examples:

@@ -106,7 +106,7 @@ struct SellReceivableArgs {
     rate: Option<Percent>,
 }
 
-/// A part that changes hands.
+/// The part of a receivable that is assigned.
 #[derive(Args, Debug)]
 struct ReceivablePart {
     /// The receivable's id.

@@ -49,7 +49,7 @@ enum SearchCommand {
     Accounts(Box<AccountsSearch>),
 }
 
-/// Which page of what is found, and where to look.
+/// The page of results, and the ledger to search.
 #[derive(Args, Debug)]
 struct SearchPage {
     #[command(flatten)]

@@ -40,7 +40,7 @@ pub(crate) struct Reserve {
     hours: Option<u32>,
 }
 
-/// A payment, or one to be.
+/// A payment or a reservation.
 #[derive(Args, Debug)]
 struct Payment {
     /// The account that pays.

@@ -21,7 +21,7 @@ struct FuzzOptions {
     /// The same seed tries the same inputs; random by default
     #[arg(long)]
     seed: Option<u64>,
-    /// Where inputs that bring a decoder down are kept
+    /// The directory for inputs that crash a decoder
     #[arg(long, default_value = "target/fuzz")]
     keep: PathBuf,
     /// Writes the known inputs into this folder and ends: what a search led by coverage begins from

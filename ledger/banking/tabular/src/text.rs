@@ -513,7 +513,7 @@ mod tests {
     }
 
     #[test]
-    fn legacy_files_are_told_from_utf_8() {
+    fn legacy_files_are_distinguished_from_utf_8() {
         for (label, text) in
             [("windows-1252", TEXT), ("gb18030", "1001,库存现金,asset\n1002,银行存款,asset\n")]
         {

@@ -25,7 +25,7 @@ pub(crate) struct Arguments {
     reach: ClusterArgs,
 }
 
-/// Approve another person's proposal, which carries it out; or withdraw a proposal.
+/// Approve another person's proposal, which executes it; or withdraw a proposal.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen proposals --endpoint 127.0.0.1:7001 --certificates li

@@ -13,7 +13,7 @@ use fen_export::Address;
 use fen_workflows::files::{FileEvent, check_offline};
 use std::path::PathBuf;
 
-/// Check a file without carrying anything out.
+/// Validate a file without executing it.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen batch check loans.csv --rules ops/examples/batch.toml

@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// The default directory for files that are submitted to a cluster.
 pub(super) const FILES: &str = "batches";
 
-/// Which books.
+/// The location of the ledger and its payment files.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct BatchLocation {
     #[command(flatten)]

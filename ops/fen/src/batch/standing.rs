@@ -19,7 +19,7 @@ use serde_json::json;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-/// Standing instructions: recurring payments and collections, carried out at day-end.
+/// Standing instructions: recurring payments and collections, executed at day-end.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen batch standing give rents.csv --every month --by anna --data ./books

@@ -20,7 +20,7 @@ use fen_workflows::files::{DuplicatePolicy, FileEvent, FilesError, LoadedRules, 
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-/// Submit a file and carry out what is due. Submitting it again resumes it.
+/// Submit a file and execute the items that are due. Submitting it again resumes it.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen batch submit salaries.xml --data ./books --by anna --report answer.xml

@@ -12,7 +12,7 @@ use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Under which keys a directory's backups lie, if they are encrypted.
+/// The keys of encrypted backups.
 #[derive(Args, Debug)]
 pub(super) struct KeyArguments {
     /// Encrypt or decrypt the backup with the key in this file: 64 hexadecimal digits. Older keys can follow on further lines.

@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// An upper bound on the size of any response.
 const RESPONSE_BYTES_MAX: u64 = 64 << 10;
 
-/// Ask the node on this machine whether it serves customers.
+/// Check whether the node on this machine is serving clients.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen cluster ready --config /etc/fen/node.toml
@@ -26,7 +26,7 @@ pub(super) struct Ready {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE.toml")]
     config: PathBuf,
-    /// Ask only whether the node can write its log. One that cannot will not get better by itself.
+    /// Check only whether the node can write its log. A node that cannot does not recover automatically.
     #[arg(long)]
     live: bool,
 }

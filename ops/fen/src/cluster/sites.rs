@@ -24,7 +24,7 @@ const DEBOUNCE: Duration = Duration::from_secs(5);
 /// The interval between two status checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Begin a standby site, which follows another cluster's log archive. Start its nodes afterwards.
+/// Create a standby site, which follows another cluster's log archive. Start its nodes afterwards.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen cluster follow north.toml

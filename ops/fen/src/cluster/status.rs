@@ -221,6 +221,7 @@ pub(super) fn json(overview: &ClusterStatus) -> String {
         "cluster": overview.reply.cluster_id, "node": overview.reply.node, "behaviour": overview.reply.behaviour,
         "access": overview.reply.access,
         "troubles": overview.troubles().iter().map(|problem| &problem.what).collect::<Vec<_>>(),
+        "problem_codes": overview.diagnoses().iter().map(|diagnosis| diagnosis.code).collect::<Vec<_>>(),
         "help": overview.troubles().iter().map(|problem| problem.help).collect::<Vec<_>>(),
         "nodes": nodes.collect::<Vec<_>>(), "groups": groups.collect::<Vec<_>>(),
         "under_way": overview.plan,

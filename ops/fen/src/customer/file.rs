@@ -120,7 +120,7 @@ pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-/// Enter customers from a CSV, or change those that are there.
+/// Create or update customers from a CSV file.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen customer import customers.csv --data ./books
@@ -223,7 +223,7 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
     Ok(if rejected.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
-/// Erase a customer's name, address and contacts for good, by destroying the key to them.
+/// Erase a customer's name, address and contacts permanently, by destroying their encryption key.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen customer erase 1001 --data ./books
@@ -284,9 +284,9 @@ pub(super) fn unsettled(item: &Unsettled) -> Failure {
     })
 }
 
-/// Where copies of the customer file lie.
+/// The directories that hold copies of the customer file.
 #[derive(Args, Debug)]
-struct Folders {
+struct BackupDirectories {
     /// The directory for names and contacts, encrypted under each customer's key.
     #[arg(value_name = "FOLDER")]
     records: PathBuf,
@@ -298,7 +298,7 @@ struct Folders {
     key: Option<PathBuf>,
 }
 
-impl Folders {
+impl BackupDirectories {
     fn open(&self) -> Result<BackupDirs, Failure> {
         let key = self.key.as_deref().map(Keys::from_file).transpose();
         let encryption_keys = key
@@ -308,7 +308,7 @@ impl Folders {
     }
 }
 
-/// Copy the customer file: names into one directory, the keys to them into another, where they expire.
+/// Copy the customer file: names into one directory, their encryption keys into another, where they expire.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen customer backup /backup/customers --keys /safe/customers --data ./books
@@ -316,7 +316,7 @@ impl Folders {
 Copies of keys older than --key-days are deleted. After that, customers who were erased earlier cannot be read from any backup.")]
 pub(super) struct Backup {
     #[command(flatten)]
-    folders: Folders,
+    folders: BackupDirectories,
     /// For how many days copies of the keys are kept.
     #[arg(long, value_name = "DAYS", default_value_t = KEY_RETENTION_DAYS)]
     key_days: u32,
@@ -343,7 +343,7 @@ pub(super) fn backup(options: &Backup, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Put the newest copies of the customer file back into a data directory.
+/// Restore the newest copies of the customer file to a data directory.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen customer restore /backup/customers --keys /safe/customers --data ./books
@@ -352,7 +352,7 @@ Changes made since the backup are kept. For a cluster, specify the data director
 restarts.")]
 pub(super) struct Restore {
     #[command(flatten)]
-    folders: Folders,
+    folders: BackupDirectories,
     /// The data directory.
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
@@ -381,7 +381,7 @@ pub(super) struct DetailOptions {
     /// The number of an identity card or a register.
     #[arg(long, value_name = "TEXT")]
     identity: Option<String>,
-    /// Where letters go.
+    /// The postal address.
     #[arg(long, value_name = "TEXT")]
     address: Option<String>,
     /// A telephone number.

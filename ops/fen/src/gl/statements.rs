@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-/// What both statements take.
+/// The options of both financial statements.
 #[derive(Args, Debug)]
 struct Shared {
     #[command(flatten)]

@@ -13,7 +13,7 @@ use fen_json::loans::business_date;
 use fen_terms::Day;
 use fen_workflows::input;
 
-/// Repay a loan early: as the product says, its instalments stay, fall away or get smaller.
+/// Repay a loan early: depending on the product, its instalments are kept, dropped or reduced.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen loan prepay 5 5000.00 --data ./books
@@ -30,7 +30,7 @@ pub(crate) struct Prepay {
     event: LoanEventOptions,
 }
 
-/// What is charged beside interest.
+/// A charge other than interest.
 #[derive(Clone, Copy, ValueEnum, Debug)]
 enum LoanChargeKind {
     /// For a service.
@@ -85,7 +85,7 @@ pub(crate) struct Waive {
     event: LoanEventOptions,
 }
 
-/// Reschedule a loan: move a due day, change the rate or the number of instalments, or spread what is owed anew.
+/// Reschedule a loan: move a due day, change the rate or the number of instalments, or re-amortise the debt.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen loan reschedule 5 --due 2026-04-01 --to 2026-04-15 --data ./books
@@ -116,14 +116,14 @@ pub(crate) struct Reschedule {
     /// All that is owed is spread anew, and first due on this day.
     #[arg(long, value_name = "DATE", value_parser = day)]
     first_due_on: Option<Day>,
-    /// What is past due is spread over the instalments to come.
+    /// Spread the past-due amount over the remaining instalments.
     #[arg(long)]
     spread_overdue: bool,
     #[command(flatten)]
     event: LoanEventOptions,
 }
 
-/// Sell a loan: the buyer owes its price, and borrowers go on paying here.
+/// Sell a loan: the buyer owes its price, and this bank keeps collecting the repayments.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen loan sell 5 7001 --data ./books

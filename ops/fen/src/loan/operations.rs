@@ -154,7 +154,7 @@ impl LoanAmount {
     }
 }
 
-/// What every event of a loan may say.
+/// The options of every loan event.
 #[derive(Args, Debug)]
 pub(super) struct LoanEventOptions {
     /// The value date [default: the business date].

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use std::fmt::Write as _;
 use zerocopy::IntoBytes as _;
 
-/// Which event of a loan is to be proved.
+/// The loan event to prove.
 #[derive(Args, Debug)]
 pub(super) struct LoanEvent {
     /// Prove an event of this loan instead of a transfer: what it posted, and who requested it.

@@ -17,7 +17,7 @@ use std::ops::Range;
 /// The codes of the transfers that the ledger posts for loans, deposits, receivables and day-end.
 const LEDGER_CODES: Range<u16> = 9_100..9_500;
 
-/// What a lost record is.
+/// The kind of a lost record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum LossKind {
     /// A transfer that posted at once.

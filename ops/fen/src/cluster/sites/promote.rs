@@ -13,7 +13,7 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(90);
 const DATA_LOSS_HELP: &str =
     "fix the cause (ops/runbooks/SecondSite.md), or repeat the command with --accept-data-loss";
 
-/// Have a standby site take over from the site that it follows.
+/// Promote a standby site to replace the site that it follows.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen cluster promote --endpoint 10.1.0.1:7001 --certificates li
