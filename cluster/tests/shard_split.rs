@@ -178,4 +178,6 @@ async fn shard_split_moves_half_the_customers_under_load() {
     let verified = client.verify(&|_| {}).await.unwrap();
     let errors = verified.members.iter().flat_map(|member| &member.faults).chain(&verified.faults);
     assert_eq!(errors.collect::<Vec<_>>(), Vec::<&String>::new());
+    // Each shard still has frozen copies of the other's reservations, but all of them have ended.
+    assert_eq!(verified.members.iter().map(|member| member.open_pendings).sum::<u64>(), 0);
 }

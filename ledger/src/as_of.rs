@@ -34,7 +34,7 @@ impl AsOf<'_> {
     pub fn accounts(&self) -> impl Iterator<Item = Account> + '_ {
         let slots = (0u32..).take(self.book.accounts().len()).map(AccountSlot::new);
         slots.filter_map(|slot| {
-            let account = shown(self.book.accounts().get(slot));
+            let account = shown(&self.book.accounts().read(slot));
             // In-flight cross-shard payments were not booked yet.
             let as_of = self.past_balances.get(slot).copied();
             let as_of = as_of.unwrap_or_else(|| self.book.recorded_balances(slot));

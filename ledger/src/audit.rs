@@ -298,7 +298,7 @@ impl Recount {
         let in_flight_reservations = in_flight_reservations(book);
         for number in 0..book.accounts().len() {
             let slot = AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX));
-            let account = book.accounts().get(slot);
+            let account = &book.accounts().read(slot);
             let recomputed = *self.balances.get(number).unwrap_or(&none);
             let [debits, credits] = in_flight_reservations.get(&slot).copied().unwrap_or_default();
             let recomputed = Balances {
@@ -330,7 +330,7 @@ impl Recount {
             self.add_to_ledger(account);
         }
         self.audit.accounts = u64::try_from(book.accounts().len()).unwrap_or(u64::MAX);
-        self.audit.open_pendings = u64::try_from(book.pendings().len()).unwrap_or(u64::MAX);
+        self.audit.open_pendings = u64::try_from(book.pendings().owned_len()).unwrap_or(u64::MAX);
         if self.lost.is_empty() {
             self.check_pendings(book);
         } else {

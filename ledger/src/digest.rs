@@ -18,7 +18,7 @@ pub(crate) fn digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] {
     hasher.update(b"fen books 1");
     for number in 0..book.accounts().len() {
         let slot = AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX));
-        hasher.update(shown(book.accounts().get(slot)).as_bytes());
+        hasher.update(shown(&book.accounts().read(slot)).as_bytes());
         let limit = book.accounts().limit(slot);
         if !limit.is_zero() {
             hasher.update(limit.as_bytes());

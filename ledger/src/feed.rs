@@ -207,7 +207,7 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
     let total = to_u64(book.accounts().len());
     let slots = (from.accounts.min(total)..total).take(accounts_max);
     let opened = |slot: u64| {
-        let account = book.accounts().get(AccountSlot::new(u32::try_from(slot).unwrap_or(u32::MAX)));
+        let account = &book.accounts().read(AccountSlot::new(u32::try_from(slot).unwrap_or(u32::MAX)));
         Account {
             id: account.id,
             user_data_128: account.user_data_128,

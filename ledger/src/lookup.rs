@@ -84,7 +84,7 @@ impl<P: Past> IndexSource for Customers<'_, P> {
     fn name(&self, unit: u32) -> LedgerResult<Option<UnitFingerprint>> {
         self.0.look(move |book| {
             let last = AccountSlot::new(unit * UNIT_POSITIONS + (UNIT_POSITIONS - 1));
-            let account = (last.get() < slots(book)).then(|| book.accounts().get(last))?;
+            let account = (last.get() < slots(book)).then(|| book.accounts().read(last))?;
             let mut name = [0; 32];
             name[..16].copy_from_slice(&account.id.get().to_le_bytes());
             name[16..24].copy_from_slice(&account.timestamp.get().to_le_bytes());
@@ -97,7 +97,7 @@ impl<P: Past> IndexSource for Customers<'_, P> {
         for first in (0..UNIT_POSITIONS).step_by(ACCOUNTS_PER_READ as usize) {
             let more: Vec<IndexEntry> = self.0.look(move |book| {
                 let customer = |position: u32| {
-                    let account = book.accounts().get(AccountSlot::new(unit * UNIT_POSITIONS + position));
+                    let account = book.accounts().read(AccountSlot::new(unit * UNIT_POSITIONS + position));
                     Some((u128::from(customer_of(account.id)?), position))
                 };
                 (first..first + ACCOUNTS_PER_READ).filter_map(customer).collect()
@@ -321,7 +321,7 @@ pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>
         let covered = u32::try_from(covered).unwrap_or(u32::MAX);
         let indexed = positions.into_iter().map(|position| u32::try_from(position).unwrap_or(u32::MAX));
         let all = slots(book);
-        let account = |slot: u32| fen_book::accounts::shown(book.accounts().get(AccountSlot::new(slot)));
+        let account = |slot: u32| fen_book::accounts::shown(&book.accounts().read(AccountSlot::new(slot)));
         let belongs_to_customer = |account: &Account| {
             customer_of(account.id) == Some(customer) && book.accounts().serves(account.id)
         };

@@ -139,7 +139,7 @@ pub fn history_head(past: &impl Past, identity: u64, content: Content) -> Ledger
 fn totals(book: &Book) -> BTreeMap<u32, LedgerTotals> {
     let mut ledgers: BTreeMap<u32, LedgerTotals> = BTreeMap::new();
     for number in 0..book.accounts().len() {
-        let account = book.accounts().get(AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX)));
+        let account = &book.accounts().read(AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX)));
         ledgers.entry(account.ledger.get()).or_default().add(account);
     }
     ledgers

@@ -122,7 +122,7 @@ pub fn trial_balance_as_of(history: &impl Past, date: BusinessDate) -> LedgerRes
 /// Returns the current state of every account, in the order they were opened.
 pub fn accounts(book: &Book) -> impl Iterator<Item = Account> + '_ {
     let slots = (0_u32..).take(book.accounts().len()).map(AccountSlot::new);
-    slots.map(|slot| fen_book::accounts::shown(book.accounts().get(slot)))
+    slots.map(|slot| fen_book::accounts::shown(&book.accounts().read(slot)))
 }
 
 /// A trial balance builder, fed with accounts or with the partial results of several shards.

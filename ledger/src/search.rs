@@ -276,7 +276,7 @@ impl AccountSearch {
 
     fn scan(&self, book: &Book) -> Vec<Account> {
         let limit = usize::try_from(self.limit.min(FOUND_MAX)).unwrap_or(usize::MAX);
-        let account_at = |slot: u32| fen_book::accounts::shown(book.accounts().get(AccountSlot::new(slot)));
+        let account_at = |slot: u32| fen_book::accounts::shown(&book.accounts().read(AccountSlot::new(slot)));
         let is_match = |account: &Account| self.finds(account) && book.accounts().serves(account.id);
         let slots = self.slots(book);
         match self.direction {
@@ -289,7 +289,7 @@ impl AccountSearch {
     /// a page costs only the accounts that it scans.
     fn slots(&self, book: &Book) -> Range<u32> {
         let count = u32::try_from(book.accounts().len()).unwrap_or(u32::MAX);
-        let timestamp = |slot: u32| book.accounts().get(AccountSlot::new(slot)).timestamp;
+        let timestamp = |slot: u32| book.accounts().read(AccountSlot::new(slot)).timestamp;
         let first_where = |is_past: &dyn Fn(Timestamp) -> bool| {
             let (mut low, mut high) = (0, count);
             while low < high {

@@ -343,6 +343,11 @@ impl Shard {
         self.book.moves_between_shards();
     }
 
+    /// See [`Book::expect_client_posts`].
+    pub fn expect_client_posts(&mut self) {
+        self.book.expect_client_posts();
+    }
+
     /// See [`Book::forget_sent`].
     pub fn forget_sent(&mut self, payments: &[TransferId]) {
         for id in payments {
@@ -365,9 +370,15 @@ impl Shard {
         self.book.tell_grants(grants);
     }
 
-    /// See [`Book::serve`].
+    /// See [`Book::release_unpacked`].
+    pub fn release_unpacked(&mut self) {
+        self.book.release_unpacked();
+    }
+
+    /// Calls [`Book::serve`] and then [`Book::pack_unserved`].
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
         self.book.serve(visible, deciding);
+        self.book.pack_unserved();
     }
 
     /// See [`Book::set_aside_in_day_end`].

@@ -242,6 +242,13 @@ impl ShardMachine {
         &self.books
     }
 
+    /// Runs a read, and frees what it unpacked of the customers that the shard no longer serves.
+    pub(crate) fn read<T>(&mut self, read: impl FnOnce(&Self) -> T) -> T {
+        let result = read(self);
+        self.books.shard_mut().release_unpacked();
+        result
+    }
+
     fn publish(&self) {
         // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());

@@ -266,9 +266,9 @@ impl ShardReader<'_> {
         Ok(match self.from {
             ReadFrom::Leader => {
                 self.proposer.release_expired().await?;
-                group.read(|machine| read(machine)).await?
+                group.read(|machine| machine.read(read)).await?
             }
-            ReadFrom::Replica => group.read_local(|machine| read(machine)).await?,
+            ReadFrom::Replica => group.read_local(|machine| machine.read(read)).await?,
         })
     }
 

@@ -45,6 +45,26 @@ async fn rejected_post_stays_rejected_on_every_shard() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn closed_payer_cannot_post_a_cross_shard_reservation() {
+    let [anna, bea, carl, _] = customers();
+    let mut twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
+    let close = Transfer { flags, ..pay(11, anna, bea, 0) };
+    let post = |id| Transfer { debit_account_id: anna, ..post_of(id, 10) };
+    let reopen =
+        Transfer { flags: TransferFlags::VOID_PENDING_TRANSFER, amount: close.amount, ..post_of(13, 11) };
+    for (events, statuses) in [
+        (vec![reserve(10, anna, carl, 100)], &["created"][..]),
+        (vec![close, post(12)], &["created", "debit_account_already_closed"][..]),
+        (vec![reopen], &["created"][..]),
+        (vec![post(12), post(14)], &["id_already_failed", "created"][..]),
+    ] {
+        twins.expect(Request::Transfers(events), statuses).await;
+    }
+    twins.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn ambiguous_post_pays_nothing() {
     let [anna, bea, carl, dora] = customers();
     let twins = Twins::with_customers(2, &customers(), 1_000).await;

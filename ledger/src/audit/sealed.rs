@@ -58,7 +58,7 @@ impl Shard {
     pub fn audit_place(&self, known_accounts: usize) -> AuditPosition {
         let accounts = self.book().accounts();
         let slots = (known_accounts..accounts.len()).map(|slot| u32::try_from(slot).unwrap_or(u32::MAX));
-        let new_accounts = slots.map(|slot| accounts.get(AccountSlot::new(slot)).id).collect();
+        let new_accounts = slots.map(|slot| accounts.read(AccountSlot::new(slot)).id).collect();
         AuditPosition { below: self.tail_start(), new_accounts }
     }
 }

@@ -93,6 +93,11 @@ impl ShardLedger {
         if has_outgoing {
             self.shard.moves_between_shards();
         }
+        if self.shard.book().behaviour().rejects_cross_shard_posts_of_closed_payers()
+            && steps.iter().any(|step| matches!(step, SourceStep::End))
+        {
+            self.shard.expect_client_posts();
+        }
         let outcomes = self.post_due(proposal, &records, due)?;
         self.outgoing_results(events, &steps, records.iter().zip(outcomes))
     }

@@ -416,6 +416,6 @@ fn bank_accounts(
     accounts: &fen_book::accounts::Accounts,
 ) -> impl Iterator<Item = (fen_book::AccountSlot, &Account)> {
     let slots = (0..u32::try_from(accounts.len()).unwrap_or(u32::MAX)).map(fen_book::AccountSlot::new);
-    let all = slots.map(move |slot| (slot, accounts.get(slot)));
-    all.filter(|(_, account)| home(account.id) == Home::Everywhere)
+    let own = slots.filter(move |slot| home(accounts.read(*slot).id) == Home::Everywhere);
+    own.map(move |slot| (slot, accounts.get(slot)))
 }

@@ -21,7 +21,7 @@ impl ClearingSlots {
         let accounts = books.shard().book().accounts();
         let count = u32::try_from(accounts.len()).unwrap_or(u32::MAX);
         let opened = (self.scanned..count).map(AccountSlot::new);
-        self.slots.extend(opened.filter(|slot| is_clearing(accounts.get(*slot).id)));
+        self.slots.extend(opened.filter(|slot| is_clearing(accounts.read(*slot).id)));
         self.scanned = count;
     }
 

@@ -2,6 +2,7 @@
 
 use crate::account::{Account, AccountFlags};
 use crate::home::{Home, Slots, home};
+use crate::packed::PackedIndex;
 use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
@@ -29,21 +30,18 @@ pub struct Accounts {
     pub(crate) table: PagedTable<Account, { per_page::<Account>() }>,
     pub(crate) limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
     index: SlotIndex,
+    packed_index: PackedIndex,
     limit_of: BTreeMap<AccountSlot, usize>,
     /// The slots that this shard serves, if it has been split. Accounts in other slots remain in the table,
     /// but lookups do not find them.
     pub(crate) served: Option<Box<Slots>>,
+    /// The value of `served` when the book was last packed.
+    pub(crate) packed_for: Option<Box<Slots>>,
 }
 
 impl Accounts {
     pub(crate) fn new() -> Self {
-        Self {
-            table: PagedTable::new(),
-            limits: PagedTable::new(),
-            index: SlotIndex::with_capacity(0),
-            limit_of: BTreeMap::new(),
-            served: None,
-        }
+        Self::restore(PagedTable::new(), PagedTable::new(), SlotIndex::with_capacity(0))
     }
 
     /// Restores from a checkpoint's tables and id index. The limit index is rebuilt.
@@ -53,7 +51,8 @@ impl Accounts {
         index: SlotIndex,
     ) -> Self {
         let limit_of = limits.iter().enumerate().map(|(position, record)| (record.slot, position)).collect();
-        Self { table, limits, index, limit_of, served: None }
+        let packed_index = PackedIndex::default();
+        Self { table, limits, index, packed_index, limit_of, served: None, packed_for: None }
     }
 
     /// Returns the number of accounts.
@@ -85,9 +84,26 @@ impl Accounts {
     /// to all of them.
     #[inline]
     pub fn any_slot_of(&self, id: AccountId) -> Option<AccountSlot> {
-        self.index
-            .find(hash_of(id.get()), |slot| self.table.get(slot_to_index(AccountSlot::new(slot))).id == id)
-            .map(AccountSlot::new)
+        let hash = hash_of(id.get());
+        let found = self.index.find(hash, |slot| self.get(AccountSlot::new(slot)).id == id);
+        found.or_else(|| self.find_packed(hash, id)).map(AccountSlot::new)
+    }
+
+    #[inline(never)]
+    fn find_packed(&self, hash: u32, id: AccountId) -> Option<u32> {
+        self.packed_index.find(hash, |slot| self.read(AccountSlot::new(slot)).id == id)
+    }
+
+    /// Packs the accounts whose flag, by slot, is set.
+    pub(crate) fn pack(&mut self, is_cold: &[bool]) {
+        self.table.pack(&|slot, _| is_cold[slot]);
+        self.packed_index.take_from(&mut self.index, &|slot| is_cold[slot_to_index(AccountSlot::new(slot))]);
+    }
+
+    /// Returns the bytes allocated for the accounts and their id index.
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        let index = self.index.allocated_bytes().saturating_add(self.packed_index.allocated_bytes());
+        self.table.allocated_bytes().saturating_add(index)
     }
 
     /// Prefetches the index entry at an id's home position.
@@ -119,6 +135,13 @@ impl Accounts {
     #[inline]
     pub fn get(&self, slot: AccountSlot) -> &Account {
         self.table.get(slot_to_index(slot))
+    }
+
+    /// Returns a copy of the internal record of the account in a slot. Use it to scan all accounts: unlike
+    /// [`Accounts::get`], it allocates nothing for an account that another shard serves.
+    #[inline]
+    pub fn read(&self, slot: AccountSlot) -> Account {
+        self.table.read(slot_to_index(slot))
     }
 
     #[inline]
@@ -168,7 +191,7 @@ impl Accounts {
 
     /// Returns the timestamp of the newest account, or zero if there is none.
     pub fn last_stamp(&self) -> Timestamp {
-        self.table.len().checked_sub(1).map_or(Timestamp::ZERO, |last| self.table.get(last).timestamp)
+        self.table.len().checked_sub(1).map_or(Timestamp::ZERO, |last| self.table.read(last).timestamp)
     }
 
     /// Returns the first slot whose account has a timestamp of `timestamp` or later.
@@ -176,7 +199,7 @@ impl Accounts {
         let (mut low, mut high) = (0usize, self.table.len());
         while low < high {
             let middle = low.midpoint(high);
-            if self.table.get(middle).timestamp < timestamp {
+            if self.table.read(middle).timestamp < timestamp {
                 low = middle.saturating_add(1);
             } else {
                 high = middle;
@@ -188,7 +211,7 @@ impl Accounts {
     /// Returns whether any account has exactly this timestamp.
     pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
         let slot = self.slot_at_stamp(timestamp);
-        slot < self.table.len() && self.table.get(slot).timestamp == timestamp
+        slot < self.table.len() && self.table.read(slot).timestamp == timestamp
     }
 }
 

@@ -47,6 +47,8 @@ pub struct Book {
     pub(crate) payment_steps: BTreeMap<TransferId, PaymentStep>,
     /// Whether the current command's transfers may be steps of cross-shard payments.
     pub(crate) is_cross_shard: bool,
+    /// Whether the current command's posts of cross-shard reservations come from a client.
+    pub(crate) has_client_posts: bool,
     /// Claims against accounts, and their holders.
     pub(crate) receivables: Receivables,
     /// Payment files.
@@ -84,6 +86,7 @@ impl Book {
             remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),
             is_cross_shard: false,
+            has_client_posts: false,
             receivables: Receivables::default(),
             batches: Batches::default(),
             callers: Callers::default(),
@@ -168,6 +171,19 @@ impl Book {
         self.tail.evict(number);
     }
 
+    /// Frees the temporary copies that access to the records of another shard's customers has created. Each
+    /// command does this. Call it after a read, because the next command may be a long time away.
+    pub fn release_unpacked(&mut self) {
+        if self.accounts.packed_for.is_none() {
+            return;
+        }
+        self.accounts.table.release_unpacked();
+        self.loans.register.release_unpacked();
+        self.deposits.records.release_unpacked();
+        self.decisions.records.release_unpacked();
+        self.receivables.release_unpacked();
+    }
+
     /// Sets the payees on other shards for the next command's transfers. Called by a log owner that has this
     /// information.
     pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
@@ -184,6 +200,12 @@ impl Book {
     /// [`clearing`](crate::clearing). Called by a log owner that has this information.
     pub fn moves_between_shards(&mut self) {
         self.is_cross_shard = true;
+    }
+
+    /// Declares that the next command's posts of cross-shard reservations come from a client. No other shard
+    /// relies on them yet, so they are rejected if the payer's account is closed.
+    pub fn expect_client_posts(&mut self) {
+        self.has_client_posts = true;
     }
 
     /// Returns an account's balances according to the journal. Cross-shard payments in flight have no record

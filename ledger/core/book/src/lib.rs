@@ -49,6 +49,8 @@ pub mod non_money;
 pub mod opening;
 pub mod operations;
 mod outcome;
+mod packed;
+mod packing;
 pub mod pages;
 pub mod payment_files;
 pub mod pendings;

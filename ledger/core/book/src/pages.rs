@@ -9,7 +9,12 @@
 //! One command may write to ten thousand pages, and copying them all would take a second. A write to a frozen
 //! page therefore saves only the old value of the record, which is restored in the page's copy. Only one
 //! write in `WRITES_PER_COPY` copies its whole page.
+//!
+//! After a shard split, the records of the other shard's customers are packed (see `packed`). Checkpoints
+//! hold them in their ordinary form.
 
+use crate::packed::PackedPage;
+use std::sync::atomic::{AtomicBool, Ordering};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 /// Page size in bytes.
@@ -56,6 +61,12 @@ pub fn page_bytes<T: Record>(records: &[T]) -> Vec<u8> {
 #[repr(C, align(64))]
 struct Page<T, const PER_PAGE: usize>([T; PER_PAGE]);
 
+/// The representation of a page in memory.
+enum StoredPage<T, const PER_PAGE: usize> {
+    Plain(Box<Page<T, PER_PAGE>>),
+    Packed(Box<PackedPage<T>>),
+}
+
 /// The value of a record in a frozen page before a write changed it.
 struct SavedRecord<T> {
     record: T,
@@ -66,7 +77,9 @@ struct SavedRecord<T> {
 
 /// A growable table of records. `PER_PAGE` is the number of records that fit in a page.
 pub struct PagedTable<T, const PER_PAGE: usize> {
-    pages: Vec<Box<Page<T, PER_PAGE>>>,
+    pages: Vec<StoredPage<T, PER_PAGE>>,
+    /// Whether a packed page holds a temporary copy of its cold records.
+    has_unpacked: AtomicBool,
     states: Vec<PageState>,
     len: usize,
     copies: Vec<PageCopy>,
@@ -104,7 +117,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     pub fn new() -> Self {
         const { assert!(PER_PAGE == per_page::<T>(), "a page holds as many records as fit") };
         let (pages, states, copies) = (Vec::new(), Vec::new(), Vec::new());
-        Self { pages, states, len: 0, copies, saved: Vec::new(), last_saved: Vec::new(), next_frozen: 0 }
+        let (saved, last_saved, has_unpacked) = (Vec::new(), Vec::new(), AtomicBool::new(false));
+        Self { pages, has_unpacked, states, len: 0, copies, saved, last_saved, next_frozen: 0 }
     }
 
     /// Returns the number of records.
@@ -131,7 +145,28 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     pub fn get(&self, slot: usize) -> &T {
         let (page, index_in_page) = Self::locate(slot);
-        &self.pages[page].0[index_in_page]
+        match &self.pages[page] {
+            StoredPage::Plain(page) => &page.0[index_in_page],
+            StoredPage::Packed(page) => {
+                page.get(index_in_page, || self.has_unpacked.store(true, Ordering::Relaxed))
+            }
+        }
+    }
+
+    /// Returns a copy of the record in `slot`, which must exist. Unlike [`PagedTable::get`], it never unpacks
+    /// a page, so scans use it.
+    #[inline]
+    pub(crate) fn read(&self, slot: usize) -> T {
+        let (page, index_in_page) = Self::locate(slot);
+        self.read_in_page(page, index_in_page)
+    }
+
+    #[inline]
+    fn read_in_page(&self, page: usize, index_in_page: usize) -> T {
+        match &self.pages[page] {
+            StoredPage::Plain(page) => page.0[index_in_page],
+            StoredPage::Packed(page) => page.read(index_in_page),
+        }
     }
 
     /// Returns a mutable reference to the record in `slot`, which must exist.
@@ -141,14 +176,17 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         if self.states[page] != PageState::Dirty {
             self.mark_dirty(page, index_in_page);
         }
-        &mut self.pages[page].0[index_in_page]
+        match &mut self.pages[page] {
+            StoredPage::Plain(page) => &mut page.0[index_in_page],
+            StoredPage::Packed(page) => page.get_mut(index_in_page, || *self.has_unpacked.get_mut() = true),
+        }
     }
 
     /// Appends a record and returns its slot.
     pub fn push(&mut self, record: T) -> usize {
         let slot = self.len;
         if slot.is_multiple_of(PER_PAGE) {
-            self.pages.push(empty_page());
+            self.pages.push(StoredPage::Plain(empty_page()));
             self.states.push(PageState::Dirty);
             self.last_saved.push(0);
         }
@@ -160,6 +198,49 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Returns all records in slot order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &T> {
         (0..self.len).map(|slot| self.get(slot))
+    }
+
+    /// Returns copies of all records in slot order, without unpacking a page.
+    pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = T> {
+        (0..self.len).map(|slot| self.read(slot))
+    }
+
+    fn page_records(&self, page: usize) -> Vec<T> {
+        (0..PER_PAGE).map(|index_in_page| self.read_in_page(page, index_in_page)).collect()
+    }
+
+    /// Packs the records that `is_cold` selects by slot and value.
+    pub(crate) fn pack(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
+        for page in 0..self.pages.len() {
+            let records = self.page_records(page);
+            let slots = page.saturating_mul(PER_PAGE)..;
+            let flag = |(slot, record): (usize, &T)| slot < self.len && is_cold(slot, record);
+            let flags: Vec<bool> = slots.zip(&records).map(flag).collect();
+            if flags.contains(&true) {
+                self.pages[page] = StoredPage::Packed(Box::new(PackedPage::new(&records, &flags)));
+            }
+        }
+    }
+
+    /// Frees the temporary copies that references to packed records have created.
+    pub(crate) fn release_unpacked(&mut self) {
+        if !core::mem::take(self.has_unpacked.get_mut()) {
+            return;
+        }
+        for page in &mut self.pages {
+            if let StoredPage::Packed(page) = page {
+                page.release_unpacked();
+            }
+        }
+    }
+
+    /// Returns the number of bytes allocated for pages.
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        let bytes = |page: &StoredPage<T, PER_PAGE>| match page {
+            StoredPage::Plain(page) => size_of_val(&**page),
+            StoredPage::Packed(page) => page.allocated_bytes(),
+        };
+        self.pages.iter().map(bytes).sum()
     }
 
     #[cold]
@@ -176,7 +257,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     fn save_record(&mut self, page: usize, index_in_page: usize) {
-        let (record, previous) = (self.pages[page].0[index_in_page], self.last_saved[page]);
+        let (record, previous) = (self.read_in_page(page, index_in_page), self.last_saved[page]);
         let index_in_page = u16::try_from(index_in_page).expect("a page has at most 2^16 records");
         self.saved.push(SavedRecord { record, index_in_page, previous });
         self.last_saved[page] =
@@ -185,7 +266,10 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     /// Copies a page in its state at the freeze.
     fn copy(&mut self, page: usize) -> PageCopy {
-        let mut bytes = page_bytes(&self.pages[page].0);
+        let mut bytes = match &self.pages[page] {
+            StoredPage::Plain(page) => page_bytes(&page.0),
+            StoredPage::Packed(_) => page_bytes(&self.page_records(page)),
+        };
         // Apply saved records from newest to oldest: the oldest one for each index has the value at the
         // freeze.
         let mut next = core::mem::take(&mut self.last_saved[page]);
@@ -248,7 +332,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let mut page: Box<Page<T, PER_PAGE>> = empty_page();
         let records = page.0.as_mut_bytes();
         records.copy_from_slice(&bytes[..records.len()]);
-        self.pages.push(page);
+        self.pages.push(StoredPage::Plain(page));
         self.states.push(PageState::Clean);
         self.last_saved.push(0);
     }
@@ -258,7 +342,11 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     pub(crate) fn last_restored_page(&self) -> impl Iterator<Item = (u32, &T)> {
         let page = self.pages.len().saturating_sub(1);
         let first = u32::try_from(page.saturating_mul(PER_PAGE)).unwrap_or(u32::MAX);
-        (first..).zip(self.pages.last().into_iter().flat_map(|page| &page.0))
+        let records = match self.pages.last() {
+            Some(StoredPage::Plain(page)) => &page.0[..],
+            Some(StoredPage::Packed(_)) | None => &[],
+        };
+        (first..).zip(records)
     }
 
     /// Finishes restoring by setting the record count. Returns `false` if the number of pages does not match
@@ -298,6 +386,34 @@ mod tests {
             1 => Just(Step::Freeze),
             2 => (1..4_usize).prop_map(Step::Take),
         ]
+    }
+
+    /// Both tables receive the same writes and checkpoints, but only one is packed.
+    #[test]
+    fn packing_changes_no_record_and_no_checkpoint() {
+        type Table = PagedTable<[u32; 128], { per_page::<[u32; 128]>() }>;
+        let (mut plain, mut packed) = (Table::new(), Table::new());
+        for slot in 0..400 {
+            plain.push([slot; 128]);
+            packed.push([slot; 128]);
+        }
+        for step in 0..600_u32 {
+            let random = crate::slots::hash_of(u128::from(step));
+            let slot = usize::try_from(random >> 8).unwrap() % plain.len();
+            match random % 32 {
+                0 => packed.pack(&|other, _| other % 7 <= slot % 7),
+                1..=3 => packed.release_unpacked(),
+                4..=6 if !plain.has_frozen() => assert_eq!(packed.freeze(), plain.freeze()),
+                7..=9 => assert!(packed.take_frozen(1) == plain.take_frozen(1), "step {step}"),
+                10..=15 => assert_eq!(packed.push([random; 128]), plain.push([random; 128])),
+                16..=19 => assert_eq!(packed.get(slot), plain.get(slot)),
+                _ => (packed.get_mut(slot)[slot % 128], plain.get_mut(slot)[slot % 128]) = (random, random),
+            }
+            assert_eq!(packed.read(slot), *plain.get(slot));
+        }
+        assert!(packed.pages.iter().any(|page| matches!(page, StoredPage::Packed(_))));
+        packed.release_unpacked();
+        assert!(packed.values().eq(plain.iter().copied()));
     }
 
     proptest! {

@@ -163,6 +163,12 @@ impl Pendings {
         self.owned_slots.as_ref().is_none_or(|slots| slots.decide(&pending.transfer))
     }
 
+    /// Returns the number of open pending transfers, without the frozen copies of those that another shard has
+    /// decided since a split.
+    pub fn owned_len(&self) -> usize {
+        self.table.iter().filter(|pending| !pending.transfer.id.is_zero() && self.decides(pending)).count()
+    }
+
     /// Restricts expiry on this shard to the pending transfers of these slots.
     pub(crate) fn set_owned_slots(&mut self, slots: &Slots) {
         self.owned_slots = Some(Box::new(*slots));

@@ -3,7 +3,7 @@
 //!
 //! The other shard's data is frozen: its accounts are not found, its reservations do not expire, and its
 //! loans are excluded from the calendar, limits and accrual totals. The book thus stays internally
-//! consistent, and reports omit the other shard's customers.
+//! consistent, and reports omit the other shard's customers. `packing` reduces the memory that it takes.
 //!
 //! **Invariants.** A product's accrued but unbilled interest on both shards together equals the amount before
 //! the split. The interest that the moving loans have accrued by the business date is rounded once and moves

@@ -140,6 +140,24 @@ impl SlotIndex {
         }
     }
 
+    /// Removes the slots that satisfy the predicate, returns them with their hashes, and shrinks the table.
+    pub(crate) fn extract(&mut self, is_extracted: &dyn Fn(u32) -> bool) -> Vec<(u32, u32)> {
+        let entries = || self.entries.iter().filter(|entry| **entry != 0);
+        let count = entries().filter(|entry| is_extracted(slot_of(**entry))).count();
+        let mut extracted = Vec::with_capacity(count);
+        let mut rest = Self::with_capacity(self.len.saturating_sub(count));
+        for (hash, slot) in entries().map(|entry| (hash_in(*entry), slot_of(*entry))) {
+            if is_extracted(slot) { extracted.push((hash, slot)) } else { rest.insert(hash, slot) }
+        }
+        *self = rest;
+        extracted
+    }
+
+    /// Returns the number of bytes allocated.
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        size_of_val(&*self.entries)
+    }
+
     /// Removes a slot, which must be present.
     pub fn remove(&mut self, hash: u32, slot: u32) {
         let mask = self.mask();

@@ -361,6 +361,7 @@ impl Restore {
             remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),
             is_cross_shard: false,
+            has_client_posts: false,
             receivables: Receivables::restore(self.receivables)?,
             deposits: Deposits::restore(
                 &self.deposits,

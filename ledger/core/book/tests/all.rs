@@ -35,4 +35,5 @@ mod purpose;
 #[path = "random_bank/main.rs"]
 mod random_bank;
 mod receivables;
+mod split_memory;
 mod world;

@@ -91,6 +91,8 @@ impl Book {
         self.remote_payees.clear();
         self.payment_steps.clear();
         self.is_cross_shard = false;
+        self.has_client_posts = false;
+        self.release_unpacked();
         reply
     }
 

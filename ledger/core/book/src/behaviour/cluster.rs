@@ -60,6 +60,8 @@ rules! {
     authorises_requests_as_a_whole since SIXTH;
     /// The id of a rejected post or void is never accepted later, on any shard.
     burns_ids_of_rejected_posts since SIXTH;
+    /// A cross-shard reservation cannot be posted while the payer's account is closed.
+    rejects_cross_shard_posts_of_closed_payers since SIXTH;
 
     /// Changes to customer records are ordered by the log of the customer's shard.
     logs_customer_records since SIXTH;

@@ -169,7 +169,7 @@ impl Decisions {
 
     /// Returns the id of the decision or withdrawn consent at a position in order of recording.
     pub fn id_at(&self, position: usize) -> Option<u128> {
-        (position < self.records.len()).then(|| self.records.get(position).id)
+        (position < self.records.len()).then(|| self.records.read(position).id)
     }
 
     pub(crate) fn find(&self, id: u128) -> Option<&DecisionRecord> {
@@ -354,7 +354,7 @@ impl Decisions {
             return;
         }
         sink(&self.to_bytes());
-        self.records.iter().for_each(|record| sink(record.as_bytes()));
+        self.records.values().for_each(|record| sink(record.as_bytes()));
     }
 }
 

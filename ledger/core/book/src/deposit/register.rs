@@ -662,7 +662,7 @@ impl Deposits {
             return;
         }
         sink(&self.to_bytes());
-        self.records.iter().for_each(|record| sink(record.as_bytes()));
+        self.records.values().for_each(|record| sink(record.as_bytes()));
         self.steps.iter().for_each(|step| sink(step.as_bytes()));
         self.value_days.table.iter().for_each(|record| sink(record.as_bytes()));
     }

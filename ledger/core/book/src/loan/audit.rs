@@ -152,7 +152,7 @@ impl Loans {
     pub fn audit_lives(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<String> {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
         // Loans that moved to another shard are audited there.
-        let slots = slots.filter(|slot| !self.register.record(*slot).has_moved_away());
+        let slots = slots.filter(|slot| !self.register.has_moved_away(*slot));
         slots.filter_map(|slot| self.audit_loan(slot, accounts)).collect()
     }
 

@@ -52,7 +52,7 @@ impl Loans {
     /// Reviews up to `count` loans, starting at `first` in creation order.
     pub fn findings(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<LoanFinding> {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
-        let slots = slots.filter(|slot| !self.register.record(*slot).has_moved_away());
+        let slots = slots.filter(|slot| !self.register.has_moved_away(*slot));
         let review = |slot| {
             let as_of = self.today().max(self.register.record(slot).as_of());
             self.review(&self.loan_at(slot, accounts), as_of)

@@ -175,8 +175,8 @@ impl Loans {
     /// Returns an account's loans and credit lines, drawn or not, in order of creation. Scans every record.
     pub fn of_account(&self, account: AccountId, accounts: &Accounts) -> Vec<LoanId> {
         let Some(account) = accounts.slot_of(account) else { return Vec::new() };
-        let records = self.register.slots().map(|slot| self.register.record(slot));
-        let matching = records.filter(|record| record.account == account && !record.has_moved_away());
+        let records = self.register.served_slots().map(|slot| self.register.record(slot));
+        let matching = records.filter(|record| record.account == account);
         matching.map(|record| record.id).collect()
     }
 

@@ -264,7 +264,7 @@ impl Loans {
 impl Loans {
     /// Iterates over the outcomes of all drawn loans.
     pub(crate) fn outcomes<'l>(&'l self, accounts: &'l Accounts) -> impl Iterator<Item = LoanOutcome> + 'l {
-        let served = self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away());
+        let served = self.register.served_slots();
         served.filter_map(|slot| {
             let portfolio_entry = self.portfolio_entry(slot, accounts);
             portfolio_entry.first_drawn_on?;
@@ -328,7 +328,7 @@ impl Loans {
                 ProductPortfolio { product_id: *id, ledger, funders, borrowers, ..Default::default() };
             products.insert(*id, empty);
         }
-        for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away()) {
+        for slot in self.register.served_slots() {
             let product_id = self.register.agreement(slot).product_id;
             let product = products.get_mut(&product_id).expect("a loan's product is in the catalog");
             product.add_loan(&self.portfolio_entry(slot, accounts));
@@ -340,7 +340,7 @@ impl Loans {
     /// observation. Like a portfolio, it reads every loan's record.
     pub fn to_watch(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
         let mut found = Vec::new();
-        for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away()) {
+        for slot in self.register.served_slots() {
             let PortfolioLoan { classification, lost_principal, category, .. } =
                 self.portfolio_entry(slot, accounts);
             let is_open = category == PortfolioState::Open && lost_principal.is_none();

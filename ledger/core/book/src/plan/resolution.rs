@@ -64,7 +64,8 @@ impl View<'_> {
     /// shard relies on.
     fn check_open(&self, request: TransferRequest<'_>, pending: &Pending) -> Result<(), TransferRejected> {
         let Transfer { debit_account_id, credit_account_id, .. } = pending.transfer;
-        let is_relied_on = is_clearing(debit_account_id) || is_clearing(credit_account_id);
+        let is_relied_on =
+            is_clearing(debit_account_id) || (is_clearing(credit_account_id) && !self.book.has_client_posts);
         if request.has(TransferFlags::VOID_PENDING_TRANSFER) || is_relied_on {
             return Ok(());
         }

@@ -177,13 +177,13 @@ impl Book {
         let slots = self.accounts.slot_at_stamp(range.min)
             ..self.accounts.slot_at_stamp(Timestamp::new(range.max.get().saturating_add(1)));
         let limit = usize::try_from(filter.limit).unwrap_or(usize::MAX);
-        let account = |slot: usize| self.accounts.table.get(slot);
+        let account = |slot: usize| self.accounts.table.read(slot);
         let is_match =
-            |slot: &usize| filter.matches_account(account(*slot)) && self.accounts.serves(account(*slot).id);
+            |slot: &usize| filter.matches_account(&account(*slot)) && self.accounts.serves(account(*slot).id);
         if filter.reversed {
-            slots.rev().filter(is_match).take(limit).map(|slot| shown(account(slot))).collect()
+            slots.rev().filter(is_match).take(limit).map(|slot| shown(&account(slot))).collect()
         } else {
-            slots.filter(is_match).take(limit).map(|slot| shown(account(slot))).collect()
+            slots.filter(is_match).take(limit).map(|slot| shown(&account(slot))).collect()
         }
     }
 

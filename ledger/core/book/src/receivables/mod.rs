@@ -19,6 +19,7 @@
 mod back_links;
 pub(crate) mod discounts;
 pub mod order;
+mod packing;
 pub mod register;
 mod sale_reversal;
 pub mod status;

@@ -23,7 +23,7 @@ use zerocopy::IntoBytes;
 pub struct Receivables {
     pub(super) claims: Claims,
     parts: Parts,
-    assignments: Assignments,
+    pub(super) assignments: Assignments,
     guarantors: Guarantors,
     /// The index, plus one, of the head of the free list of parts, which is linked through `next`.
     free: u32,
@@ -84,7 +84,7 @@ impl Receivables {
 
     /// Returns the id of the claim at a position in order of confirmation, even if another shard serves it.
     pub fn id_at(&self, position: usize) -> Option<u128> {
-        (position < self.claims.len()).then(|| self.claims.get(position).id)
+        (position < self.claims.len()).then(|| self.claims.read(position).id)
     }
 
     pub(crate) fn claim(&self, index: u32) -> &Claim {
@@ -500,9 +500,9 @@ impl Receivables {
             return;
         }
         sink(&self.to_bytes());
-        self.claims.iter().for_each(|record| sink(record.as_bytes()));
+        self.claims.values().for_each(|record| sink(record.as_bytes()));
         self.parts.iter().for_each(|record| sink(record.as_bytes()));
-        self.assignments.iter().for_each(|record| sink(record.as_bytes()));
+        self.assignments.values().for_each(|record| sink(record.as_bytes()));
         self.guarantors.iter().for_each(|record| sink(record.as_bytes()));
     }
 }

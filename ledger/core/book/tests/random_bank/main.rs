@@ -12,6 +12,7 @@
 
 mod agreements;
 mod lending;
+mod packing;
 
 use crate::against_model::Rng;
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -38,6 +39,8 @@ struct Bank {
     ids: Vec<u128>,
     /// The ids of accepted loan events.
     events: Vec<u128>,
+    /// The replies to all commands so far.
+    replies: Vec<Reply>,
     /// Whether each command is printed as it is sent.
     is_verbose: bool,
 }
@@ -49,7 +52,7 @@ impl Bank {
         let newest = u64::from(Behaviour::NEWEST.get());
         let version = if rng.once_in(3) { 1 + rng.below(newest) } else { newest };
         book.behave(Behaviour::new(u16::try_from(version).unwrap()));
-        let mut bank = Self { book, rng, ids: vec![1], events: vec![1], is_verbose };
+        let mut bank = Self { book, rng, ids: vec![1], events: vec![1], replies: Vec::new(), is_verbose };
         bank.open_accounts();
         bank.fund_accounts();
         bank.initialize();
@@ -64,6 +67,7 @@ impl Bank {
         let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + elapsed_ns;
         let reply = self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing());
         self.trace(&reply);
+        self.replies.push(reply.clone());
         reply
     }
 

@@ -67,6 +67,11 @@ impl Borrowers {
         (borrowers, additional)
     }
 
+    /// Shrinks the index to fit the remaining borrowers.
+    pub(crate) fn shrink(&mut self) {
+        self.first.extract(&|_| false);
+    }
+
     /// Prefetches the index entry in a borrower's home bucket.
     pub(crate) fn peek(&self, borrower: Borrower) -> u64 {
         self.first.peek(borrower.hash())

@@ -7,6 +7,7 @@ use super::blobs::BlobStore;
 use super::record::{EventRecord, EventTable};
 use crate::bank_ids::HighestIds;
 use crate::codec::{Reader, Writer};
+use crate::packed::PackedIndex;
 use crate::quantity::{AccountId, Amount};
 use crate::slots::{SlotIndex, hash_of};
 
@@ -15,6 +16,7 @@ pub(crate) struct Events {
     pub(crate) table: EventTable,
     pub(crate) blobs: BlobStore,
     index: SlotIndex,
+    packed_index: PackedIndex,
     highest: HighestIds,
 }
 
@@ -24,6 +26,7 @@ impl Default for Events {
             table: EventTable::new(),
             blobs: BlobStore::default(),
             index: SlotIndex::with_capacity(0),
+            packed_index: PackedIndex::default(),
             highest: HighestIds::default(),
         }
     }
@@ -62,7 +65,7 @@ impl Events {
         highest: HighestIds,
         blobs: BlobStore,
     ) -> Self {
-        Self { table, blobs, index, highest }
+        Self { table, blobs, index, packed_index: PackedIndex::default(), highest }
     }
 
     /// Returns the slot of a command.
@@ -70,7 +73,22 @@ impl Events {
         if self.highest.is_below(id) {
             return None;
         }
-        self.index.find(hash_of(id), |slot| self.table.get(to_usize(slot)).id == id)
+        let hash = hash_of(id);
+        let found = self.index.find(hash, |slot| self.table.get(to_usize(slot)).id == id);
+        found.or_else(|| self.packed_index.find(hash, |slot| self.table.read(to_usize(slot)).id == id))
+    }
+
+    /// Packs the commands of the loans that `is_cold` selects by slot.
+    pub(super) fn pack(&mut self, is_cold: &dyn Fn(u32) -> bool) {
+        let flags: Vec<bool> = self.table.values().map(|event| is_cold(event.loan)).collect();
+        self.table.pack(&|slot, _| flags[slot]);
+        self.packed_index.take_from(&mut self.index, &|slot| flags[to_usize(slot)]);
+    }
+
+    /// Returns the bytes allocated for the records and their id index.
+    pub(super) fn allocated_bytes(&self) -> usize {
+        let index = self.index.allocated_bytes().saturating_add(self.packed_index.allocated_bytes());
+        self.table.allocated_bytes().saturating_add(index)
     }
 
     /// Prefetches the index entry in a command's home bucket, which a lookup or insert will access.

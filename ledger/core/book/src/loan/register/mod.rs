@@ -14,6 +14,7 @@ mod blobs;
 mod borrowers;
 mod calendar;
 mod events;
+mod packing;
 mod record;
 mod snapshot;
 mod unsettled;
@@ -34,6 +35,7 @@ use super::order::{LoanAction, LoanId, LoanOrder, Opening, event_kind};
 use super::record::Loan;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
+use crate::packed::PackedIndex;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
 use fen_terms::Day;
@@ -55,6 +57,7 @@ pub(crate) struct Register {
     /// Unsettled loans by borrower. See [`unsettled`].
     unsettled: BTreeSet<(u128, LoanSlot)>,
     index: SlotIndex,
+    packed_index: PackedIndex,
 }
 
 impl Default for Register {
@@ -69,6 +72,7 @@ impl Default for Register {
             folded: BTreeMap::new(),
             unsettled: BTreeSet::new(),
             index: SlotIndex::with_capacity(0),
+            packed_index: PackedIndex::default(),
         }
     }
 }
@@ -113,10 +117,10 @@ impl Register {
 
     /// Returns the slot that a loan has, or had before it moved to another shard.
     pub(crate) fn find(&self, id: LoanId, has_moved_away: bool) -> Option<LoanSlot> {
-        self.index.find(hash_of(id), |slot| {
-            let record = self.records.get(to_usize(slot));
-            record.id == id && record.has_moved_away() == has_moved_away
-        })
+        let is_match = |record: &LoanRecord| record.id == id && record.has_moved_away() == has_moved_away;
+        let hash = hash_of(id);
+        let found = self.index.find(hash, |slot| is_match(self.record(slot)));
+        found.or_else(|| self.packed_index.find(hash, |slot| is_match(&self.records.read(to_usize(slot)))))
     }
 
     /// Prefetches the index entry in a loan's home bucket.

@@ -156,9 +156,9 @@ impl Register {
 
     /// Passes the bytes of all tables to a callback, in an order that never changes.
     pub(crate) fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.records.iter().for_each(|record| sink(record.as_bytes()));
-        self.facts.iter().for_each(|record| sink(record.as_bytes()));
-        self.events.table.iter().for_each(|record| sink(record.as_bytes()));
+        self.records.values().for_each(|record| sink(record.as_bytes()));
+        self.facts.values().for_each(|record| sink(record.as_bytes()));
+        self.events.table.values().for_each(|record| sink(record.as_bytes()));
         self.events.blobs.lines.iter().for_each(|line| sink(line.as_bytes()));
         self.agreements.blobs.lines.iter().for_each(|line| sink(line.as_bytes()));
     }

@@ -1,0 +1,44 @@
+//! Packs the loans that have moved to another shard, with their facts, events and index entries.
+
+use super::{LoanSlot, Register, to_usize};
+
+impl Register {
+    /// Returns whether a loan has moved to another shard. Scans use this, because it does not unpack a page.
+    #[inline]
+    pub(crate) fn has_moved_away(&self, slot: LoanSlot) -> bool {
+        self.records.read(to_usize(slot)).has_moved_away()
+    }
+
+    /// Returns the slots of the loans that have not moved to another shard.
+    pub(crate) fn served_slots(&self) -> impl Iterator<Item = LoanSlot> {
+        self.slots().filter(|slot| !self.has_moved_away(*slot))
+    }
+
+    pub(crate) fn pack_moved(&mut self) {
+        let has_moved: Vec<bool> = self.slots().map(|slot| self.has_moved_away(slot)).collect();
+        let is_cold = |slot: LoanSlot| has_moved[to_usize(slot)];
+        self.records.pack(&|slot, _| has_moved[slot]);
+        self.facts.pack(&|slot, _| has_moved[slot]);
+        self.events.pack(&is_cold);
+        self.packed_index.take_from(&mut self.index, &is_cold);
+        self.borrowers.shrink();
+    }
+
+    pub(crate) fn release_unpacked(&mut self) {
+        self.records.release_unpacked();
+        self.facts.release_unpacked();
+        self.events.table.release_unpacked();
+    }
+
+    /// Returns the bytes allocated for the loans and their events, with their id indexes.
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        let parts = [
+            self.records.allocated_bytes(),
+            self.facts.allocated_bytes(),
+            self.events.allocated_bytes(),
+            self.index.allocated_bytes(),
+            self.packed_index.allocated_bytes(),
+        ];
+        parts.into_iter().sum()
+    }
+}

@@ -1,0 +1,130 @@
+//! A page whose cold records are packed. The others are stored as they are, without gaps.
+//!
+//! A reference to a cold record unpacks all cold records of the page into a temporary copy, which lasts until
+//! [`PackedPage::release_unpacked`]. While the copy exists, it is authoritative.
+
+#![allow(clippy::arithmetic_side_effects, reason = "positions and counts are bounded by the size of a page")]
+
+use super::columns::{COLUMN_BYTES, Columns};
+use std::sync::OnceLock;
+use zerocopy::{FromBytes, Immutable, IntoBytes};
+
+const GROUP_RECORDS: usize = 32;
+
+/// The layout of [`GROUP_RECORDS`] consecutive records.
+#[derive(Clone, Copy)]
+struct Group {
+    /// A bit for each record, set if it is cold.
+    cold: u32,
+    /// The number of cold records in earlier groups.
+    cold_before: u32,
+}
+
+/// A record's position among the hot or the cold records of its page.
+enum Location {
+    Hot(usize),
+    Cold(usize),
+}
+
+/// See the module documentation.
+pub(crate) struct PackedPage<T> {
+    groups: Box<[Group]>,
+    hot: Box<[T]>,
+    cold: Columns,
+    cold_len: usize,
+    unpacked: OnceLock<Box<[T]>>,
+    /// Whether `unpacked` may differ from `cold`.
+    is_modified: bool,
+}
+
+impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
+    /// Creates a page of these records. `is_cold` has a flag for each of them.
+    pub(crate) fn new(records: &[T], is_cold: &[bool]) -> Self {
+        assert!(records.len() == is_cold.len(), "every record is either hot or cold");
+        assert!(size_of::<T>().is_multiple_of(COLUMN_BYTES), "a record consists of whole columns");
+        let mut cold_before = 0;
+        let group = |flags: &[bool]| {
+            let cold = flags.iter().rev().fold(0_u32, |bits, is_cold| (bits << 1) | u32::from(*is_cold));
+            let group = Group { cold, cold_before };
+            cold_before += cold.count_ones();
+            group
+        };
+        let groups = is_cold.chunks(GROUP_RECORDS).map(group).collect();
+        let cold_len = is_cold.iter().filter(|is_cold| **is_cold).count();
+        let (mut hot, mut cold) =
+            (Vec::with_capacity(records.len() - cold_len), Vec::with_capacity(cold_len));
+        for (record, is_cold) in records.iter().zip(is_cold) {
+            if *is_cold { cold.push(*record) } else { hot.push(*record) }
+        }
+        let (hot, cold) = (hot.into_boxed_slice(), Columns::pack(cold.as_bytes(), size_of::<T>()));
+        Self { groups, hot, cold, cold_len, unpacked: OnceLock::new(), is_modified: false }
+    }
+
+    #[inline]
+    fn locate(&self, index: usize) -> Location {
+        let (group, bit) = (self.groups[index / GROUP_RECORDS], 1_u32 << (index % GROUP_RECORDS));
+        let cold_before = group.cold_before + (group.cold & (bit - 1)).count_ones();
+        let cold_before = usize::try_from(cold_before).unwrap_or(usize::MAX);
+        if group.cold & bit == 0 { Location::Hot(index - cold_before) } else { Location::Cold(cold_before) }
+    }
+
+    fn unpack(&self, position: usize) -> T {
+        let mut record = T::new_zeroed();
+        self.cold.read(position, record.as_mut_bytes());
+        record
+    }
+
+    #[cold]
+    fn unpacked(&self) -> &[T] {
+        self.unpacked.get_or_init(|| (0..self.cold_len).map(|position| self.unpack(position)).collect())
+    }
+
+    /// Returns a record. If it is cold, calls `on_unpack`.
+    pub(crate) fn get(&self, index: usize, on_unpack: impl FnOnce()) -> &T {
+        match self.locate(index) {
+            Location::Hot(position) => &self.hot[position],
+            Location::Cold(position) => {
+                on_unpack();
+                &self.unpacked()[position]
+            }
+        }
+    }
+
+    /// Mutable version of [`PackedPage::get`].
+    pub(crate) fn get_mut(&mut self, index: usize, on_unpack: impl FnOnce()) -> &mut T {
+        match self.locate(index) {
+            Location::Hot(position) => &mut self.hot[position],
+            Location::Cold(position) => {
+                on_unpack();
+                self.unpacked();
+                self.is_modified = true;
+                &mut self.unpacked.get_mut().expect("the page was just unpacked")[position]
+            }
+        }
+    }
+
+    /// Returns a copy of a record, without unpacking the others.
+    pub(crate) fn read(&self, index: usize) -> T {
+        match self.locate(index) {
+            Location::Hot(position) => self.hot[position],
+            Location::Cold(position) => {
+                self.unpacked.get().map_or_else(|| self.unpack(position), |unpacked| unpacked[position])
+            }
+        }
+    }
+
+    /// Frees the temporary copy of the cold records, after packing any changes to it.
+    pub(crate) fn release_unpacked(&mut self) {
+        let is_modified = core::mem::take(&mut self.is_modified);
+        if let Some(unpacked) = self.unpacked.take().filter(|_| is_modified) {
+            self.cold = Columns::pack(unpacked.as_bytes(), size_of::<T>());
+        }
+    }
+
+    /// Returns the number of bytes allocated, including this value.
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        let unpacked = self.unpacked.get().map_or(0, |unpacked| size_of_val(&**unpacked));
+        let records = size_of_val(&*self.hot) + self.cold.allocated_bytes() + unpacked;
+        size_of::<Self>() + size_of_val(&*self.groups) + records
+    }
+}

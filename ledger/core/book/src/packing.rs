@@ -1,0 +1,45 @@
+//! Selects the records that a book packs after a shard split: those of the customers that it does not serve.
+//! See `packed` for the representation.
+//!
+//! The selection affects only memory and speed. A packed record can still be read and written.
+
+use crate::accounts::{index_to_slot, slot_to_index};
+use crate::book::Book;
+use crate::quantity::AccountSlot;
+
+impl Book {
+    /// Packs the accounts, loans, deposits, receivables and credit decisions of the customers that
+    /// [`Book::serve`] has excluded, and shrinks their indexes. No result, digest or checkpoint changes.
+    ///
+    /// Takes time proportional to the size of the book, unless the served slots are those of the last call.
+    pub fn pack_unserved(&mut self) {
+        if self.accounts.served == self.accounts.packed_for {
+            return;
+        }
+        let accounts = &self.accounts;
+        let is_served = |slot: usize| accounts.serves(accounts.read(index_to_slot(slot)).id);
+        let is_cold: Vec<bool> = (0..accounts.len()).map(|slot| !is_served(slot)).collect();
+        if is_cold.contains(&true) {
+            let is_cold_account = |slot: AccountSlot| is_cold[slot_to_index(slot)];
+            self.loans.register.pack_moved();
+            self.deposits.records.pack(&|_, deposit| is_cold_account(deposit.account));
+            self.decisions.records.pack(&|_, decision| !decision.is_served());
+            self.receivables.pack(&|debtor| !accounts.serves(debtor));
+            self.accounts.pack(&is_cold);
+        }
+        self.accounts.packed_for.clone_from(&self.accounts.served);
+    }
+
+    /// Returns the bytes allocated for accounts, loans and loan events with their id indexes, and for the
+    /// records of deposits, credit decisions, claims and assignments. The rest of the book is not counted.
+    pub fn record_bytes(&self) -> usize {
+        let parts = [
+            self.accounts.allocated_bytes(),
+            self.loans.register.allocated_bytes(),
+            self.deposits.records.allocated_bytes(),
+            self.decisions.records.allocated_bytes(),
+            self.receivables.allocated_bytes(),
+        ];
+        parts.into_iter().sum()
+    }
+}

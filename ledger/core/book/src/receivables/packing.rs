@@ -1,0 +1,23 @@
+//! Packs the claims that have moved to another shard with their debtors, and their assignments.
+
+use super::register::Receivables;
+use crate::quantity::AccountId;
+
+impl Receivables {
+    pub(crate) fn pack(&mut self, has_moved: &dyn Fn(AccountId) -> bool) {
+        let is_cold: Vec<bool> = self.claims.values().map(|claim| has_moved(claim.debtor)).collect();
+        self.claims.pack(&|index, _| is_cold[index]);
+        self.assignments
+            .pack(&|_, assignment| usize::try_from(assignment.claim).is_ok_and(|claim| is_cold[claim]));
+    }
+
+    pub(crate) fn release_unpacked(&mut self) {
+        self.claims.release_unpacked();
+        self.assignments.release_unpacked();
+    }
+
+    /// Returns the bytes allocated for the records of claims and assignments.
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        self.claims.allocated_bytes().saturating_add(self.assignments.allocated_bytes())
+    }
+}

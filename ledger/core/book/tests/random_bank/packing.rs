@@ -1,0 +1,110 @@
+//! Two banks receive the same random commands and are split twice. Only one packs the customers that it no
+//! longer serves, and nothing but memory may differ.
+
+use super::{ACCOUNTS, Bank};
+use crate::common::Pages;
+use fen_book::home::{Home, SLOTS, Slots, home};
+use fen_book::{AccountId, AccountSlot, Book, Side};
+
+const SCENARIOS: u64 = 12;
+const COMMANDS_PER_PHASE: usize = 40;
+
+fn slots_of(customers: &[u64]) -> Slots {
+    let mut slots = Slots::NONE;
+    for customer in customers {
+        let Home::Slot(slot) = home(AccountId::new(u128::from(*customer) << 64 | 1)) else {
+            panic!("customer {customer} has no slot");
+        };
+        slots.add(slot.number());
+    }
+    slots
+}
+
+/// Describes what queries return, including those that still read other shards' customers.
+fn query_results(bank: &Bank) -> Vec<String> {
+    let (book, accounts) = (&bank.book, bank.book.accounts());
+    let mut results = vec![format!("{:?}", book.portfolio())];
+    for id in ACCOUNTS.map(AccountId::new) {
+        let stored =
+            accounts.any_slot_of(id).map(|slot: AccountSlot| (accounts.read(slot), accounts.get(slot)));
+        results.push(format!(
+            "{:?} {:?} {stored:?}",
+            book.position(id),
+            book.loans().of_account(id, accounts)
+        ));
+    }
+    for id in (11..=15).chain(bank.ids.iter().copied()) {
+        results.push(format!("{:?} {}", book.loans().whose(id, accounts), book.loans().holds_event(id)));
+    }
+    results
+}
+
+/// Returns the input of the digest.
+fn digest_input(book: &Book) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let mut sink = |part: &[u8]| bytes.extend_from_slice(part);
+    book.loans().feed(&mut sink);
+    book.deposits().feed(&mut sink);
+    book.decisions().feed(&mut sink);
+    book.receivables().feed(&mut sink);
+    bytes
+}
+
+struct Twins {
+    seed: u64,
+    plain: Bank,
+    packed: Bank,
+    checkpoints: [Pages; 2],
+}
+
+impl Twins {
+    fn run_phase(&mut self) {
+        let (seed, plain, packed) = (self.seed, &mut self.plain, &mut self.packed);
+        for _ in 0..COMMANDS_PER_PHASE {
+            plain.step();
+            packed.step();
+            assert_eq!(
+                std::mem::take(&mut packed.replies),
+                std::mem::take(&mut plain.replies),
+                "seed {seed}"
+            );
+        }
+        assert_eq!(query_results(packed), query_results(plain), "seed {seed}");
+        assert!(digest_input(&packed.book) == digest_input(&plain.book), "seed {seed}");
+        self.checkpoints[0].checkpoint(&mut plain.book, 1);
+        self.checkpoints[1].checkpoint(&mut packed.book, 1);
+        assert!(self.checkpoints[0] == self.checkpoints[1], "seed {seed}");
+    }
+
+    fn split(&mut self, moving: &Slots, side: Side, served: &Slots) {
+        for bank in [&mut self.plain, &mut self.packed] {
+            bank.book.split_loans(moving, side);
+            bank.book.serve(served, served);
+        }
+        self.packed.book.pack_unserved();
+        assert_ne!(self.packed.book.record_bytes(), self.plain.book.record_bytes(), "something is packed");
+    }
+}
+
+#[test]
+fn packing_unserved_customers_changes_no_result() {
+    let mut all = Slots::NONE;
+    (0..SLOTS).for_each(|slot| all.add(slot));
+    for seed in 0..SCENARIOS {
+        let (plain, packed) = (Bank::new(seed, false), Bank::new(seed, false));
+        let mut twins = Twins { seed, plain, packed, checkpoints: [Pages::default(), Pages::default()] };
+        let [first, second, third] = [0, 1, 2].map(|offset| 7 + (seed + offset) % 3);
+        let (moving, side, served) = if seed.is_multiple_of(2) {
+            (slots_of(&[first]), Side::Parent, all.without(&slots_of(&[first])))
+        } else {
+            (slots_of(&[second, third]), Side::Child, slots_of(&[second, third]))
+        };
+        twins.run_phase();
+        twins.run_phase();
+        twins.split(&moving, side, &served);
+        twins.run_phase();
+        let moving = slots_of(&[second]);
+        twins.split(&moving, Side::Parent, &served.without(&moving));
+        twins.run_phase();
+    }
+}

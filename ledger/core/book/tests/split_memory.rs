@@ -1,0 +1,124 @@
+//! The memory of a book's records before and after a split, on both sides. `FEN_SPLIT_CUSTOMERS` sets the size,
+//! and `--nocapture` prints the figures.
+
+use crate::against_model::Rng;
+use crate::world::{CASH, CNY, MICROLOAN, World, date, microloan, percent};
+use fen_book::home::{SLOTS, Slots};
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::SpecifiedTerms;
+use fen_book::{
+    Account, AccountId, Amount, Book, Code, Command, Prefetch, Side, Timestamp, Transfer, TransferFlags,
+    TransferId,
+};
+use fen_terms::Rate;
+
+/// Enough for the partly filled last pages to matter little.
+const CUSTOMERS: u128 = 8_100;
+
+fn customer(number: u128) -> AccountId {
+    AccountId::new(number << 64 | 1)
+}
+
+fn apply(book: &mut Book, command: &Command<'_>) {
+    let timestamp = book.clock().get() + u64::try_from(command.stamp_count()).unwrap();
+    book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing());
+}
+
+/// Builds a book of customers with random balances. The first `borrowers` of them have a loan.
+fn bank(customers: u128, borrowers: u128) -> Book {
+    let (mut book, mut rng) = (World::new(&microloan()).book, Rng::new(1));
+    let mut amount = || Amount::new(50_000 + u128::from(rng.below(10_000_000)));
+    let terms = SpecifiedTerms {
+        rate: Some(Rate::annual(percent("12"))),
+        periods: Some(12),
+        ..SpecifiedTerms::default()
+    };
+    for numbers in (10..customers).collect::<Vec<_>>().chunks(1_000) {
+        let (mut accounts, mut transfers, mut loans) = (Vec::new(), Vec::new(), Vec::new());
+        for number in numbers.iter().copied() {
+            let (account_id, ledger, code) = (customer(number), CNY, Code::new(1));
+            accounts.push(Account { id: account_id, ledger, code, ..Account::default() });
+            transfers.push(Transfer {
+                id: TransferId::new(number),
+                debit_account_id: CASH,
+                credit_account_id: account_id,
+                amount: amount(),
+                ledger,
+                code,
+                ..Transfer::default()
+            });
+            if number < borrowers {
+                let (terms, facts) = (terms.clone(), Facts::default());
+                let opening = Opening { product_id: MICROLOAN, account_id, amount: amount(), terms, facts };
+                let (id, act) = (customers + number, LoanAction::Disburse(Box::new(opening)));
+                loans.push(LoanOrder { id, loan_id: number, effective_on: date("2026-01-05"), act });
+            }
+        }
+        apply(&mut book, &Command::CreateAccounts(&accounts));
+        apply(&mut book, &Command::CreateTransfers(&transfers));
+        if !loans.is_empty() {
+            apply(&mut book, &Command::Loans(&LoanCommand::Orders(loans).encode()));
+        }
+    }
+    assert_eq!(u128::try_from(book.loans().len()).unwrap(), borrowers.saturating_sub(10));
+    book
+}
+
+/// Moves the upper half of the slots to the child.
+fn split(book: &mut Book, side: Side) {
+    let (mut staying, mut moving) = (Slots::NONE, Slots::NONE);
+    (0..SLOTS / 2).for_each(|slot| staying.add(slot));
+    (SLOTS / 2..SLOTS).for_each(|slot| moving.add(slot));
+    book.split_loans(&moving, side);
+    let served = if side == Side::Parent { staying } else { moving };
+    book.serve(&served, &served);
+    book.pack_unserved();
+}
+
+#[test]
+fn both_sides_of_a_split_keep_at_most_60_percent() {
+    let customers = std::env::var("FEN_SPLIT_CUSTOMERS").map_or(CUSTOMERS, |text| text.parse().unwrap());
+    let mut served_loans = 0;
+    for side in [Side::Parent, Side::Child] {
+        let mut book = bank(customers, customers);
+        let (before, accounts) = (book.record_bytes(), book.accounts().len());
+        split(&mut book, side);
+        let after = book.record_bytes();
+        println!("{side:?}: {accounts} accounts, {before} bytes before, {after} after");
+        assert!(after * 100 <= before * 60, "{side:?}: {before} bytes before, {after} after");
+
+        // Reports unpack nothing. An audit does, until the copies are released.
+        served_loans += u128::from(book.portfolio().products[0].open.loans);
+        book.loans().feed(&mut |_| ());
+        assert_eq!(book.record_bytes(), after);
+        assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
+        assert!(book.record_bytes() > after);
+        apply(&mut book, &Command::Pulse);
+        assert_eq!(book.record_bytes(), after);
+    }
+    assert_eq!(served_loans, customers - 10, "each loan is served by one side");
+}
+
+#[test]
+fn each_open_reservation_is_counted_on_one_side() {
+    let reserve = |number: u128| Transfer {
+        id: TransferId::new(1_000 + number),
+        debit_account_id: customer(number),
+        credit_account_id: CASH,
+        amount: Amount::new(1),
+        ledger: CNY,
+        code: Code::new(1),
+        flags: TransferFlags::PENDING,
+        ..Transfer::default()
+    };
+    let counts = [Side::Parent, Side::Child].map(|side| {
+        let mut book = bank(50, 0);
+        apply(&mut book, &Command::CreateTransfers(&(10..50).map(reserve).collect::<Vec<_>>()));
+        assert_eq!(book.pendings().owned_len(), 40);
+        split(&mut book, side);
+        book.pendings().owned_len()
+    });
+    assert!(counts[0] > 0 && counts[1] > 0, "{counts:?}");
+    assert_eq!(counts[0] + counts[1], 40);
+}
