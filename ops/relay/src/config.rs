@@ -36,6 +36,9 @@ pub(crate) struct RelayConfig {
     pub(crate) watch_address: SocketAddr,
     /// The `source` attribute of all events.
     pub(crate) source: Option<String>,
+    /// Whether `/shards/N` is appended to the source, as the `CloudEvents` sequence extension requires.
+    #[serde(default)]
+    pub(crate) source_per_shard: bool,
     #[serde(default)]
     pub(crate) webhook: Vec<WebhookConfig>,
     pub(crate) kafka: Option<KafkaConfig>,
@@ -142,6 +145,20 @@ fn is_valid_name(text: &str) -> bool {
     !text.is_empty() && text.len() <= 64 && text.chars().all(is_allowed)
 }
 
+/// Describes a TOML error without the source line or the value, either of which may be a password.
+fn describe_toml_error(text: &str, error: &toml::de::Error) -> String {
+    let message = error.message();
+    let quotes_value = message.starts_with("invalid type") || message.starts_with("invalid value");
+    let message = if quotes_value {
+        format!("expected {}", message.rsplit_once(", expected ").map_or("another value", |(_, kind)| kind))
+    } else {
+        message.to_owned()
+    };
+    let before = error.span().and_then(|span| text.get(..span.start));
+    let line = before.map(|before| format!("line {}: ", before.matches('\n').count() + 1));
+    format!("{}{message}", line.unwrap_or_default())
+}
+
 impl RelayConfig {
     /// Reads and validates a configuration file.
     pub(crate) fn read(file: &Path) -> Result<Self, RelayError> {
@@ -152,7 +169,19 @@ impl RelayConfig {
     }
 
     fn parse(text: &str, dir: &Path) -> Result<Self, String> {
-        let mut config: Self = toml::from_str(text).map_err(|error| error.to_string())?;
+        let mut config: Self = toml::from_str(text).map_err(|error| describe_toml_error(text, &error))?;
+        // Errors name the file that cannot be read, so a secret in place of a path would be printed.
+        let starts_with = |path: &Path, prefix: &str| path.to_string_lossy().starts_with(prefix);
+        if config.token.as_deref().is_some_and(|token| starts_with(token, "eyJ")) {
+            return Err("token: specify the file that contains the token, not the token".to_owned());
+        }
+        if config
+            .webhook
+            .iter()
+            .any(|webhook| starts_with(&webhook.secret, "whsec_") && !dir.join(&webhook.secret).exists())
+        {
+            return Err("secret: specify the file that contains the key, not the key".to_owned());
+        }
         let mut resolve = |path: &mut PathBuf| *path = dir.join(&*path);
         config.certificates.iter_mut().chain(&mut config.token).for_each(&mut resolve);
         resolve(&mut config.state);
@@ -335,6 +364,23 @@ mod tests {
         assert!(!config.webhook[0].events.matches_type("fen.account.opened"));
         let mark = config.mark[0].level().unwrap();
         assert!(mark.is_breached_by(mark.minor - 1) && !mark.is_breached_by(mark.minor));
+    }
+
+    #[test]
+    fn errors_never_print_a_secret() {
+        let kafka = "[kafka]\nbrokers = ['b:9092']\ntopic = 'a'\npositions = 'b'\n";
+        for mistake in [
+            format!("{kafka}pasword = '31415926'"),
+            format!("{kafka}client = {{ 'sasl.password' = 31415926 }}"),
+            format!("{kafka}client = 'sasl.password=31415926'"),
+            format!("{kafka}[kafka.client]\n'sasl.password' = '31415926"),
+            "token = 'eyJ31415926'".to_owned(),
+            "[[webhook]]\nname = 'a'\nurl = 'https://a.example'\nsecret = 'whsec_31415926'".to_owned(),
+        ] {
+            let error = parse(|_| format!("cluster = ['a:1']\nstate = 's'\n{mistake}")).unwrap_err();
+            assert!(error.starts_with("line ") || error.contains("specify the file"), "{error}");
+            assert!(!error.contains("31415926"), "{error}");
+        }
     }
 
     #[test]

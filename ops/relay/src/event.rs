@@ -17,6 +17,8 @@ use std::borrow::Cow;
 const PERSONAL_FIELDS: [&str; 6] = ["by", "encoded", "initiator", "message_id", "name", "who"];
 /// Commands that contain nothing but personal data.
 const PERSONAL_COMMANDS: [&str; 2] = ["caller", "grants"];
+/// The type of a rejected transfer's event.
+const REJECTION_TYPE: &str = "fen.transfer.refused";
 
 /// An event that is ready to be sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -72,8 +74,10 @@ impl<'a> EventPosition<'a> {
 /// Builds the events for one target.
 #[derive(Clone)]
 pub(crate) struct EventWriter {
-    /// The `source` attribute, encoded as a JSON string.
+    /// The `source` attribute of the cluster.
     source: String,
+    /// Whether each shard is a source of its own, so that `sequence` orders all events of a source.
+    is_per_shard: bool,
     event_filter: EventFilter,
     accounts: Vec<u128>,
 }
@@ -121,9 +125,23 @@ impl EventWriter {
     /// Creates a writer for a target with the given filter.
     pub(crate) fn new(source: &str, event_filter: EventFilter) -> Self {
         let accounts = event_filter.accounts.iter().filter_map(|account| parse_id(account).ok()).collect();
+        Self { source: source.to_owned(), is_per_shard: false, event_filter, accounts }
+    }
+
+    /// Sets whether each shard is a source of its own.
+    pub(crate) fn per_shard(self, is_per_shard: bool) -> Self {
+        Self { is_per_shard, ..self }
+    }
+
+    /// Returns the `source` attribute of a shard's events, encoded as a JSON string.
+    fn source_of(&self, shard: u32) -> String {
         let mut text = String::new();
-        write_text(&mut text, source);
-        Self { source: text, event_filter, accounts }
+        if self.is_per_shard {
+            write_text(&mut text, &format!("{}/shards/{shard}", self.source.trim_end_matches('/')));
+        } else {
+            write_text(&mut text, &self.source);
+        }
+        text
     }
 
     /// Builds the event for a change, or returns `None` if the target's filter excludes it.
@@ -132,7 +150,7 @@ impl EventWriter {
             Change::Opened(account) => account_parts(account),
             Change::Transfer(record) => transfer_parts(transfer_type(record), record),
             Change::Expired(record) => transfer_parts("fen.transfer.expired", record),
-            Change::Burned(record) => transfer_parts("fen.transfer.refused", record),
+            Change::Burned(record) => transfer_parts(REJECTION_TYPE, record),
             Change::Applied(record) => {
                 let mut data = String::new();
                 report::feed::write_non_money(&mut data, record);
@@ -140,7 +158,11 @@ impl EventWriter {
             }
         };
         let is_selected = |account: &u128| self.accounts.contains(account);
-        let is_match = self.accounts.is_empty() || parts.accounts.iter().any(is_selected);
+        // The ledger stores only the id of a rejected transfer, so a target that names this type gets all of them.
+        let is_requested_rejection =
+            parts.kind == REJECTION_TYPE && self.event_filter.types.iter().any(|kind| kind == REJECTION_TYPE);
+        let is_match =
+            self.accounts.is_empty() || is_requested_rejection || parts.accounts.iter().any(is_selected);
         (is_match && self.event_filter.matches_type(&parts.kind)).then(|| {
             let event_position = EventPosition::of(shard, position);
             self.finish(event_position.id(), &event_position, &parts)
@@ -236,7 +258,7 @@ impl EventWriter {
             "{{\"specversion\":\"1.0\",\"id\":\"{id}\",\"source\":{},\"type\":\"{kind}\",\"subject\":\"{subject}\",{time_field}\
              \"datacontenttype\":\"application/json\",\"dataschema\":\"urn:fen:events:1\",\"shard\":{},\
              \"sequence\":\"{:020}\",\"position\":\"{}\",\"data\":{data}}}",
-            self.source,
+            self.source_of(event_position.shard),
             event_position.shard,
             event_position.sequence(),
             event_position.position
@@ -298,6 +320,24 @@ mod tests {
                 && is_delivered("types = ['*']")
         );
         assert!(!is_delivered("accounts = ['1003']") && !is_delivered("types = ['fen.transfer.reserved']"));
+    }
+
+    #[test]
+    fn accounts_filter_gets_rejections_on_request() {
+        let rejection = Change::Burned(Transfer { id: TransferId::new(9), ..Transfer::default() });
+        let is_delivered = |types: &str| {
+            writer(&format!("accounts = ['1002']\ntypes = [{types}]"))
+                .event(1, POSITION, &rejection)
+                .is_some()
+        };
+        assert!(is_delivered("'fen.transfer.*', 'fen.transfer.refused'"));
+        assert!(!is_delivered("'fen.transfer.*'"));
+    }
+
+    #[test]
+    fn each_shard_can_be_its_own_source() {
+        let event = writer("").per_shard(true).event(2, POSITION, &Change::Transfer(payment())).unwrap();
+        assert_eq!(serde_json::from_str::<Value>(&event.body).unwrap()["source"], "/bank/shards/2");
     }
 
     #[test]

@@ -100,6 +100,9 @@ impl EventBatch {
 fn error_message(error: &KafkaError) -> String {
     if let KafkaError::Transaction(error) = error {
         format!("{} ({})", error.string(), error.name())
+    } else if let KafkaError::ClientConfig(_, _, name, _) = error {
+        // The library's message includes the value, which may be a password.
+        format!("client: the setting '{name}' is unknown, is not supported or has an invalid value")
     } else {
         error.to_string()
     }

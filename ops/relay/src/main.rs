@@ -48,7 +48,7 @@ use tokio::task::JoinSet;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use webhook::{DeadLetters, Endpoint, Webhook};
+use webhook::{DeadLetters, Endpoint, Pacing, Webhook};
 
 /// The interval at which a standby relay checks whether the active one has stopped.
 const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -180,7 +180,8 @@ impl Delivery {
         EventReader {
             client: self.client.clone(),
             request: feed::request(event_filter, position, true),
-            writer: EventWriter::new(&self.source, event_filter.clone()),
+            writer: EventWriter::new(&self.source, event_filter.clone())
+                .per_shard(self.config.source_per_shard),
             marks: ThresholdTracker::new(self.client.clone(), &self.config.mark),
             status,
         }
@@ -206,7 +207,8 @@ impl Delivery {
         let pages = self.reader(&config.events, &position, status.clone()).start();
         let dead_letters = DeadLetters::open(&dir).map_err(io_error)?;
         let endpoint = Endpoint::new(config)?;
-        let webhook = Webhook { config: config.clone(), endpoint, dir, dead_letters, status };
+        let pacing = Pacing::new(config.parallel);
+        let webhook = Webhook { config: config.clone(), endpoint, pacing, dir, dead_letters, status };
         targets.spawn(webhook.run(pages, stopped));
         Ok(())
     }

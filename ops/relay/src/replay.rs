@@ -59,7 +59,7 @@ async fn replay_from(
     let request = feed::request(&webhook.events, position, false);
     let mut pages = client.feed(request.clone());
     let mut reader = EventReader {
-        writer: EventWriter::new(&source, webhook.events.clone()),
+        writer: EventWriter::new(&source, webhook.events.clone()).per_shard(config.source_per_shard),
         marks: ThresholdTracker::new(client.clone(), &config.mark),
         status: StatusBoard::default().add(&webhook.name),
         client,

@@ -2,20 +2,24 @@
 //! others.
 //!
 //! An event that is not accepted is retried with exponential backoff. After the last attempt it is
-//! dead-lettered to a file, and delivery continues with the next events.
+//! dead-lettered to a file, and delivery continues with the next events. An endpoint can also slow down or
+//! disable its delivery; see [`pacing`].
 
 mod dead_letters;
 mod endpoint;
+mod pacing;
 mod window;
 
 pub(crate) use dead_letters::DeadLetters;
 pub(crate) use endpoint::Endpoint;
+pub(crate) use pacing::Pacing;
 
 use crate::config::WebhookConfig;
 use crate::event::RelayEvent;
 use crate::feed::EventPage;
 use crate::state::write_position;
 use crate::status::TargetStatus;
+use hyper::StatusCode;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,10 +31,15 @@ const BACKOFF_INITIAL: Duration = Duration::from_secs(1);
 /// Minimum interval between position writes. Events after the saved position are redelivered after a crash.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The status of an endpoint that has returned 410.
+const DISABLED: &str =
+    "disabled, because the endpoint returned 410 Gone: correct or remove the webhook, then restart the relay";
+
 /// The state needed to deliver to one endpoint.
 pub(crate) struct Webhook {
     pub(crate) config: WebhookConfig,
     pub(crate) endpoint: Endpoint,
+    pub(crate) pacing: Pacing,
     /// The webhook's subdirectory of the relay's state directory.
     pub(crate) dir: PathBuf,
     pub(crate) dead_letters: DeadLetters,
@@ -67,7 +76,7 @@ impl Webhook {
                 },
                 _stop = stop.changed() => break,
             }
-            while tasks.len() < webhook.config.parallel
+            while tasks.len() < webhook.pacing.parallel()
                 && let Some((page, event)) = window.next()
             {
                 let webhook = webhook.clone();
@@ -99,21 +108,53 @@ impl Webhook {
         self.status.set_dead_lettered(self.dead_letters.count());
     }
 
-    /// Sends an event until it is accepted or dead-lettered.
+    /// Sends an event once. Returns the reason and the delay before the next attempt if it is not accepted.
+    async fn attempt(&self, event: &RelayEvent, backoff: Duration) -> Result<(), (String, Duration)> {
+        let result = self.endpoint.send(event).await;
+        let result = result.map_err(|failure| {
+            let delay_max = Duration::from_secs(self.config.pause_seconds_max);
+            let requested = failure.retry_delay.unwrap_or_default();
+            let delay = pacing::retry_delay(backoff, requested, pacing::jitter()).min(delay_max);
+            let is_overloaded = failure.status.is_some_and(pacing::is_overload);
+            if is_overloaded {
+                self.pacing.slow_down();
+            }
+            if is_overloaded || failure.retry_delay.is_some() {
+                self.pacing.pause(failure.retry_delay.map_or(delay, |requested| requested.min(delay_max)));
+            }
+            if failure.status == Some(StatusCode::GONE) {
+                self.pacing.disable();
+            }
+            (failure.reason, delay)
+        });
+        match &result {
+            Ok(()) => {
+                self.pacing.speed_up();
+                self.status.record_delivered(1);
+            }
+            Err((reason, _)) => self.status.record_failure(reason.clone()),
+        }
+        // The responses to requests that were in flight must not hide this.
+        if self.pacing.is_disabled() {
+            self.status.set_target_error(Some(DISABLED.to_owned()));
+        }
+        result
+    }
+
+    /// Sends an event until it is accepted or dead-lettered. The events of a disabled endpoint stay in flight, so
+    /// its position does not advance.
     async fn deliver(&self, event: &RelayEvent) {
         let backoff_max = Duration::from_secs(self.config.pause_seconds_max);
         let (mut backoff, mut attempts) = (BACKOFF_INITIAL, 0);
         let reason = loop {
-            let Err(failure) = self.endpoint.send(event).await else {
-                return self.status.record_delivered(1);
-            };
+            self.pacing.ready().await;
+            let Err((reason, delay)) = self.attempt(event, backoff).await else { return };
             attempts += 1;
-            self.status.record_failure(failure.reason.clone());
-            if attempts >= self.config.tries {
-                break failure.reason;
+            if attempts >= self.config.tries && !self.pacing.is_disabled() {
+                break reason;
             }
-            tokio::time::sleep(backoff.max(failure.retry_delay.unwrap_or_default()).min(backoff_max)).await;
-            backoff = (backoff * 2).min(backoff_max);
+            tokio::time::sleep(delay).await;
+            backoff = backoff.saturating_mul(2).min(backoff_max);
         };
         while let Err(error) = self.dead_letters.put(event, &reason) {
             self.status.set_target_error(Some(format!("cannot dead-letter an event: {error}")));
@@ -121,5 +162,71 @@ impl Webhook {
         }
         tracing::error!(to = self.config.name, event = event.id, reason, "event dead-lettered");
         self.status.set_dead_lettered(self.dead_letters.count());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::status::StatusBoard;
+    use axum::Router;
+    use axum::routing::post;
+    use std::path::Path;
+    use std::task::{Context, Waker};
+
+    /// Returns a webhook with one attempt per event. Its endpoint responds with the status in the event's body.
+    async fn webhook(dir: &Path, board: &StatusBoard) -> Webhook {
+        let respond = |body: String| std::future::ready(body.parse::<StatusCode>().unwrap());
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (address, secret) = (listener.local_addr().unwrap(), dir.join("secret"));
+        tokio::spawn(axum::serve(listener, Router::new().route("/", post(respond))).into_future());
+        std::fs::write(&secret, "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+        let config = format!(
+            "name = 'shop'\nurl = 'http://{address}'\nsecret = '{}'\ntries = 1\nanswer_seconds_max = 600",
+            secret.display()
+        );
+        let config: WebhookConfig = toml::from_str(&config).unwrap();
+        Webhook {
+            endpoint: Endpoint::new(&config).unwrap(),
+            pacing: Pacing::new(config.parallel),
+            dir: dir.to_owned(),
+            dead_letters: DeadLetters::open(dir).unwrap(),
+            status: board.add("shop"),
+            config,
+        }
+    }
+
+    fn event(status: u16) -> RelayEvent {
+        RelayEvent { id: format!("1-{status}"), shard: 1, customer: 0, time: 0, body: status.to_string() }
+    }
+
+    fn is_ready(webhook: &Webhook) -> bool {
+        std::pin::pin!(webhook.pacing.ready()).poll(&mut Context::from_waker(Waker::noop())).is_ready()
+    }
+
+    #[tokio::test]
+    async fn overload_slows_the_whole_endpoint() {
+        let (dir, board) = (tempfile::tempdir().unwrap(), StatusBoard::default());
+        let (webhook, backoff) = (webhook(dir.path(), &board).await, Duration::from_mins(10));
+        webhook.attempt(&event(500), backoff).await.unwrap_err();
+        assert_eq!((is_ready(&webhook), webhook.pacing.parallel()), (true, 8));
+        webhook.attempt(&event(429), backoff).await.unwrap_err();
+        assert_eq!((is_ready(&webhook), webhook.pacing.parallel()), (false, 4));
+        webhook.attempt(&event(200), backoff).await.unwrap();
+        assert_eq!(webhook.pacing.parallel(), 5);
+    }
+
+    #[tokio::test]
+    async fn gone_endpoint_is_disabled_and_loses_no_event() {
+        let (dir, board) = (tempfile::tempdir().unwrap(), StatusBoard::default());
+        let webhook = Arc::new(webhook(dir.path(), &board).await);
+        let sender = webhook.clone();
+        let delivery = tokio::spawn(async move { sender.deliver(&event(410)).await });
+        while board.report().targets[0].failures == 0 {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        assert_eq!(board.report().targets[0].trouble.as_deref(), Some(DISABLED));
+        assert!(!is_ready(&webhook) && !delivery.is_finished());
+        assert_eq!(webhook.dead_letters.count(), 0);
     }
 }

@@ -3,10 +3,11 @@
 
 use super::{REQUEST_TIMEOUT, error_message};
 use rdkafka::config::ClientConfig;
-use rdkafka::consumer::{BaseConsumer, Consumer as _};
-use rdkafka::error::KafkaError;
-use rdkafka::{Message as _, Offset, TopicPartitionList};
+use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::{ClientContext, Message as _, Offset, TopicPartitionList};
 use serde::{Deserialize, Serialize};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 /// Timeout for metadata requests, after which a missing broker or topic is reported.
@@ -33,9 +34,28 @@ impl PositionRecord {
     }
 }
 
+/// The first authentication error. librdkafka reports it separately, and the request itself only times out.
+#[derive(Default)]
+struct AuthenticationError(OnceLock<String>);
+
+impl ClientContext for AuthenticationError {
+    fn error(&self, error: KafkaError, reason: &str) {
+        let codes = [
+            RDKafkaErrorCode::Authentication,
+            RDKafkaErrorCode::SaslAuthenticationFailed,
+            RDKafkaErrorCode::SSL,
+        ];
+        if error.rdkafka_error_code().is_some_and(|code| codes.contains(&code)) {
+            self.0.get_or_init(|| reason.to_owned());
+        }
+    }
+}
+
+impl ConsumerContext for AuthenticationError {}
+
 /// A reader of the positions topic. See the module documentation.
 pub(super) struct PositionTopic {
-    consumer: BaseConsumer,
+    consumer: BaseConsumer<AuthenticationError>,
     topic: String,
 }
 
@@ -54,7 +74,9 @@ impl PositionTopic {
         ] {
             client.set(name, value);
         }
-        let consumer = client.create().map_err(|error| error_message(&error))?;
+        let consumer: BaseConsumer<AuthenticationError> = client
+            .create_with_context(AuthenticationError::default())
+            .map_err(|error| error_message(&error))?;
         let positions = Self { consumer, topic: topic.to_owned() };
         positions.partition_count(topic)?;
         Ok(positions)
@@ -63,8 +85,7 @@ impl PositionTopic {
     /// Returns the number of partitions of a topic, or an error if it does not exist.
     pub(super) fn partition_count(&self, topic: &str) -> Result<i32, String> {
         let metadata = self.consumer.fetch_metadata(Some(topic), METADATA_TIMEOUT);
-        let metadata =
-            metadata.map_err(|error| format!("Kafka is not responding: {}", error_message(&error)))?;
+        let metadata = metadata.map_err(|error| self.connection_error(&error))?;
         let partitions = metadata
             .topics()
             .iter()
@@ -79,6 +100,19 @@ impl PositionTopic {
         i32::try_from(partitions).map_err(|error| error.to_string())
     }
 
+    /// Explains a request that got no response.
+    fn connection_error(&self, error: &KafkaError) -> String {
+        // Polling delivers the queued errors to the context.
+        if let Some(Err(queued)) = self.consumer.poll(Duration::from_millis(200)) {
+            let reason = queued.to_string();
+            self.consumer.context().error(queued, &reason);
+        }
+        match self.consumer.context().0.get() {
+            Some(reason) => format!("authentication with Kafka failed: {reason}"),
+            None => format!("Kafka is not responding: {}", error_message(error)),
+        }
+    }
+
     fn watermarks(&self, topic: &str, partition: i32) -> Result<(i64, i64), String> {
         self.consumer
             .fetch_watermarks(topic, partition, REQUEST_TIMEOUT)
@@ -90,14 +124,41 @@ impl PositionTopic {
         Ok(self.watermarks(&self.topic, 0)?.1)
     }
 
-    /// Returns whether nothing has ever been written to a topic.
+    /// Returns whether no event has ever been committed to a topic. An aborted transaction also takes offsets.
     pub(super) fn is_empty(&self, topic: &str, partitions: i32) -> Result<bool, String> {
         for partition in 0..partitions {
-            if self.watermarks(topic, partition)?.1 > 0 {
+            let (begin, high_watermark) = self.watermarks(topic, partition)?;
+            if high_watermark == 0 {
+                continue;
+            }
+            if begin > 0 {
+                return Ok(false);
+            }
+            let has_record = self.has_committed_record(topic, partition);
+            self.consumer.unassign().map_err(|error| error_message(&error))?;
+            if has_record? {
                 return Ok(false);
             }
         }
         Ok(true)
+    }
+
+    fn assign(&self, topic: &str, partition: i32, offset: i64) -> Result<(), String> {
+        let mut assignment = TopicPartitionList::new();
+        assignment
+            .add_partition_offset(topic, partition, Offset::Offset(offset))
+            .map_err(|error| error_message(&error))?;
+        self.consumer.assign(&assignment).map_err(|error| error_message(&error))
+    }
+
+    fn has_committed_record(&self, topic: &str, partition: i32) -> Result<bool, String> {
+        self.assign(topic, partition, 0)?;
+        match self.consumer.poll(REQUEST_TIMEOUT) {
+            Some(Ok(_record)) => Ok(true),
+            Some(Err(KafkaError::PartitionEOF(_))) => Ok(false),
+            Some(Err(error)) => Err(error_message(&error)),
+            None => Err(format!("timed out reading topic '{topic}'")),
+        }
     }
 
     /// Returns the last committed record.
@@ -121,11 +182,7 @@ impl PositionTopic {
     }
 
     fn last_from(&self, offset: i64) -> Result<Option<PositionRecord>, String> {
-        let mut assignment = TopicPartitionList::new();
-        assignment
-            .add_partition_offset(&self.topic, 0, Offset::Offset(offset))
-            .map_err(|error| error_message(&error))?;
-        self.consumer.assign(&assignment).map_err(|error| error_message(&error))?;
+        self.assign(&self.topic, 0, offset)?;
         let (mut last, mut received_at) = (None, Instant::now());
         while received_at.elapsed() < REQUEST_TIMEOUT {
             match self.consumer.poll(Duration::from_millis(200)) {

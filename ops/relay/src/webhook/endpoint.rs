@@ -1,5 +1,6 @@
 //! An HTTP webhook endpoint: signs an event, sends it and reports the result.
 
+use super::pacing::parse_retry_after;
 use crate::config::WebhookConfig;
 use crate::error::RelayError;
 use crate::event::RelayEvent;
@@ -37,11 +38,13 @@ pub(crate) struct Endpoint {
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct DeliveryError {
     pub(crate) reason: String,
+    /// The response status, if there was a response.
+    pub(crate) status: Option<StatusCode>,
     pub(crate) retry_delay: Option<Duration>,
 }
 
 fn delivery_error(reason: impl Into<String>) -> DeliveryError {
-    DeliveryError { reason: reason.into(), retry_delay: None }
+    DeliveryError { reason: reason.into(), status: None, retry_delay: None }
 }
 
 /// Loads the trusted CA certificates from a file, or from the system store.
@@ -72,7 +75,7 @@ fn error_chain(error: &dyn Error) -> String {
 }
 
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    headers.get(RETRY_AFTER)?.to_str().ok()?.parse().ok().map(Duration::from_secs)
+    parse_retry_after(headers.get(RETRY_AFTER)?.to_str().ok()?, SystemTime::now())
 }
 
 impl Endpoint {
@@ -125,7 +128,11 @@ impl Endpoint {
             body.map(|body| String::from_utf8_lossy(&body.to_bytes()).trim().to_owned()).unwrap_or_default();
         let excerpt: String = body.chars().take(EXCERPT_CHARS_MAX).collect();
         let hint = if status.is_redirection() { "; configure the URL that it redirects to" } else { "" };
-        Err(DeliveryError { reason: describe_response(status, &excerpt) + hint, retry_delay })
+        Err(DeliveryError {
+            reason: describe_response(status, &excerpt) + hint,
+            status: Some(status),
+            retry_delay,
+        })
     }
 }
 
