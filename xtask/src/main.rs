@@ -354,10 +354,10 @@ fn pack(arguments: &[String]) -> Result<(), ExitCode> {
             "--locked",
             "--package",
             "fen",
-            "--bin",
-            "fen",
+            "--package",
+            "fen-relay",
             "--features",
-            "traces",
+            "fen/traces",
         ])?;
     }
     let program = specified.map_or("target/dist/fen", String::as_str);

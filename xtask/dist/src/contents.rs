@@ -79,6 +79,8 @@ pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError>
         mode: EXECUTABLE_MODE,
         bytes: read(&release.program)?,
     }];
+    let relay = read(&release.relay).map_err(|error| format!("{error}: build the package fen-relay too"))?;
+    files.push(PackageFile { path: "usr/bin/fen-relay".into(), mode: EXECUTABLE_MODE, bytes: relay });
     let backup = read(&sources.join("ops/deploy/package/backup"))?;
     files.push(PackageFile { path: "usr/lib/fen/backup".into(), mode: EXECUTABLE_MODE, bytes: backup });
     for (from, to) in COPIED_FILES {

@@ -2,6 +2,7 @@
 
 use crate::archive::Archive;
 use crate::contents::{PackageFile, gzip};
+use crate::image::libraries;
 use crate::{PackageError, Release};
 use std::path::{Path, PathBuf};
 
@@ -41,9 +42,12 @@ fn control(release: &Release, files: &[PackageFile]) -> Result<String, PackageEr
     let libc = libc_version(&program.bytes)
         .map(|(major, minor)| format!(" (>= {major}.{minor})"))
         .unwrap_or_default();
+    let uses_kafka = libraries(&release.relay)?.iter().any(|library| library.contains("librdkafka"));
+    let kafka = if uses_kafka { ", librdkafka1" } else { "" };
+    // `postinst` calls useradd from passwd, and fen.service reloads with kill from procps.
     Ok(format!(
         "Package: fen\nVersion: {}\nArchitecture: {}\nMaintainer: Fen maintainers <maintainers@fen.example>\n\
-         Installed-Size: {kilobytes}\nDepends: libc6{libc}, libgcc-s1\nRecommends: fonts-noto-cjk\nSection: database\nPriority: optional\n\
+         Installed-Size: {kilobytes}\nDepends: libc6{libc}, libgcc-s1, passwd, procps{kafka}\nRecommends: fonts-noto-cjk\nSection: database\nPriority: optional\n\
          Description: core-banking ledger\n Accounts, transfers, loans and payment files in double-entry books that are \
          durable before\n they respond, on one machine or replicated over several.\n",
         release.version,

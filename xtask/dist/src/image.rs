@@ -1,4 +1,4 @@
-//! The container image: a single layer with only the program and the libraries that it links to.
+//! The container image: a single layer with only the programs and the libraries that they link to.
 //!
 //! The archive is an OCI image layout (image-spec 1.1) plus the `manifest.json` that older engines expect, in
 //! the format of `docker save`. `docker load`, `podman load` and `skopeo` accept it.
@@ -9,6 +9,7 @@ use crate::{PackageError, Release};
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -19,7 +20,7 @@ fn hash(bytes: &[u8]) -> String {
 }
 
 /// Returns the shared libraries that a program needs, as resolved by this machine's loader.
-fn libraries(program: &Path) -> Result<Vec<String>, PackageError> {
+pub(crate) fn libraries(program: &Path) -> Result<Vec<String>, PackageError> {
     let output = Command::new("ldd").arg(program).output().map_err(|error| format!("ldd: {error}"))?;
     let text = String::from_utf8(output.stdout)?;
     // "libc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x...)", and the loader as "/lib64/ld-linux-x86-64.so.2 (0x...)".
@@ -28,11 +29,14 @@ fn libraries(program: &Path) -> Result<Vec<String>, PackageError> {
 
 fn layer(release: &Release, files: &[PackageFile]) -> Result<Vec<u8>, PackageError> {
     let mut layer = Archive::new();
-    let is_included = |file: &&PackageFile| file.path == "usr/bin/fen" || file.path.ends_with("/copyright");
+    let is_included =
+        |file: &&PackageFile| file.path.starts_with("usr/bin/") || file.path.ends_with("/copyright");
     for file in files.iter().filter(is_included) {
         layer.add_file(&file.path, file.mode, &file.bytes)?;
     }
-    for library in libraries(&release.program)? {
+    let all: BTreeSet<String> =
+        libraries(&release.program)?.into_iter().chain(libraries(&release.relay)?).collect();
+    for library in all {
         layer.add_file(library.trim_start_matches('/'), 0o755, &std::fs::read(&library)?)?;
     }
     let (passwd, group) = (

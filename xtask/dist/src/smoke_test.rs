@@ -56,6 +56,12 @@ fn run_workload(fen: &[&str], data_directory: &str) -> Result<(), PackageError> 
         .into());
     }
     call(&["verify", "--data", data_directory], "")?;
+    // `fen` prints the relay's help itself, so only an error from the relay shows that it starts.
+    let relay = Command::new(fen[0]).args(&fen[1..]).args(["relay", "--config", "missing.toml"]).output()?;
+    let stderr = String::from_utf8_lossy(&relay.stderr);
+    if !stderr.contains("fen relay: missing.toml") {
+        return Err(format!("fen-relay does not start: {stderr}").into());
+    }
     Ok(())
 }
 
