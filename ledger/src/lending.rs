@@ -1,8 +1,12 @@
-//! Re-exports everything needed for lending: products, loan commands and their terms.
+//! Lending: products, loan operations and their terms.
 //!
-//! [`Ledger::loans`](crate::Ledger::loans) executes a [`LoanCommand`], and
-//! [`Ledger::lookup_loans`](crate::Ledger::lookup_loans) returns loans. `examples/lender.rs` follows a loan
-//! from its product to its last instalment.
+//! Each operation is a method, such as [`Ledger::disburse`](crate::Ledger::disburse),
+//! [`Ledger::repay`](crate::Ledger::repay) and [`Ledger::close_day`](crate::Ledger::close_day), and a rejection is
+//! a [`LendingError`]. [`Ledger::loans`](crate::Ledger::loans) executes many operations in one [`LoanCommand`].
+//! `examples/lender.rs` follows a loan from its product to its first instalment.
+
+mod methods;
+mod requests;
 
 pub use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
 pub use fen_book::loan::classes::Classes;
@@ -23,6 +27,7 @@ pub use fen_terms::{
     Accrual, Amortisation, Day, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, Percent, Period,
     PeriodUnit, Rate, RateBasis, Rounding, RoundingMode,
 };
+pub use requests::{LendingError, LoanNumber, LoanRequest, NewLoan, ProductNumber};
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]

@@ -1,6 +1,41 @@
 //! An embeddable, durable double-entry ledger. It manages its own threads and needs no async runtime.
 //!
 //! ```
+//! use fen_ledger::lending::{
+//!     Amortisation, Day, LoanNumber, LoanRequest, NewLoan, Percent, Period, PeriodUnit, Product, Rate, SpecifiedTerms,
+//! };
+//! use fen_ledger::{Account, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, TransferId};
+//!
+//! # let directory = tempfile::tempdir()?;
+//! let ledger = Ledger::open(directory.path())?;
+//! let (cny, anna) = (LedgerCode::new(156), AccountId::new(2));
+//! ledger.create_accounts(&[Account { id: anna, ledger: cny, code: Code::new(1), ..Account::default() }])?.all_created()?;
+//!
+//! // Five monthly instalments at 0.05 % a day.
+//! let terms = SpecifiedTerms {
+//!     period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
+//!     periods: Some(5),
+//!     amortisation: Some(Amortisation::EqualPrincipal),
+//!     rate: Percent::parse("0.05").map(Rate::daily),
+//!     ..SpecifiedTerms::default()
+//! };
+//! let product = ledger.register_product(Product { id: 101, ledger: cny, terms, ..Product::default() })?;
+//!
+//! // Lend 10,000.00 yuan, close a month of business days, and collect the first instalment.
+//! let (loan, date) = (LoanNumber(5), |text| Day::parse(text).ok_or("invalid date"));
+//! let request = LoanRequest::new(TransferId::new(1), loan).on(date("2026-03-02")?);
+//! ledger.disburse(request, NewLoan::new(product, anna, Amount::new(1_000_000)))?;
+//! ledger.close_day(date("2026-04-01")?)?;
+//! ledger.repay_due(LoanRequest::new(TransferId::new(2), loan))?;
+//!
+//! let loan = ledger.lookup_loan(loan)?.ok_or("the loan does not exist")?;
+//! assert_eq!(loan.outstanding.principal.get(), 800_000);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! A payment between two accounts:
+//!
+//! ```
 //! use fen_ledger::{Account, AccountFlags, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, Transfer, TransferId};
 //!
 //! # let directory = tempfile::tempdir()?;
@@ -13,7 +48,7 @@
 //!     account(2, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS),
 //! ])?.all_created()?;
 //!
-//! // 100.00 yuan from the bank's cash to Anna. Sent twice, posted once: the id is the key.
+//! // 100.00 yuan from the bank's cash to Anna. The id is an idempotency key, so a retry posts nothing.
 //! let salary = Transfer {
 //!     id: TransferId::new(7001),
 //!     debit_account_id: AccountId::new(1),
@@ -47,6 +82,7 @@ pub mod as_of;
 mod async_ledger;
 mod audit;
 mod body;
+#[doc(hidden)]
 pub mod checkpoint;
 pub mod clock;
 mod commands;
@@ -58,6 +94,7 @@ mod error;
 pub mod export;
 pub mod feed;
 mod format;
+#[doc(hidden)]
 pub mod history;
 pub mod lending;
 pub mod loan_postings;
@@ -67,13 +104,16 @@ mod maintenance;
 mod memory;
 mod notification;
 mod outcomes;
+#[doc(hidden)]
 pub mod past;
 pub mod proof;
 mod recovery;
 pub mod reports;
 mod seal;
 pub mod search;
+#[doc(hidden)]
 pub mod shard;
+#[doc(hidden)]
 pub mod skipped;
 pub mod statement;
 mod stop;
@@ -94,11 +134,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use actor::{Actor, LOCAL};
 pub use async_ledger::AsyncLedger;
-pub use audit::{Audit, AuditPosition, LIVES, SealedAudit};
+pub use audit::Audit;
 pub use body::Body;
 pub use clock::{Clock, SystemClock};
 pub use cursor::{Cursor, Direction};
-pub use deposit_postings::{deposit_posting, deposit_role, receivable_posting};
 pub use durable::Options;
 pub use error::{LedgerError, LedgerResult, Remedy};
 pub use feed::{Change, FeedPage, FeedPosition, FeedRequest};
@@ -115,13 +154,22 @@ pub use fen_book::{
 pub use format::VERSION as DATA_FORMAT;
 pub use loan_postings::{bank_account, control_role, loan_posting};
 pub use outcomes::{AllCreated, Rejected};
-pub use recovery::{CHECKPOINT as CHECKPOINT_FOLDER, MalformedEntry, Recovery};
+pub use recovery::{MalformedEntry, Recovery};
 pub use search::{AccountSearch, FoundTransfers, TransferSearch};
+#[doc(inline)]
 pub use skipped::SkippedCommand;
 pub use statement::{Period, Statement, StatementLine, StatementQuery};
 pub use ticket::{Coming, Ticket};
 pub use totals::{LedgerTotals, Total};
 pub use turnover::{Split, Turnover, TurnoverQuery, Turnovers};
+
+// Used by the cluster and the tools, which run the engine's parts on their own threads.
+#[doc(hidden)]
+pub use self::{
+    audit::{AuditPosition, LIVES, SealedAudit},
+    deposit_postings::{deposit_posting, deposit_role, receivable_posting},
+    recovery::CHECKPOINT as CHECKPOINT_FOLDER,
+};
 
 enum Backend {
     Memory(Box<Mutex<Memory>>),
@@ -487,7 +535,7 @@ impl Ledger {
     }
 
     /// Returns the commands that failed an assertion in some release and were skipped without effect. For a
-    /// day-end, only one loan or deposit was quarantined. The list should be empty. See [`passed_over`].
+    /// day-end, only one loan or deposit was quarantined. The list should be empty.
     pub fn passed_over(&self) -> Vec<SkippedCommand> {
         match &self.backend {
             Backend::Memory(_) => Vec::new(),

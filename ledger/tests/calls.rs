@@ -140,3 +140,43 @@ fn errors_indicate_whether_to_retry() {
     assert_eq!((too_many.remedy(), too_many.is_worth_trying_again()), (Remedy::SendLess, false));
     assert!(LedgerError::DiskFull(Arc::from("/")).is_worth_trying_again());
 }
+
+#[test]
+fn typed_lending_methods_report_retries_and_rejections() {
+    use fen_ledger::lending::{
+        Amortisation, ChargeKind, Day, LendingError, LoanNumber, LoanRequest, LoanState, LoanStatus, NewLoan,
+        Percent, Period, PeriodUnit, Product, Rate, SpecifiedTerms,
+    };
+    let ledger = Ledger::in_memory(fen_ledger::Timestamp::new(1));
+    let (cny, borrower, loan) = (LedgerCode::new(156), AccountId::new(2), LoanNumber(5));
+    ledger
+        .create_accounts(&[Account { id: borrower, ledger: cny, code: Code::new(1), ..Account::default() }])
+        .unwrap();
+    let terms = SpecifiedTerms {
+        period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
+        periods: Some(5),
+        amortisation: Some(Amortisation::EqualPrincipal),
+        rate: Percent::parse("0.05").map(Rate::daily),
+        ..SpecifiedTerms::default()
+    };
+    assert!(matches!(ledger.register_product(Product::default()), Err(LendingError::InvalidProduct(_))));
+    let product =
+        ledger.register_product(Product { id: 101, ledger: cny, terms, ..Product::default() }).unwrap();
+    let (day, request) = (|text| Day::parse(text).unwrap(), |id| LoanRequest::new(TransferId::new(id), loan));
+    let officer = ledger.actor("person/li").unwrap();
+    for status in [LoanStatus::Created, LoanStatus::Exists] {
+        let new_loan = NewLoan::new(product, borrower, Amount::new(1_000_000));
+        assert_eq!(officer.disburse(request(1).on(day("2026-03-02")), new_loan).unwrap().status, status);
+        assert_eq!(ledger.close_day(day("2026-04-01")).unwrap(), day("2026-04-02"));
+    }
+    assert_eq!(ledger.asked_by(&[TransferId::new(1)]).unwrap(), [Some("person/li".to_owned())]);
+    ledger.charge(request(2), ChargeKind::Fee, Amount::new(300), day("2026-04-02")).unwrap();
+    ledger.waive_charge(request(3), TransferId::new(2)).unwrap();
+    ledger.repay_due(request(4)).unwrap();
+    let view = || ledger.lookup_loan(loan).unwrap().unwrap();
+    assert_eq!((view().outstanding.principal.get(), view().paid.fees.get()), (800_000, 0));
+    let early = ledger.recover(request(5), Amount::new(1));
+    assert!(matches!(early, Err(LendingError::Rejected(LoanStatus::LoanNotWrittenOff))), "{early:?}");
+    ledger.write_off(request(6)).unwrap();
+    assert_eq!(view().state, LoanState::WrittenOff);
+}
