@@ -5,6 +5,7 @@
 //! `rules/*.toml`. The submitter selects among them and cannot define any.
 
 mod check_result;
+mod parties;
 mod templates;
 
 pub(super) use templates::template;
@@ -398,6 +399,7 @@ pub(super) async fn file_page(
     // displayed values.
     let job_state = jobs.file_state(key(&file_param)?);
     let entry = entry_of(&session, &file_param).await?;
+    let parties = parties_to_approve(&session, &entry).await?;
     let (file, progress) = (&entry.file, &entry.progress);
     let metrics = [
         (strings.state, html! { (status_text(strings, &entry)) }),
@@ -425,6 +427,7 @@ pub(super) async fn file_page(
             @if !entry.cancelled_by.is_empty() { ", " (strings.cancelled_by) " " (entry.cancelled_by) }
             ", " (super::show::format_timestamp(entry.submitted_at.get()))
         }
+        (parties)
         div #decisions data-live { (decisions(&session, &entry, &file_param, job_state.as_ref())) }
         @if session.may(Permission::ReadFiles) {
             h2 { (strings.item_results) }
@@ -436,6 +439,19 @@ pub(super) async fn file_page(
         }
     };
     Ok(layout::page(&session, &file.message_id, &body).into_response())
+}
+
+/// Renders a file's payers and payees if it awaits approval.
+async fn parties_to_approve(session: &Session, entry: &BatchEntry) -> Result<Markup, Error> {
+    // The file is stored locally, so the ledger does not check read permission for it.
+    if entry.state != BatchState::AwaitsRelease || !session.may(Permission::ReadFiles) {
+        return Ok(html! {});
+    }
+    let (entry, mut found) = (entry.clone(), None);
+    if let Ok(directory) = directory(session) {
+        found = with_payment_files(session, directory, move |files| files.parties(&entry)).await?.ok();
+    }
+    Ok(parties::section(session, found.as_ref()))
 }
 
 fn name_or_none<'a>(strings: &'a Staff, name: &'a str) -> &'a str {

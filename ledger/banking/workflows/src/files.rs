@@ -5,11 +5,13 @@
 //! cluster. **Limits.** One submission at a time per process, because the directory holds a single draft.
 
 mod error;
+mod parties;
 mod remaining_work;
 mod standing;
 
 pub use error::FilesError;
 pub use fen_payments::standing::{Recurrence, RegistrationSummary};
+pub use parties::{FileParties, PartyTotal};
 pub use remaining_work::is_runnable;
 
 use crate::first_day;

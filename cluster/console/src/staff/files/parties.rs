@@ -1,0 +1,49 @@
+//! The payers and payees of a file that awaits approval.
+
+use crate::i18n::fill;
+use crate::layout::{self, Severity, TableColumn};
+use crate::session::Session;
+use crate::staff::show;
+use fen_book::AccountId;
+use fen_payments::values::{currency_code, money};
+use fen_terms::shown::{count, decimal};
+use fen_workflows::files::{FileParties, PartyTotal};
+use maud::{Markup, html};
+
+/// The maximum number of accounts per table.
+const ROWS_MAX: usize = 200;
+
+/// Renders the parties, or a warning if this console cannot read the file.
+pub(super) fn section(session: &Session, parties: Option<&FileParties>) -> Markup {
+    let strings = &session.messages().staff;
+    let Some(parties) = parties else {
+        return layout::message(Severity::Warning, &html! { p { (strings.file_parties_unknown) } });
+    };
+    html! {
+        h2 { (strings.file_payers) }
+        (totals(session, &parties.payers))
+        h2 { (strings.file_payees) }
+        (totals(session, &parties.payees))
+    }
+}
+
+fn totals(session: &Session, totals: &[PartyTotal]) -> Markup {
+    let strings = &session.messages().staff;
+    let columns = [
+        TableColumn::Text(strings.account),
+        TableColumn::Number(strings.items),
+        TableColumn::Number(strings.sum),
+    ];
+    let row = |total: &PartyTotal| {
+        vec![
+            show::account(AccountId::new(total.account)),
+            html! { (count(total.items)) },
+            html! { (decimal(&money(total.amount, total.ledger))) " " (currency_code(total.ledger)) },
+        ]
+    };
+    let omitted = u64::try_from(totals.len().saturating_sub(ROWS_MAX)).unwrap_or(u64::MAX);
+    html! {
+        (layout::table(&columns, &totals.iter().take(ROWS_MAX).map(row).collect::<Vec<_>>()))
+        @if omitted > 0 { p.quiet { (fill!(strings.file_parties_omitted, count = count(omitted))) } }
+    }
+}
