@@ -10,10 +10,11 @@
 //!
 //! **Amounts that count towards limits.** All customer or bank money that a user moves: payments,
 //! reservations, posts of reservations made by any user, opening balances, repayments, loans and reversals. A
-//! linked chain counts as one amount. Without [`Behaviour::authorises_all_money_movements`], a shard's log
+//! rescheduled loan counts with the amount owed. A linked chain counts as one amount. Without [`Behaviour::authorises_all_money_movements`], a shard's log
 //! applies fewer rules.
 
 mod agreements;
+mod held_funds;
 
 pub(crate) use agreements::{agreement_operation, customer};
 
@@ -92,6 +93,16 @@ pub(crate) trait CommandFacts {
     /// Returns whether the rule allows a payment that the account's current spending rule forbids.
     fn relaxes_rule(&self, _account: AccountId, _rule: &SpendingRule) -> bool {
         false
+    }
+
+    /// Returns how much can be debited from an account without taking held funds, or `None` if it has no holds.
+    fn unheld_funds(&self, _account: AccountId) -> Option<u128> {
+        None
+    }
+
+    /// Returns the account and amount that a loan event debits by reversing a payment to the borrower.
+    fn reversed_payout(&self, _order: &LoanOrder) -> Option<(AccountId, Amount)> {
+        None
     }
 
     /// Returns the amount that a user has moved today.
@@ -453,7 +464,29 @@ impl<'a> CommandAuthoriser<'a> {
             let moved = earlier.moved_by(&event, self.facts);
             sums.add_moved(&moved, event.flags.contains(TransferFlags::LINKED))
         };
-        self.admit(operation, records::<Transfer>(bytes).map(touched))
+        self.admit(operation, records::<Transfer>(bytes).map(touched))?;
+        self.check_held_funds(operation, || {
+            held_funds::taken_by_transfers(
+                || records::<Transfer>(bytes),
+                |account| self.facts.unheld_funds(account),
+            )
+        })
+    }
+
+    /// Requires approval if a reversal takes held funds. `account` finds the account that it takes them from.
+    fn check_held_funds(
+        &self,
+        operation: Operation,
+        account: impl FnOnce() -> Option<AccountId>,
+    ) -> Result<(), Rejection> {
+        if self.approval == ApprovalRole::Checker || !self.behaviour.requires_approval_to_reverse_held_funds()
+        {
+            return Ok(());
+        }
+        account().map_or(Ok(()), |account| {
+            let reason = format!("the reversal takes funds that are held on account {account}");
+            Err(Rejection::NeedsApproval { operation, reason })
+        })
     }
 
     /// Checks that the principal may submit all these loan events.
@@ -474,7 +507,11 @@ impl<'a> CommandAuthoriser<'a> {
                 }
             });
             self.admit(operation, touched)
-        }))
+        }))?;
+        self.check_held_funds(Operation::Reverse, || {
+            let debits = events.iter().filter_map(|order| self.facts.reversed_payout(order));
+            held_funds::taken_by(debits, |account| self.facts.unheld_funds(account))
+        })
     }
 
     /// Applies the original rules, in which repayments and reversals count as zero.
@@ -611,6 +648,7 @@ pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Am
         Some(_) | None if order.act.event().is_some() || order.act.amount().is_some() => {
             facts.moved_by(order)
         }
+        None if matches!(order.act, LoanAction::Reschedule(_)) => facts.moved_by(order),
         Some(_) | None => Amount::ZERO,
     }
 }

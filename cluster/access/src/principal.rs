@@ -4,9 +4,12 @@
 //! names. A node certificate from an earlier release has no URI and is identified by its host name, such as
 //! `node-3.fen`.
 //!
-//! **Invariant.** Names are case-insensitive and are stored in lower case.
+//! **Invariant.** Names are case-insensitive and are stored in lower case. A token's subject that is not a valid
+//! name gets a derived one, which nodes of every release accept; see [`Principal::from_subject`].
 
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 use std::fmt;
 use std::str::FromStr;
 use x509_parser::extensions::GeneralName;
@@ -16,6 +19,27 @@ pub const SCHEME: &str = "fen://";
 
 /// The maximum length of a name.
 const NAME_MAX: usize = 64;
+/// The maximum length of a subject (OpenID Connect Core 1.0, section 2).
+const SUBJECT_MAX: usize = 255;
+/// The prefix with which a user types any subject in place of a name.
+const SUBJECT_PREFIX: &str = "oidc:";
+/// Separates the readable part of a derived name from the subject's hash.
+const HASH_MARKER: &str = ".sub-";
+/// The number of hexadecimal digits of the hash in a derived name.
+const HASH_DIGITS: usize = 32;
+
+/// Returns whether a name has the form of those that [`Principal::from_subject`] derives.
+fn is_derived(name: &str) -> bool {
+    name.rsplit_once(HASH_MARKER).is_some_and(|(_, hash)| {
+        hash.len() == HASH_DIGITS && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
+    })
+}
+
+/// Returns whether typed text that is not a valid name is a subject of a common issuer rather than a typing error.
+fn looks_like_subject(text: &str) -> bool {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@|".contains(character);
+    text.chars().all(is_allowed) && (text.contains('|') || text.starts_with('_') || text.len() > NAME_MAX)
+}
 
 /// The kind of a principal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -67,6 +91,47 @@ impl Principal {
             ));
         }
         Ok(Self { kind, name: name.to_ascii_lowercase() })
+    }
+
+    /// Returns the principal for a token's subject, which may be any 1 to 255 printable ASCII characters. A
+    /// subject that is a valid name is used as it is. Any other is named by its first letters and digits, `.sub-`,
+    /// and 128 bits of its SHA-256 hash, so it is case-sensitive.
+    ///
+    /// # Errors
+    /// Returns an error message if the subject is invalid or imitates a qualified name, such as `node/1`.
+    pub fn from_subject(kind: PrincipalKind, subject: &str) -> Result<Self, String> {
+        // A subject that imitates a derived name must not get that name's roles.
+        if let Some(principal) =
+            Self::new(kind, subject).ok().filter(|principal| !is_derived(&principal.name))
+        {
+            return Ok(principal);
+        }
+        let is_printable = subject.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic());
+        if !is_printable || !(1..=SUBJECT_MAX).contains(&subject.len()) {
+            return Err(format!("a subject must be 1 to {SUBJECT_MAX} printable ASCII characters"));
+        }
+        let prefix = subject.split_once('/').map_or("", |(prefix, _)| prefix);
+        if subject.starts_with(SCHEME) || PrincipalKind::ALL.iter().any(|kind| kind.name() == prefix) {
+            return Err(format!("the subject '{subject}' must not specify a kind of principal"));
+        }
+        let readable_max = NAME_MAX - HASH_MARKER.len() - HASH_DIGITS;
+        let words: Vec<&str> = subject
+            .split(|character: char| !character.is_ascii_alphanumeric())
+            .filter(|word| !word.is_empty())
+            .collect();
+        let readable: String = words.join("-").chars().take(readable_max).collect();
+        let readable = if readable.is_empty() { "user" } else { readable.as_str() };
+        let hash = HEXLOWER.encode(&Sha256::digest(subject.as_bytes())[..HASH_DIGITS / 2]);
+        Self::new(kind, &format!("{readable}{HASH_MARKER}{hash}"))
+    }
+
+    /// Parses a name or a subject that a user typed.
+    fn from_typed(kind: PrincipalKind, text: &str) -> Result<Self, String> {
+        match text.strip_prefix(SUBJECT_PREFIX) {
+            Some(subject) => Self::from_subject(kind, subject),
+            None if looks_like_subject(text) => Self::from_subject(kind, text),
+            None => Self::new(kind, text),
+        }
     }
 
     /// Returns the principal's kind.
@@ -129,12 +194,14 @@ impl FromStr for Principal {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        let Some((kind, name)) = text.split_once('/') else { return Self::new(PrincipalKind::Person, text) };
+        let Some((kind, name)) = text.split_once('/').filter(|_| !text.starts_with(SUBJECT_PREFIX)) else {
+            return Self::from_typed(PrincipalKind::Person, text);
+        };
         let parsed_kind =
             PrincipalKind::ALL.into_iter().find(|parsed_kind| parsed_kind.name().eq_ignore_ascii_case(kind));
         let parsed_kind = parsed_kind
             .ok_or_else(|| format!("'{text}': the part before the / must be person, service or node"))?;
-        Self::new(parsed_kind, name)
+        Self::from_typed(parsed_kind, name)
     }
 }
 
@@ -184,6 +251,25 @@ mod tests {
                 && !clerk.matches_name("clerk-2")
         );
         assert_eq!(clerk.short(), "clerk-1");
+    }
+
+    #[test]
+    fn any_subject_has_its_own_name() {
+        let of = |subject: &str| Principal::from_subject(PrincipalKind::Person, subject);
+        // The hash is the first half of `printf 'auth0|5f7c' | sha256sum`.
+        let derived = of("auth0|5f7c").unwrap();
+        assert_eq!(derived.short(), "auth0-5f7c.sub-662dd0a5965afa2fc4523919f762c1fc");
+        let (long, imitation) = ("x".repeat(255), derived.short());
+        let subjects =
+            ["auth0|5f7c", "auth0|5F7C", "auth0-5f7c", "_a", "||", "https://id/7 a", &long, &imitation];
+        let principals = subjects.map(|subject| of(subject).unwrap());
+        for (subject, principal) in subjects.iter().zip(&principals) {
+            assert_eq!(principals.iter().filter(|other| *other == principal).count(), 1, "{subject}");
+            assert!(principal.matches_name(&format!("oidc:{subject}")), "{subject}");
+            assert!(principal.matches_name(&principal.to_string()), "{subject}");
+        }
+        assert!(derived.matches_name("auth0|5f7c") && of(&long).unwrap().matches_name(&long));
+        assert!(of(&"x".repeat(256)).is_err() && of("a\nb").is_err() && of("é").is_err());
     }
 
     #[test]

@@ -213,7 +213,7 @@ impl Issuer {
             reason = "the cast saturates, so the token expires either immediately or never"
         )]
         let expires_at = (expires_at as u64).saturating_add(self.config.clock_skew_seconds);
-        Ok((Principal::new(kind, name).map_err(claim_error)?, expires_at))
+        Ok((Principal::from_subject(kind, name).map_err(claim_error)?, expires_at))
     }
 }
 

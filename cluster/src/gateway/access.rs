@@ -40,6 +40,9 @@ fn bounded(query: AuditQuery) -> AuditQuery {
     AuditQuery { limit, ..query }
 }
 
+/// The audit log's reason for a rejected request to the customer file.
+const INVALID_DETAILS: &str = "the request to the customer file was rejected";
+
 /// Why a merged batch is rejected.
 const SEND_SEPARATELY: &str =
     "a merged batch cannot wait for approval or count towards a daily limit: send each call separately";
@@ -134,8 +137,13 @@ impl Gateway {
             String::new()
         };
         caller.record_operation(operation, || description);
-        let decision = match &caller.principal {
-            Some(principal) if mode == Mode::Closed => {
+        let revealed = if operation == Operation::CreateAccounts {
+            Box::pin(self.check_revealed_customers(&content, call)).await?
+        } else {
+            None
+        };
+        let decision = match (&caller.principal, revealed) {
+            (Some(principal), None) if mode == Mode::Closed => {
                 let check = Box::pin(self.authorise_daily_limit(
                     &directory,
                     &content,
@@ -146,9 +154,9 @@ impl Gateway {
                 caller.set_allowance(allowed);
                 decision
             }
-            Some(_) | None => content.authorise(
-                &GatewayFacts::of(&directory).authoriser(caller.principal.as_ref(), ApprovalRole::Maker),
-            ),
+            (principal, revealed) => content
+                .authorise(&GatewayFacts::of(&directory).authoriser(principal.as_ref(), ApprovalRole::Maker))
+                .and(revealed.map_or(Ok(()), Err)),
         };
         let grants = directory.access.grants_version();
         if let (Err(rejection @ Rejection::NeedsApproval { .. }), Mode::Closed, Some(_)) =
@@ -215,7 +223,7 @@ impl Gateway {
             }));
         }
         let stored = serde_json::to_string(&content.proposed_command()).map_err(forbidden)?;
-        let text = self.describe(content, call).await;
+        let text = Box::pin(self.describe_proposal(content, call)).await;
         let proposal = Proposal::new(content.operation(), text, stored, principal, self.now_ms());
         let directory = self.context.router.directory();
         let approver =
@@ -307,9 +315,16 @@ impl Gateway {
     ) -> Result<Response<wire::AccessReply>, Status> {
         let request: Asked = serde_json::from_str(json)
             .map_err(|error| Status::invalid_argument(format!("invalid access command: {error}")))?;
+        let is_personal = matches!(request, Asked::Customers(_));
         let reply = Box::pin(self.handle_access(request, call)).await.inspect_err(|error| {
             if let Some(caller) = Caller::current() {
-                caller.record_rejection(error.to_string());
+                // A validation error can quote a customer's details.
+                let is_redacted = is_personal && matches!(error, ServeError::Rejected(_));
+                caller.record_rejection(if is_redacted {
+                    INVALID_DETAILS.to_owned()
+                } else {
+                    error.to_string()
+                });
             }
         });
         let reply = reply.map_err(status)?;
@@ -590,10 +605,17 @@ fn parse_ids(ids: &[String]) -> Result<Vec<u128>, ServeError> {
     ids.iter().map(read).collect()
 }
 
+/// The kinds of object that the audit stream names by id.
+const SUBJECT_KINDS: [&str; 6] = ["account", "customer", "loan", "proposal", "receivable", "transfer"];
+
 /// Describes an audit query, for recording in the audit stream.
 fn describe_query(query: &AuditQuery) -> String {
-    let parts =
-        [("by", &query.who), ("about", &query.about), ("operation", &query.op), ("from", &query.from)];
+    // An id is preceded by its kind, if anything. Any other text may be a customer's name.
+    let id = query.about.split_once(' ').filter(|(kind, _)| SUBJECT_KINDS.contains(kind));
+    let id = id.map_or(query.about.as_str(), |(_, id)| id);
+    let is_id = id.bytes().all(|byte| byte.is_ascii_digit() || byte == b'/');
+    let about = if is_id { query.about.clone() } else { "a text".to_owned() };
+    let parts = [("by", &query.who), ("about", &about), ("operation", &query.op), ("from", &query.from)];
     let filters =
         parts.iter().filter(|(_, text)| !text.is_empty()).map(|(name, text)| format!("{name} {text}"));
     format!("the audit trail {}", filters.collect::<Vec<_>>().join(", ")).trim_end().to_owned()

@@ -1,24 +1,42 @@
 //! Client access to the customer file: name lookups, searches, changes and erasure.
 //!
 //! This file authorises requests; `node/customers.rs` routes them. A caller restricted to some ledgers sees
-//! only customers with an account in them.
+//! only customers with an account in them, so opening such an account for any other customer needs approval.
 
 use super::all_shards::describe_ids;
 use super::reading_scope::ReadingScope;
 use super::{Call, Gateway};
+use crate::command_subjects::records;
+use crate::directory::command_content::CommandContent;
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuestion};
-use fen_access::Operation;
+use crate::shard::kind;
 use fen_access::request::AccessReply;
+use fen_access::{Operation, Rejection};
 use fen_api::wire;
+use fen_book::{Account, AccountOpening};
 use fen_customers::{ClusterRequest, CustomerReply, CustomerRequest};
+use fen_ledger::lookup::customer_of;
 use futures_util::future::try_join_all;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// Maximum number of a customer's accounts to scan for one that the caller may see.
 const ACCOUNTS_MAX: u32 = 100;
+/// Number of customers to look up at once when accounts are opened.
+const LOOKUP_CUSTOMERS_MAX: usize = 256;
+
+/// Returns the customers for whom a command opens accounts.
+fn customers_of_new_accounts(content: &CommandContent<'_>) -> BTreeSet<u64> {
+    if let CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) = content {
+        records::<Account>(bytes).filter_map(|account| customer_of(account.id)).collect()
+    } else if let CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) = content {
+        records::<AccountOpening>(bytes).filter_map(|opening| customer_of(opening.account.id)).collect()
+    } else {
+        BTreeSet::new()
+    }
+}
 
 /// Describes the subject of a request, without any personal names.
 fn subject(request: &CustomerRequest) -> String {
@@ -141,6 +159,35 @@ impl Gateway {
             }
         }
         self.context.execute_customer_request(request, call.deadline).await
+    }
+
+    /// Returns a request for approval if a command opens an account that would reveal a customer's details to
+    /// the caller.
+    pub(super) async fn check_revealed_customers(
+        &self,
+        content: &CommandContent<'_>,
+        call: &Call,
+    ) -> Result<Option<Rejection>, ServeError> {
+        let scope = self.read_scope(Operation::ReadNames).filter(ReadingScope::is_limited_by_ledger);
+        let Some(scope) = scope else { return Ok(None) };
+        let customers: Vec<u64> = customers_of_new_accounts(content).into_iter().collect();
+        for chunk in customers.chunks(LOOKUP_CUSTOMERS_MAX) {
+            let lookup = CustomerRequest::Names(chunk.to_vec());
+            let CustomerReply::Names(names) =
+                self.context.execute_customer_request(lookup, call.deadline).await?
+            else {
+                return Err(super::malformed_response());
+            };
+            let named: Vec<u64> =
+                chunk.iter().zip(names).filter_map(|(customer, name)| name.map(|_| *customer)).collect();
+            let visibility = self.account_visibility(&named, &scope, call).await?;
+            if let Some(hidden) = named.iter().find(|customer| visibility.get(*customer) == Some(&false)) {
+                let reason =
+                    format!("customer {hidden} has accounts only in ledgers that the role does not cover");
+                return Ok(Some(Rejection::NeedsApproval { operation: Operation::CreateAccounts, reason }));
+            }
+        }
+        Ok(None)
     }
 
     /// Filters a reply down to what the caller may see.

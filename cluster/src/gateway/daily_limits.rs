@@ -249,7 +249,7 @@ impl Gateway {
 
     /// Looks up the details that a command leaves to the ledger: the owner of a loan, and the amount due or
     /// reserved.
-    async fn look_up_details(
+    pub(super) async fn look_up_details(
         &self,
         content: &CommandContent<'_>,
         facts: &mut GatewayFacts<'_>,

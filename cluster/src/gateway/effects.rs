@@ -1,17 +1,18 @@
 //! Previews a command's effects for an approver: which balances change and by how much, which limit is
 //! raised, and how much of a loan is written off.
 //!
-//! Lookups use the reader's permissions, so nothing outside their grants is shown. Only the first
-//! [`DESCRIBED_EVENTS_MAX`] events are shown.
+//! Lookups use the reader's permissions, so nothing outside their grants is shown. A proposal's text
+//! names its first [`DESCRIBED_EVENTS_MAX`] events, and its effects cover all of them.
 
 mod agreements;
+mod payments;
 mod terms;
 
 pub(super) use terms::effects_of_grant;
 
 use super::{Call, Gateway};
-use crate::command_subjects::{classify_loan_event, records};
-use crate::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX};
+use crate::command_subjects::{CommandFacts as _, classify_loan_event, records};
+use crate::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX, GatewayFacts};
 use crate::error::ServeError;
 use crate::gateway::reading_scope::loan_ledger_and_product;
 use crate::gateway::receivables::{accounts_of, receivable_of};
@@ -21,10 +22,13 @@ use fen_access::request::ProposalEffect;
 use fen_api::{records as packed, wire};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{DUE, LoanAction, LoanOrder};
+use fen_book::loan::order::{DUE, LoanAction, LoanOrder, Reschedule};
 use fen_book::operations::LoanPayment;
-use fen_book::{Account, AccountFlags, AccountId, AccountOpening, LimitChange, Transfer, TransferFlags};
+use fen_book::{
+    Account, AccountFlags, AccountId, AccountOpening, BusinessDate, ChainEnd, LimitChange, Transfer,
+};
 use fen_json::report::Report;
+use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +43,8 @@ pub(super) struct Subjects {
     /// Accounts whose agreements are affected.
     agreement_accounts: BTreeSet<u128>,
     receivables: BTreeSet<u128>,
+    /// Reservations that are posted or voided, other than those created by the same command.
+    pub(super) reservations: BTreeSet<u128>,
 }
 
 impl Subjects {
@@ -54,9 +60,15 @@ impl Subjects {
             CommandContent::Records(kind::SET_LIMITS, bytes) => {
                 all.accounts.extend(records::<LimitChange>(bytes).map(|change| change.account_id.get()));
             }
-            CommandContent::Records(kind::END_CHAINS, _) | CommandContent::Change(_) => {}
+            CommandContent::Records(kind::END_CHAINS, bytes) => {
+                all.reservations.extend(records::<ChainEnd>(bytes).map(|end| end.pending_id.get()));
+            }
+            CommandContent::Change(_) => {}
             CommandContent::Records(_transfers, bytes) => {
+                all.reservations.extend(records::<Transfer>(bytes).map(|transfer| transfer.pending_id.get()));
+                all.reservations.remove(&0);
                 for transfer in records::<Transfer>(bytes) {
+                    all.reservations.remove(&transfer.id.get());
                     all.ledgers.insert(transfer.ledger.get());
                     all.accounts
                         .extend([transfer.debit_account_id, transfer.credit_account_id].map(AccountId::get));
@@ -96,6 +108,7 @@ pub(super) struct VisibleState {
     /// The spending rules and holds of accounts.
     rules: BTreeMap<u128, Value>,
     receivables: BTreeMap<u128, Value>,
+    reservations: BTreeMap<u128, Transfer>,
 }
 
 /// Parses an amount in a loan's JSON document.
@@ -135,6 +148,21 @@ fn opening_effect(account: &Account, limit: u128) -> ProposalEffect {
     }
 }
 
+/// Describes the terms that a reschedule changes.
+fn describe_reschedule(change: &Reschedule) -> String {
+    let date =
+        |date: BusinessDate| Day::from_number(date.get()).map(|day| day.to_string()).unwrap_or_default();
+    let terms = [
+        change.shift.map(|(from, to)| format!("due date {} moved to {}", date(from), date(to))),
+        change.rate.map(|rate| format!("rate {rate} %")),
+        change.periods.map(|periods| format!("{periods} instalments")),
+        change.first_due_on.map(|day| format!("first due on {}", date(day))),
+        change.period.map(|_| "a new interval between due dates".to_owned()),
+        change.is_reamortisation.then(|| "arrears spread over the remaining instalments".to_owned()),
+    ];
+    terms.into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
 fn account_label(account: u128) -> String {
     format!("account {}", AccountId::new(account))
 }
@@ -146,6 +174,10 @@ impl VisibleState {
 
     pub(super) fn has_account(&self, account: u128) -> bool {
         self.accounts.contains_key(&account)
+    }
+
+    pub(super) fn has_reservation(&self, reservation: u128) -> bool {
+        self.reservations.contains_key(&reservation)
     }
 
     pub(super) fn has_loan(&self, loan: u128) -> bool {
@@ -184,39 +216,20 @@ impl VisibleState {
     pub(super) fn effects(&self, content: &CommandContent<'_>) -> Vec<ProposalEffect> {
         match content {
             CommandContent::Records(kind::SET_LIMITS, bytes) => {
-                let changes = records::<LimitChange>(bytes).take(DESCRIBED_EVENTS_MAX);
+                let changes = records::<LimitChange>(bytes);
                 changes.filter_map(|change| self.limit_effect(&change)).collect()
             }
             CommandContent::Records(kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES, bytes) => {
-                let mut changes = BTreeMap::new();
-                for transfer in records::<Transfer>(bytes).take(DESCRIBED_EVENTS_MAX) {
-                    let (from, to) = (transfer.debit_account_id.get(), transfer.credit_account_id.get());
-                    let mut amount = i128::try_from(transfer.amount.get()).unwrap_or(i128::MAX);
-                    if transfer.flags.contains(TransferFlags::BALANCING_DEBIT) {
-                        amount = amount.min(self.balance_with(from, &changes).max(0));
-                    }
-                    if transfer.flags.contains(TransferFlags::BALANCING_CREDIT) {
-                        amount = amount.min(self.balance_with(to, &changes).saturating_neg().max(0));
-                    }
-                    for (id, change) in [(from, amount.saturating_neg()), (to, amount)] {
-                        let sum = changes.entry(id).or_insert(0_i128);
-                        *sum = sum.saturating_add(change);
-                    }
-                }
-                self.balances(&changes)
+                self.payment_effects(bytes)
             }
-            CommandContent::Orders(orders) => orders
-                .iter()
-                .take(DESCRIBED_EVENTS_MAX)
-                .flat_map(|operation| self.loan_effects(operation))
-                .collect(),
-            CommandContent::Agreements(orders) => orders
-                .iter()
-                .take(DESCRIBED_EVENTS_MAX)
-                .flat_map(|operation| self.agreement_effects(operation))
-                .collect(),
+            CommandContent::Orders(orders) => {
+                orders.iter().flat_map(|operation| self.loan_effects(operation)).collect()
+            }
+            CommandContent::Agreements(orders) => {
+                orders.iter().flat_map(|operation| self.agreement_effects(operation)).collect()
+            }
             CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
-                let opened = records::<Account>(bytes).take(DESCRIBED_EVENTS_MAX);
+                let opened = records::<Account>(bytes);
                 opened.map(|account| opening_effect(&account, 0)).collect()
             }
             CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) => self.opening_effects(bytes),
@@ -230,7 +243,7 @@ impl VisibleState {
     /// Returns the effects of opening accounts, including those on the contra accounts that fund them.
     fn opening_effects(&self, bytes: &[u8]) -> Vec<ProposalEffect> {
         let (mut effects, mut changes) = (Vec::new(), BTreeMap::new());
-        for new in records::<AccountOpening>(bytes).take(DESCRIBED_EVENTS_MAX) {
+        for new in records::<AccountOpening>(bytes) {
             effects.push(opening_effect(&new.account, new.limit.get()));
             let amount = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
             let change = amount(new.opening_debit).saturating_sub(amount(new.opening_credit));
@@ -301,6 +314,11 @@ impl VisibleState {
                     after: "reversed".to_owned(),
                 }]
             }
+            LoanAction::Reschedule(change) => vec![ProposalEffect {
+                what: format!("schedule of loan {}", operation.loan_id),
+                before: "as agreed".to_owned(),
+                after: describe_reschedule(change),
+            }],
             _ => Vec::new(),
         }
     }
@@ -323,7 +341,22 @@ impl Gateway {
         let parse = |json: String| serde_json::from_str::<Value>(&json).ok();
         let loans: BTreeMap<u128, Value> =
             loan_ids.into_iter().zip(found).filter_map(|(id, loan)| Some((id, parse(loan.json?)?))).collect();
+        let reservation_ids = all(|subjects| &subjects.reservations);
+        let found = if reservation_ids.is_empty() {
+            Vec::new()
+        } else {
+            let request = super::execute::ids(reservation_ids.iter().copied());
+            Box::pin(self.lookup_transfers(request, call)).await.map(|found| found.found).unwrap_or_default()
+        };
+        let reservations: BTreeMap<u128, Transfer> = reservation_ids
+            .into_iter()
+            .zip(found)
+            .filter_map(|(id, found)| Some((id, packed::transfer(&found.transfer?).ok()?)))
+            .collect();
         let mut account_ids = all(|subjects| &subjects.accounts);
+        for reservation in reservations.values() {
+            account_ids.extend([reservation.debit_account_id.get(), reservation.credit_account_id.get()]);
+        }
         account_ids
             .extend(loans.values().filter_map(|loan| loan["account_id"].as_str()?.parse::<u128>().ok()));
         let found = if account_ids.is_empty() {
@@ -344,7 +377,7 @@ impl Gateway {
         let receivables = all(|subjects| &subjects.receivables);
         let receivables =
             self.report_by_id(receivables, |ids| Report::Receivables(ids.collect()), call).await;
-        VisibleState { accounts, loans, rules, receivables }
+        VisibleState { accounts, loans, rules, receivables, reservations }
     }
 
     /// Runs a report and returns its results by id.
@@ -478,6 +511,36 @@ impl Gateway {
             }
         };
         if descriptions.is_empty() { content.describe() } else { descriptions.join("; ") }
+    }
+
+    /// Describes a command that awaits approval, including the amounts and accounts that it leaves to the ledger.
+    pub(super) async fn describe_proposal(&self, content: &CommandContent<'_>, call: &Call) -> String {
+        let mut parts = vec![Box::pin(self.describe(content, call)).await];
+        let (subjects, directory) = (Subjects::of(content), self.context.router.directory());
+        let mut facts = GatewayFacts::of(&directory);
+        if matches!(content, CommandContent::Orders(_) | CommandContent::Records(kind::END_CHAINS, _)) {
+            // If a shard is unavailable, the description is shorter.
+            drop(Box::pin(self.look_up_details(content, &mut facts, call)).await);
+        }
+        let mut details = Vec::new();
+        if let CommandContent::Orders(orders) = content {
+            for order in orders.iter().filter(|order| order.act.amount().is_none_or(|amount| amount == DUE)) {
+                let (amount, (ledger, _)) = (facts.moved_by(order), facts.loan_ledger_and_product(order, 0));
+                if !amount.is_zero() {
+                    let name = classify_loan_event(&order.act).0.name();
+                    details.push(format!("{name} concerns {}", payments::format_sum(ledger, amount)));
+                }
+            }
+        }
+        if !subjects.reservations.is_empty() {
+            let state = Box::pin(self.look_up_subjects(&[subjects], call)).await;
+            for reservation in state.reservations.values() {
+                details
+                    .push(payments::describe_reservation(reservation, &facts.reserved_with(reservation.id)));
+            }
+        }
+        parts.extend(details.into_iter().take(DESCRIBED_EVENTS_MAX));
+        parts.join("; ")
     }
 
     /// Describes the changes to a customer's state and limits.

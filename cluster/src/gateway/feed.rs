@@ -111,7 +111,12 @@ impl Gateway {
         for shard in &shards {
             let from = cursor.0.get(shard).copied().unwrap_or(FeedPosition::BEGIN).to_string();
             let request = wire::FeedRequest { from, ..request.clone() };
-            tokio::spawn(self.clone().stream_shard(*shard, request, parts_tx.clone()));
+            let stream = self.clone().stream_shard(*shard, request, parts_tx.clone());
+            // The shard checks each page against its own grants.
+            match Caller::current() {
+                Some(caller) => tokio::spawn(caller.scope(stream)),
+                None => tokio::spawn(stream),
+            };
         }
         let (pages, pages_rx) = mpsc::channel(1);
         let (gateway, ledger) = (self.clone(), request.ledger);

@@ -86,9 +86,12 @@ impl ProposalReader<'_> {
         let Some(subjects) = subjects else { return false };
         let ledgers = permissions.ledgers(Permission::ReadCustomers);
         let has_ledger = |ledger: &u32| ledgers.as_ref().is_none_or(|ledgers| ledgers.contains(ledger));
-        let has_nothing =
-            subjects.ledgers.is_empty() && subjects.accounts.is_empty() && subjects.loans.is_empty();
+        let has_nothing = subjects.ledgers.is_empty()
+            && subjects.accounts.is_empty()
+            && subjects.loans.is_empty()
+            && subjects.reservations.is_empty();
         !has_nothing
+            && subjects.reservations.iter().all(|reservation| lookups.has_reservation(*reservation))
             && subjects.ledgers.iter().all(has_ledger)
             && subjects.accounts.iter().all(|account| lookups.has_account(*account))
             && subjects.loans.iter().all(|loan| lookups.has_loan(*loan) || subjects.products.len() == 1)

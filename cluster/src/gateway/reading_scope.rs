@@ -89,6 +89,12 @@ impl ReadingScope {
         self.directory.access.holders().get(&self.principal)
     }
 
+    /// Returns whether some ledgers are hidden.
+    pub(super) fn is_limited_by_ledger(&self) -> bool {
+        self.permissions()
+            .is_some_and(|permissions| permissions.ledgers(self.operation.permission()).is_some())
+    }
+
     /// Returns whether data of this ledger and product may be read. Zero means none.
     pub(super) fn allows(&self, ledger: u32, product: u128) -> bool {
         let touched = EventAttributes { ledger, product, ..EventAttributes::default() };

@@ -20,9 +20,18 @@ use crate::shard::kind;
 use fen_access::check::EffectivePermissions;
 use fen_access::{Mode, Permission};
 use fen_api::wire;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanAction;
+use fen_book::reversal::takes_back;
 use fen_book::{Behaviour, Transfer, TransferFlags};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
+
+/// Returns whether a loan command contains a reversal, which may take held funds.
+fn reverses_loan_event(body: &[u8]) -> bool {
+    let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body) else { return false };
+    orders.iter().any(|order| matches!(order.act, LoanAction::Reverse { .. }))
+}
 
 /// Returns whether a shard can reject a part that the gateway has authorised against the same grants.
 fn depends_on_shard(permissions: &EffectivePermissions, kind_number: u16, body: &[u8]) -> bool {
@@ -32,12 +41,14 @@ fn depends_on_shard(permissions: &EffectivePermissions, kind_number: u16, body: 
     match kind_number {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => false,
         kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES => {
-            is_scoped(Permission::Pay)
-                && command_subjects::records::<Transfer>(body).any(|event| event.flags.intersects(resolves))
+            let has_limits = is_scoped(Permission::Pay);
+            command_subjects::records::<Transfer>(body)
+                .any(|event| (has_limits && event.flags.intersects(resolves)) || takes_back(&event).is_some())
         }
         kind::END_CHAINS => is_scoped(Permission::Pay),
         kind::LOANS => {
             [Permission::Pay, Permission::TakeRepayments, Permission::Lend].into_iter().any(is_scoped)
+                || reverses_loan_event(body)
         }
         // The state of a customer or a spending rule can change which operation an agreement is.
         _agreements_or_limits => true,

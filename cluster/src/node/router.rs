@@ -8,6 +8,7 @@ mod id_backfill;
 mod id_claims;
 mod id_homes;
 mod peers;
+mod read_authorisation;
 mod sites;
 mod unique_ids;
 
@@ -465,7 +466,7 @@ impl Router {
                 Ok(Err(error)) => error,
                 Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
             };
-            if matches!(error, ServeError::Busy | ServeError::Rejected(_))
+            if matches!(error, ServeError::Busy | ServeError::Rejected(_) | ServeError::Forbidden(_))
                 || Instant::now() + RETRY_DELAY >= deadline
             {
                 return Err(error.in_shard(group));
@@ -670,14 +671,22 @@ impl Router {
         request: &PeerRequest,
         timeout: Duration,
     ) -> Result<Bytes, ServeError> {
+        let read = self.authorised_read(request);
         if target == self.node {
             // Boxed because of recursion: a replica's read in turn queries the leader.
-            return Box::pin(self.serve_locally(group, request.clone())).await;
+            let response = Box::pin(self.serve_locally(group, request.clone())).await?;
+            if let Some(read) = read {
+                Box::pin(self.check_read(group, read)).await?;
+            }
+            return Ok(response);
         }
         let directory = self.directory();
         let entry = directory.node(target).ok_or(ServeError::NotLeader(None))?;
         let link = self.links.link(target, &entry.peer_address, StreamKind::Forward);
-        let request = self.encode_request_for(&with_caller(request), link.protocol());
+        let request = match read {
+            Some(read) => self.encode_request_for(&read.wrap(request), link.protocol()),
+            None => self.encode_request_for(&with_caller(request), link.protocol()),
+        };
         match fen_raft::forward(&link, group, request, timeout).await {
             Ok(response) => self.decode_response(response),
             Err(error) if error.is_overloaded() => Err(ServeError::Busy),

@@ -67,6 +67,7 @@ async fn rights_are_those_of_one_shard() {
     waiting_request_executes_nothing(&user("clerk"), &chief).await;
     retries_keep_the_daily_limit(&user("daily")).await;
     relaxing_a_rule_needs_approval(&user("lender"), &chief).await;
+    reversing_held_funds_needs_approval(&user("clerk"), &chief).await;
     feed_ends_with_its_role(&user("reader"), &sun, &user("wu")).await;
 }
 
@@ -118,6 +119,21 @@ async fn relaxing_a_rule_needs_approval(lender: &Client, chief: &Client) {
     assert_eq!(post(chief, pay(31, dora, anna, 41)).await, Status::ExceedsTotalMax);
     approve_last(chief).await;
     assert_eq!(post(chief, pay(32, dora, anna, 41)).await, Status::Created);
+}
+
+async fn reversing_held_funds_needs_approval(clerk: &Client, chief: &Client) {
+    let [anna, bea, carl, _] = customers();
+    let payment = pay(40, anna, carl, 500);
+    assert_eq!(post(chief, payment).await, Status::Created);
+    let hold = format!(r#"{{"op":"hold","account_id":"{carl}","reference":1,"amount":1000000}}"#);
+    assert_eq!(execute_status(chief, &hold).await, "created");
+    let id = fen_book::reversal::reversal_id(payment.id);
+    let reversal = Transfer { id, user_data_128: payment.id.get(), ..pay(0, carl, anna, 500) };
+    let before = [paid_by(chief, bea).await, paid_by(chief, carl).await];
+    assert_waits(&clerk.create_transfers(&[pay(41, bea, anna, 1), reversal]).await);
+    assert_eq!([paid_by(chief, bea).await, paid_by(chief, carl).await], before);
+    approve_last(chief).await;
+    assert_eq!([paid_by(chief, bea).await, paid_by(chief, carl).await], [before[0] + 1, before[1] + 500]);
 }
 
 async fn feed_ends_with_its_role(reader: &Client, maker: &Client, checker: &Client) {

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod approval_by_effect;
 mod approvals;
 mod backup;
 mod bank;
@@ -14,6 +15,7 @@ mod decisions;
 mod deploy;
 mod deposits;
 mod documents;
+mod erasure;
 mod error_codes;
 mod exec;
 mod export;

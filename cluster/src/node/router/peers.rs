@@ -2,6 +2,7 @@
 //! sender.
 
 use super::Router;
+use super::read_authorisation::{AuthorisedRead, is_read};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
@@ -88,6 +89,23 @@ impl Router {
         }
     }
 
+    /// Serves a client's read for a peer, and checks it against the shard's grants.
+    async fn serve_read(
+        &self,
+        group: GroupId,
+        read: Option<AuthorisedRead>,
+        peer_request: PeerRequest,
+    ) -> Result<Bytes, ServeError> {
+        let read = read.ok_or_else(|| ServeError::Rejected("the read has a malformed caller".to_owned()))?;
+        let response = if let PeerRequest::Customers(request) = peer_request {
+            self.serve_customers(group, request).await?
+        } else {
+            self.serve_peer(group, peer_request).await?
+        };
+        self.check_read(group, read).await?;
+        Ok(response)
+    }
+
     /// Fetches a node's report of its current and past status. Returns `None` if the node's release does not
     /// support reports.
     pub(crate) async fn report_of(
@@ -166,6 +184,9 @@ impl ForwardHandler for Router {
                     Box::pin(router.serve_peer_console_request(&peer_request)).await
                 }
                 Ok(PeerRequest::Customers(peer_request)) => router.serve_customers(group, peer_request).await,
+                Ok(PeerRequest::OnBehalfOf(context, peer_request)) if is_read(&peer_request) => {
+                    Box::pin(router.serve_read(group, AuthorisedRead::parse(&context), *peer_request)).await
+                }
                 Ok(PeerRequest::OnBehalfOf(caller_context, peer_request)) => {
                     match reauthorise(&router.directory(), &caller_context, &peer_request) {
                         Ok(()) => {

@@ -34,7 +34,7 @@ use fen_book::clearing::{Step, step_id};
 use fen_book::command::kind as book;
 use fen_book::customer::CustomerRecord;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::loan::product::ProductId;
 use fen_book::pendings::Pending;
 use fen_book::purpose::rule::SpendingRule;
@@ -462,9 +462,21 @@ impl CommandFacts for ShardLedger {
 
     fn moved_by(&self, order: &LoanOrder) -> Amount {
         let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
+        let counts_changes = self.shard.book().behaviour().counts_loan_changes_towards_limits();
+        let view_of = |loan| counts_changes.then(|| loans.view(loan, accounts)).flatten();
+        if matches!(order.act, LoanAction::Reschedule(_)) {
+            let owed = view_of(order.loan_id).map(|view| view.owed_today.total().or_zero().to_amount());
+            return owed.unwrap_or_default();
+        }
         let id = order.act.event().unwrap_or(order.id);
         if let Some((event, _)) = loans.order(id, accounts) {
-            return event.act.amount().unwrap_or_default();
+            // A waiver or write-off counts with what it forgave, and any other change with the amount owed.
+            let by_effect = || {
+                let view = view_of(event.loan_id)?;
+                let forgiven = view.moved_by(id).filter(|amount| !amount.is_zero());
+                Some(forgiven.unwrap_or_else(|| view.owed_today.total().or_zero().to_amount()))
+            };
+            return event.act.amount().or_else(by_effect).unwrap_or_default();
         }
         let Some(view) = loans.view(order.loan_id, accounts) else { return Amount::ZERO };
         let through = view.as_of.number().max(order.effective_on.get());
@@ -514,6 +526,30 @@ impl CommandFacts for ShardLedger {
         let today = self.totals_day(self.proposed_time);
         let current = self.shard.book().agreed_on(account);
         current.is_some_and(|(current, _)| rule_changes::is_relaxed(&current, rule, today))
+    }
+
+    fn unheld_funds(&self, account: AccountId) -> Option<u128> {
+        let book = self.shard.book();
+        let (restrictions, _) = book.agreed_on(account).filter(|(agreed, _)| !agreed.holds.is_empty())?;
+        let held = restrictions.holds.values().map(|hold| hold.amount.get()).fold(0, u128::saturating_add);
+        let account = book.account(account)?;
+        let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
+        Some(account.credits_posted.get().saturating_sub(debits).saturating_sub(held))
+    }
+
+    fn reversed_payout(&self, order: &LoanOrder) -> Option<(AccountId, Amount)> {
+        let LoanAction::Reverse { event_id } = order.act else { return None };
+        let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
+        let (event, _) = loans.order(event_id, accounts)?;
+        if !matches!(
+            event.act,
+            LoanAction::Disburse(_) | LoanAction::Refund { .. } | LoanAction::Chargeback { .. }
+        ) {
+            return None;
+        }
+        let own_account = || loans.loan(event.loan_id, accounts).map(|loan| loan.account_id);
+        let account = event.act.account().filter(|account| !account.is_zero()).or_else(own_account)?;
+        Some((account, event.act.amount()?))
     }
 
     fn moved_today(&self, principal: &Principal, ledger: u32, kind: SumKind) -> u128 {

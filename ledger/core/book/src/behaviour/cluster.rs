@@ -43,6 +43,12 @@ rules! {
     preserves_spending_across_splits since FIFTH;
     /// Replacing a spending rule with one that allows more needs the same approval as ending it.
     requires_approval_to_relax_rules since SIXTH;
+    /// Rescheduling a loan, and reversing a loan event that has no amount, count towards the officer's limits.
+    counts_loan_changes_towards_limits since SIXTH;
+    /// A reversal that takes held funds needs approval.
+    requires_approval_to_reverse_held_funds since SIXTH;
+    /// A shard checks a read against its own grants if they are newer than the gateway's.
+    authorises_reads_on_shards since SIXTH;
     /// A receivable's payment to another shard carries its value date and is made before the next day is closed.
     pays_remote_holders_on_the_due_date since SIXTH;
 

@@ -90,7 +90,7 @@ LoanAction {
         rejects_closed_customers: true,
     }
     /// Changes a loan's schedule.
-    Reschedule "reschedule" Lend Never {
+    Reschedule "reschedule" Lend AboveAmount {
         action: LoanAction::Reschedule(_) => 0,
         area: Loans, routing: Loan,
         fields: &["from", "to", "rate", "periods", "first_due_on", "period", "reamortise"],

@@ -1,0 +1,136 @@
+//! Checks a client's read against the grants in the log of the shard that serves it.
+//!
+//! The gateway authorises a read against its copy of the cluster directory, which is stale on a node that is
+//! partitioned or has just started. It therefore sends the reader, the operation and its grants version with the
+//! read. A shard with newer grants rejects a reader who has lost the role. If the role has a scope, which only the
+//! gateway can apply, the read is retried until the gateway has caught up.
+//!
+//! **Limit.** A replica that serves a stale read uses the grants that it has applied.
+
+use super::Router;
+use crate::error::ServeError;
+use crate::node::access::forbidden;
+use crate::peer_request::{CallerContext, PeerRequest};
+use crate::shard::caller::Caller;
+use fen_access::{Mode, Operation, Permission, Principal, ShardGrants};
+use fen_book::Behaviour;
+use fen_raft::GroupId;
+use std::sync::Arc;
+
+/// Separates the principal from the operation in a [`CallerContext`]. Neither contains a space.
+const SEPARATOR: &str = " reads ";
+
+/// A client's read, as its gateway authorised it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct AuthorisedRead {
+    principal: Principal,
+    operation: Operation,
+    grants_version: u32,
+}
+
+/// Returns whether a request can return customer data.
+pub(super) fn is_read(request: &PeerRequest) -> bool {
+    matches!(
+        request,
+        PeerRequest::Read(_)
+            | PeerRequest::StaleRead(_)
+            | PeerRequest::FollowerRead(_)
+            | PeerRequest::Customers(_)
+    )
+}
+
+impl AuthorisedRead {
+    /// Attaches the reader to a request for a peer.
+    pub(super) fn wrap(&self, request: &PeerRequest) -> PeerRequest {
+        let caller = Arc::from(format!("{}{SEPARATOR}{}", self.principal, self.operation.name()));
+        let context = CallerContext { caller, grants_version: self.grants_version };
+        PeerRequest::OnBehalfOf(context, Box::new(request.clone()))
+    }
+
+    /// Parses the reader that a peer has attached.
+    pub(super) fn parse(context: &CallerContext) -> Option<Self> {
+        let (principal, operation) = context.caller.split_once(SEPARATOR)?;
+        Some(Self {
+            principal: principal.parse().ok()?,
+            operation: Operation::from_name(operation)?,
+            grants_version: context.grants_version,
+        })
+    }
+
+    fn check(&self, shard: u32, grants: &ShardGrants) -> Result<(), ServeError> {
+        if !grants.is_closed() || !grants.is_current_for(shard) || grants.version() <= self.grants_version {
+            return Ok(());
+        }
+        let permissions =
+            grants.holders().check_role(Some(&self.principal), self.operation).map_err(forbidden)?;
+        if permissions.is_unrestricted(self.operation.permission()) {
+            return Ok(());
+        }
+        Err(ServeError::Unavailable("this node has not received the latest grants yet".to_owned()))
+    }
+}
+
+impl Router {
+    /// Returns the client's read that a request of the current task is part of, if shards must check it.
+    pub(super) fn authorised_read(&self, request: &PeerRequest) -> Option<AuthorisedRead> {
+        if !is_read(request) {
+            return None;
+        }
+        let caller = Caller::current().filter(|caller| !caller.is_approved)?;
+        let operation = caller.details().operation?;
+        let directory = self.directory();
+        let is_checked = directory.access.mode() == Mode::Closed
+            && Behaviour::new(directory.behaviour).authorises_reads_on_shards()
+            && matches!(
+                operation.permission(),
+                Permission::ReadCustomers | Permission::FollowFeed | Permission::ReadAggregates
+            );
+        let principal = caller.principal.clone().filter(|_| is_checked)?;
+        Some(AuthorisedRead { principal, operation, grants_version: directory.access.grants_version() })
+    }
+
+    /// Checks a read that this node's replica has just served, so its grants are at least as new as the data.
+    pub(super) async fn check_read(&self, group: GroupId, read: AuthorisedRead) -> Result<(), ServeError> {
+        let Some(proposer) = self.proposer(group) else { return Ok(()) };
+        proposer.group().read_local(move |machine| read.check(group.0, machine.books().grants())).await?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::peer_request::ShardQuestion;
+
+    fn read(name: &str, grants_version: u32) -> AuthorisedRead {
+        AuthorisedRead {
+            principal: name.parse().unwrap(),
+            operation: Operation::ReadAccounts,
+            grants_version,
+        }
+    }
+
+    #[test]
+    fn shard_with_newer_grants_decides() {
+        let update = r#"{"version":7,"is_last":true,"is_closed":true,"changed":[
+            {"who":"person/full","roles":[{"role":"reader"}]},
+            {"who":"person/scoped","roles":[{"role":"reader","scope":{"ledgers":[156]}}]}]}"#;
+        let mut grants = ShardGrants::default();
+        grants.apply(1, serde_json::from_str(update).unwrap());
+        assert!(matches!(read("revoked", 6).check(1, &grants), Err(ServeError::Forbidden(_))));
+        assert!(matches!(read("scoped", 6).check(1, &grants), Err(ServeError::Unavailable(_))));
+        assert!(read("full", 6).check(1, &grants).is_ok());
+        assert!(read("scoped", 7).check(1, &grants).is_ok());
+        assert!(read("just-granted", 8).check(1, &grants).is_ok());
+    }
+
+    #[test]
+    fn reader_survives_the_peer_encoding() {
+        let (reader, request) = (read("service/reports", 3), PeerRequest::Read(ShardQuestion::BusinessDate));
+        let Ok(PeerRequest::OnBehalfOf(context, inner)) = PeerRequest::decode(reader.wrap(&request).encode())
+        else {
+            panic!("the request has no caller")
+        };
+        assert!(is_read(&inner));
+        assert_eq!(AuthorisedRead::parse(&context), Some(reader));
+    }
+}
