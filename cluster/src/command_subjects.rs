@@ -10,8 +10,8 @@
 //!
 //! **Amounts that count towards limits.** All customer or bank money that a user moves: payments,
 //! reservations, posts of reservations made by any user, opening balances, repayments, loans and reversals. A
-//! rescheduled loan counts with the amount owed. A linked chain counts as one amount. Without [`Behaviour::authorises_all_money_movements`], a shard's log
-//! applies fewer rules.
+//! rescheduled loan counts with the amount owed. A linked chain counts as one amount. Without
+//! [`Behaviour::authorises_all_money_movements`], a shard's log applies fewer rules.
 
 mod agreements;
 mod held_funds;

@@ -1,5 +1,5 @@
-//! `cargo xtask dist`: packages `fen` and `fen-relay` as a tarball, a Debian package and an OCI image, and smoke-tests
-//! each.
+//! `cargo xtask dist`: packages `fen` and `fen-relay` as a tarball, a Debian package and an OCI image, and
+//! smoke-tests each.
 //!
 //! All three contain the same files ([`contents`]) and differ only in packaging. The archives contain no
 //! times or owners from the build machine, so the same binary yields the same packages. No packaging tool is
