@@ -1,6 +1,7 @@
 //! Extracts a request body, reporting failures in the API's standard error format.
 
 use super::error;
+use crate::config::REQUEST_MB_MAX;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
@@ -31,6 +32,10 @@ impl<S: Send + Sync> FromRequest<S> for FullBody {
                 return Err(error(code, "", status.message()));
             }
             cause = source.source();
+        }
+        if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
+            let reason = format!("the body exceeds the limit of {REQUEST_MB_MAX} MiB: send several requests");
+            return Err(error(StatusCode::PAYLOAD_TOO_LARGE, "", &reason));
         }
         Err(error(rejection.status(), "", &rejection.body_text()))
     }

@@ -2,7 +2,7 @@
 //! JSON as `fen ... --json`. Exports are streamed as CSV for as long as the client keeps reading.
 
 use super::reports::{ReportQuery, invalid_field, malformed_reply, parse_id, totals};
-use super::{PageRequest, PageResponse, error_response, routes};
+use super::{PageRequest, PageResponse, error_response, parameters};
 use crate::error::ServeError;
 use crate::gateway::{Call, ExecuteError, Gateway};
 use crate::shard::caller::Caller;
@@ -202,7 +202,7 @@ fn parse_list<T>(
 /// complete would be worse.
 pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
-        let query = ReportQuery::of(query.as_deref(), routes::EXPORT_TRANSFERS)?;
+        let query = ReportQuery::of(query.as_deref(), parameters::EXPORT_TRANSFERS)?;
         let number =
             |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be a list of numbers"));
         let request = ExportRequest {
@@ -237,7 +237,7 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
 /// Exports all accounts, each as of the time its page is read.
 pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
-        let query = ReportQuery::of(query.as_deref(), routes::EXPORT_ACCOUNTS)?;
+        let query = ReportQuery::of(query.as_deref(), parameters::EXPORT_ACCOUNTS)?;
         let criteria = AccountSearch {
             ledger: query.range("ledger", ranges::integers)?.map(LedgerCode::new),
             code: query.range("code", ranges::integers)?.map(Code::new),

@@ -1,21 +1,24 @@
-//! The `OpenAPI` description of the REST API, from which clients are generated. It is derived from
-//! `routes.rs` and the response type declarations. `cluster/api/openapi.json` is a copy for use without a
-//! running node, and the test below regenerates it.
+//! The `OpenAPI` description of the REST API, from which clients are generated. It is derived from the route
+//! table, the tables of write operations and reports, and the named schemas. `cluster/api/openapi.json` is a
+//! copy for use without a running node, and the test below regenerates it. `docs/reference/rest.md` explains
+//! the `x-fen-` extensions.
 //!
 //! With `?numbers=text` it describes the responses to `Fen-Numbers: text` and makes every call of the
 //! generated client send that header. This is for languages whose numbers are doubles.
 
-use super::routes::{self, Parameter, ParameterKind, ROUTES, Route, RouteResponse};
-use super::{error, json};
+use super::parameters::Parameter;
+use super::routes::{ROUTES, Route, RouteBody, RouteResponse, Usage};
+use super::schemas::{self, Schemas};
+use super::{error, json, operations};
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
+use fen_access::proposal::REASON_MAX;
+use fen_book::operations::{OperationArea, WriteOperation};
+use fen_json::loans::LOAN_OPS;
 use fen_json::may_exceed_f64;
-use fen_json::reply::{
-    AccountResponse, BalanceLineResponse, BalancesResponse, PositionResponse, TransferResponse,
-};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
-use fen_json::responses::{HasSchema, Minor, object};
+use fen_json::responses::{HasSchema, reference};
 use serde_json::{Map, Value, json as value};
 use std::sync::LazyLock;
 
@@ -25,188 +28,183 @@ const ABOUT: &str = "A double-entry ledger API for users and tools. Requests and
      unchanged: ids are idempotency keys, so nothing is applied twice. Integers that can exceed 2^53 \
      (timestamps, `user_data_64`) are returned as strings if the request has `Fen-Numbers: text`.";
 
+const JSON: &str = "application/json";
+const BINARY: &str = "application/octet-stream";
+/// The released route of all loan events, whose path parameter is the operation.
+const LOAN_EVENTS_PATH: &str = "/v1/loans/{what}";
+
+/// The calls that can return an error response.
+#[derive(Clone, Copy)]
+enum Occurs {
+    Always,
+    OnReads,
+    OnWrites,
+    OnLookups,
+    OnPosts,
+}
+
 /// The error responses, each with its name, HTTP status and description.
-const ERROR_RESPONSES: [(&str, &str, &str); 10] = [
-    (
-        "Wrong",
-        "400",
-        "The body is not a valid command, or the cluster cannot accept it as a whole; nothing was applied",
-    ),
-    ("Unknown", "401", "Not authenticated: use a certificate or `Authorization: Bearer TOKEN`"),
+const ERROR_RESPONSES: [(&str, &str, Occurs, &str); 11] = [
+    ("Wrong", "400", Occurs::Always, "`invalid_request`: the request is invalid; nothing was applied"),
+    ("Unknown", "401", Occurs::Always, "`unauthenticated`: use a certificate or `Authorization: Bearer TOKEN`"),
     (
         "Forbidden",
         "403",
-        "The caller's grants do not allow the request, or it is a cross-site browser request",
+        Occurs::OnReads,
+        "`permission_denied`: the caller's grants do not allow the request, or it is a cross-site browser request",
     ),
-    ("Nothing", "404", "No record has this id"),
-    ("TooSlow", "408", "The request was not completely received in time"),
-    ("TooLarge", "413", "The body exceeds the maximum command size"),
-    ("NoJson", "415", "A browser request has a content type other than application/json"),
-    ("TooMany", "429", "Too many requests are in flight from this address: retry unchanged"),
-    ("NotNow", "503", "The node is overloaded or there is currently no leader: retry unchanged"),
-    ("NoRoom", "507", "A disk is full; nothing was applied"),
+    (
+        "ForbiddenOrPending",
+        "403",
+        Occurs::OnWrites,
+        "`awaiting_approval`: the request is stored as the proposal in `error.proposal`, and is executed when a \
+         second person approves it. `permission_denied` or `approval_required`: nothing was applied or stored",
+    ),
+    ("Nothing", "404", Occurs::OnLookups, "`not_found`: no record has this id"),
+    ("TooSlow", "408", Occurs::OnPosts, "`unavailable`: the request was not completely received in time"),
+    ("TooLarge", "413", Occurs::OnPosts, "`invalid_request`: the body exceeds 16 MiB"),
+    (
+        "NoJson",
+        "415",
+        Occurs::OnPosts,
+        "`invalid_request`: a browser request has a content type other than application/json",
+    ),
+    (
+        "TooMany",
+        "429",
+        Occurs::Always,
+        "`overloaded`: too many requests are in flight from this address; retry unchanged",
+    ),
+    (
+        "NotNow",
+        "503",
+        Occurs::Always,
+        "`overloaded`, `unavailable` or `shard_unavailable`: the outcome may be unknown; retry unchanged",
+    ),
+    ("NoRoom", "507", Occurs::OnPosts, "`disk_full`: a disk is full; nothing was applied"),
 ];
-/// The error statuses of a request without a body.
-const READ_ERROR_STATUSES: [&str; 5] = ["400", "401", "403", "429", "503"];
 
 static DESCRIPTION: LazyLock<Value> = LazyLock::new(description);
 
 /// Builds the `OpenAPI` document.
 fn description() -> Value {
-    let mut paths = Map::new();
+    let mut schemas = schemas::all();
+    let mut paths = value!({});
     for route in ROUTES {
-        paths.entry(route.path).or_insert_with(|| value!({}))[route.method] = route_operation(route);
+        paths[route.path][route.method] = route_operation(route, &mut schemas);
     }
     for report in Report::ROUTES {
-        paths.entry(report.path).or_insert_with(|| value!({}))["get"] = report_operation(report);
+        paths[report.path]["get"] = report_operation(report, &mut schemas);
     }
-    let headers =
-        value!({"Retry-After": {"schema": u64::schema()}, "Fen-Retry-Ms": {"schema": u64::schema()}});
-    let error_responses = ERROR_RESPONSES.iter().map(|(name, _, summary)| {
-        let error = value!({"$ref": "#/components/schemas/Error"});
-        let mut response =
-            value!({"description": summary, "content": {"application/json": {"schema": error}}});
-        match *name {
-            "NotNow" => response["headers"] = headers.clone(),
-            "Unknown" => response["headers"] = value!({"WWW-Authenticate": {"schema": String::schema()}}),
-            _ => {}
-        }
-        ((*name).to_owned(), response)
-    });
-    let schemas = schemas();
-    let mut paths = Value::Object(paths);
-    replace_with_refs(&mut paths, &schemas);
-    let mut components = schemas.clone();
-    for (name, schema) in components.as_object_mut().into_iter().flatten() {
-        let mut others = schemas.clone();
-        others.as_object_mut().and_then(|others| others.remove(name));
-        replace_with_refs(schema, &others);
+    for &operation in WriteOperation::ALL {
+        paths[operations::path(operation)]["post"] = write_operation(operation, &mut schemas);
     }
+    paths[LOAN_EVENTS_PATH]["post"]["deprecated"] = value!(true);
     value!({
         "openapi": "3.1.0",
         "info": {"title": "Fen", "version": "1", "description": ABOUT},
+        "security": [{"clientCertificate": []}, {"bearerToken": []}, {}],
         "paths": paths,
         "components": {
-            "parameters": {
-                "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": u64::schema(),
-                    "description": "The request timeout; defaults to 10 s, at most one minute"},
-                "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member", "snapshot"]},
-                    "description": "`member`: any replica of the shard may serve the read from its own, possibly \
-                         stale, state; the response carries Fen-Age-Ms. By default the leader serves the \
-                         read, which reflects every earlier acknowledged write. `snapshot`: `lookup_accounts` \
-                         shows all accounts at one point in time, across shards"},
-            },
-            "responses": error_responses.collect::<Map<String, Value>>(),
-            "schemas": components,
+            "parameters": header_parameters(),
+            "responses": error_responses(),
+            "schemas": schemas,
+            "securitySchemes": security_schemes(),
         },
     })
 }
 
-/// Returns the named schemas, which become types in generated clients.
-fn schemas() -> Value {
-    let text = String::schema;
-    let (amount, flags) = (Minor::<u128>::schema(), Vec::<String>::schema());
-    let error = object([
-        ("field", "Path of the invalid field, such as events[0].flags[1]", text(), ""),
-        ("reason", "", text(), ""),
-        (
-            "code",
-            "Stable error code, such as permission_denied. Absent in release 0.3.0 and earlier",
-            text(),
-            "skip_serializing_if",
-        ),
-        (
-            "proposal",
-            "With awaiting_approval: the id of the proposal",
-            value!({"type": "integer", "format": "int64"}),
-            "skip_serializing_if",
-        ),
-        ("shard", "With shard_unavailable: the number of the shard", u32::schema(), "skip_serializing_if"),
-    ]);
-    let data =
-        value!({"user_data_128": text(), "user_data_64": u64::schema(), "user_data_32": u32::schema()});
-    let opening = value!({"type": "object", "properties": {"side": {"type": "string", "enum": ["debit", "credit"]},
-        "amount": amount, "contra_account_id": text(), "transfer_id": text()}});
-    let mut account = value!({"type": "object", "required": ["id", "ledger", "code"], "properties": {"id": text(),
-        "ledger": u32::schema(), "code": u16::schema(), "flags": flags, "limit": amount, "opening_balance": opening}});
-    let mut transfer = value!({"type": "object", "required": ["id"], "properties": {"id": text(), "debit_account_id": text(),
-        "credit_account_id": text(), "amount": amount, "pending_id": text(), "timeout": u32::schema(), "ledger": u32::schema(),
-        "code": u16::schema(), "flags": flags, "timestamp": u64::schema()}});
-    for event in [&mut account, &mut transfer] {
-        if let (Some(fields), Some(data)) = (event["properties"].as_object_mut(), data.as_object()) {
-            fields.extend(data.clone());
-        }
-    }
+fn security_schemes() -> Value {
     value!({
-        "Error": object([("error", "", error, "")]),
-        "Reply": routes::reply(&value!({})),
-        "Outcomes": routes::reply(&routes::outcome()),
-        "Transfers": routes::reply(&TransferResponse::schema()),
-        "BalanceLines": routes::reply(&BalanceLineResponse::schema()),
-        "AccountEvent": account,
-        "TransferEvent": transfer,
-        "Position": PositionResponse::schema(),
-        "Balances": BalancesResponse::schema(),
-        "Account": AccountResponse::schema(),
-        "Transfer": TransferResponse::schema(),
-        "BalanceLine": BalanceLineResponse::schema(),
-        "Outcome": routes::outcome(),
+        "clientCertificate": {"type": "mutualTLS", "description": "A certificate from `fen access issue`. A \
+            cluster without certificates accepts anonymous callers"},
+        "bearerToken": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT",
+            "description": "A token from the issuer in the node's `security.tokens` configuration"},
     })
 }
 
-/// Replaces inline copies of named schemas with references.
-fn replace_with_refs(node: &mut Value, schemas: &Value) {
-    let matching = schemas.as_object().into_iter().flatten().find(|(_, schema)| **schema == *node);
-    if let Some((name, _)) = matching {
-        *node = value!({"$ref": format!("#/components/schemas/{name}")});
-        return;
-    }
-    match node {
-        Value::Object(fields) => fields.values_mut().for_each(|field| replace_with_refs(field, schemas)),
-        Value::Array(items) => items.iter_mut().for_each(|item| replace_with_refs(item, schemas)),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
+fn header_parameters() -> Value {
+    value!({
+        "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": u64::schema(),
+            "description": "The request timeout; defaults to 10 s, at most one minute"},
+        "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member", "snapshot"]},
+            "description": "`member`: any replica of the shard may serve the read from its own, possibly \
+                 stale, state; the response carries Fen-Age-Ms. By default the leader serves the \
+                 read, which reflects every earlier acknowledged write. `snapshot`: `lookup_accounts` \
+                 shows all accounts at one point in time, across shards"},
+        "Reason": {"name": "Fen-Reason", "in": "header", "schema": {"type": "string", "maxLength": REASON_MAX},
+            "description": "The justification that the approver reads if the request needs approval, in UTF-8"},
+    })
 }
 
-fn responses(
-    summary: &str,
-    content: Option<(&str, Value)>,
-    error_responses: impl Iterator<Item = &'static str>,
-) -> Value {
-    let mut success = value!({ "description": summary });
-    if let Some((content_type, schema)) = content {
-        success["content"] = value!({content_type: {"schema": schema}});
+fn error_responses() -> Value {
+    let mut responses = value!({});
+    for (name, _, _, summary) in ERROR_RESPONSES {
+        responses[name] = value!({"description": summary, "content": {JSON: {"schema": reference("Error")}},
+            "headers": {"Fen-Error-Code": {"schema": reference("ErrorCode")}}});
     }
-    let mut responses = value!({ "200": success });
-    for status in error_responses {
-        if let Some((name, _, _)) = ERROR_RESPONSES.iter().find(|(_, known, _)| *known == status) {
-            responses[status] = value!({"$ref": format!("#/components/responses/{name}")});
-        }
+    for (response, header, schema) in [
+        ("NotNow", "Retry-After", u64::schema()),
+        ("NotNow", "Fen-Retry-Ms", u64::schema()),
+        ("NotNow", "Fen-Shard", u32::schema()),
+        ("Unknown", "WWW-Authenticate", String::schema()),
+        ("ForbiddenOrPending", "Fen-Proposal", u64::schema()),
+    ] {
+        responses[response]["headers"][header] = value!({ "schema": schema });
     }
     responses
 }
 
-/// Describes the path parameter in braces, if there is one.
-fn path_parameter(path: &str, ops: Option<&[&str]>) -> Option<Value> {
-    let name = path.split_once('{')?.1.split_once('}')?.0;
-    Some(match ops {
-        Some(ops) => {
-            value!({"name": name, "in": "path", "required": true, "schema": {"type": "string", "enum": ops}})
+/// Describes what all calls with this method, path and usage have in common: parameters, errors and
+/// extensions.
+fn base_operation(method: &str, path: &str, usage: Usage) -> Value {
+    let is_post = method == "post";
+    let is_write = is_post && usage != Usage::Read;
+    let mut responses = value!({"200": {"description": "Success"}});
+    for (name, status, occurs, _) in ERROR_RESPONSES {
+        let is_possible = match occurs {
+            Occurs::Always => true,
+            Occurs::OnReads => !is_write,
+            Occurs::OnWrites => is_write,
+            Occurs::OnLookups => path.contains('{') || path.ends_with("/inclusion"),
+            Occurs::OnPosts => is_post,
+        };
+        if is_possible {
+            responses[status] = value!({"$ref": format!("#/components/responses/{name}")});
         }
-        None => value!({"name": name, "in": "path", "required": true, "schema": {"type": "string"},
-            "description": "Decimal, 0x hexadecimal or a UUID"}),
-    })
+    }
+    let headers =
+        [("TimeoutMs", true), ("Read", !is_post || path == "/v1/commands"), ("Reason", is_write)].into_iter();
+    let headers = headers.filter(|(_, applies)| *applies);
+    let headers = headers.map(|(name, _)| value!({"$ref": format!("#/components/parameters/{name}")}));
+    let parameters: Vec<Value> = path_parameter(path, is_post).into_iter().chain(headers).collect();
+    let tag = path.split('/').nth(2).unwrap_or("monitoring");
+    let mut operation = value!({"tags": [tag], "parameters": parameters, "responses": responses});
+    if usage != Usage::Untyped {
+        operation["x-fen-kind"] = value!(if is_write { "write" } else { "read" });
+        operation["x-fen-idempotent"] = value!(usage != Usage::WriteWithoutKey);
+    }
+    operation
+}
+
+/// Describes the path parameter in braces, if there is one.
+fn path_parameter(path: &str, is_post: bool) -> Option<Value> {
+    let name = path.split_once('{')?.1.split_once('}')?.0;
+    let (schema, description) = if is_post && path == LOAN_EVENTS_PATH {
+        (value!({"type": "string", "enum": LOAN_OPS.to_vec()}), "The operation")
+    } else if path.starts_with("/v1/proposals/") {
+        (u64::schema(), "The proposal's id")
+    } else {
+        (schemas::field_type("id"), "Decimal, 0x hexadecimal or a UUID")
+    };
+    Some(value!({"name": name, "in": "path", "required": true, "schema": schema, "description": description}))
 }
 
 fn query_parameter(parameter: &Parameter) -> Value {
-    let schema = match parameter.kind {
-        ParameterKind::Text => String::schema(),
-        ParameterKind::Date => value!({"type": "string", "format": "date"}),
-        ParameterKind::Flag => bool::schema(),
-        ParameterKind::SmallInteger => u16::schema(),
-        ParameterKind::LargeInteger => u64::schema(),
-        ParameterKind::OneOf(values) => value!({"type": "string", "enum": values}),
-    };
+    let mut schema = schemas::field_type(parameter.kind);
+    if may_exceed_f64(parameter.name) && schema["format"] == "int64" {
+        schema["x-fen-uint64"] = value!(true);
+    }
     let mut spec = value!({"name": parameter.name, "in": "query", "description": parameter.description, "schema": schema});
     if parameter.is_required {
         spec["required"] = value!(true);
@@ -214,61 +212,80 @@ fn query_parameter(parameter: &Parameter) -> Value {
     spec
 }
 
-fn route_operation(route: &Route) -> Value {
-    let mut parameters: Vec<Value> = path_parameter(route.path, routes::ops(route)).into_iter().collect();
-    parameters.extend(route.parameters.iter().map(query_parameter));
-    let is_json = matches!(route.response, RouteResponse::Found(_) | RouteResponse::Json(_));
-    if is_json && route.path != "/v1/records/statuses" {
-        parameters.push(value!({"$ref": "#/components/parameters/TimeoutMs"}));
-        if route.body.is_none() || route.path == "/v1/commands" {
-            parameters.push(value!({"$ref": "#/components/parameters/Read"}));
+fn set_json_response(operation: &mut Value, schema: &str) {
+    operation["responses"]["200"]["content"] = value!({JSON: {"schema": reference(schema)}});
+}
+
+/// Describes a `fen exec` response, of which a typed method returns the `first` result or the whole `list`.
+fn set_results_response(operation: &mut Value, result: &str, selection: &str, schemas: &mut Schemas) {
+    let released = [("Transfer", "Transfers"), ("BalanceLine", "BalanceLines")];
+    let released = released.into_iter().find(|(item, _)| *item == result).map(|(_, name)| name.to_owned());
+    set_json_response(operation, &released.unwrap_or_else(|| schemas::add_results(result, schemas)));
+    operation["x-fen-result"] = value!(selection);
+}
+
+fn json_body(schema: &str, example: &Value) -> Value {
+    value!({"required": true, "content": {JSON: {"schema": reference(schema), "example": example}}})
+}
+
+fn route_operation(route: &Route, schemas: &mut Schemas) -> Value {
+    let mut operation = base_operation(route.method, route.path, route.usage);
+    operation["operationId"] = value!(route.name);
+    operation["summary"] = value!(route.summary);
+    if let Some(parameters) = operation["parameters"].as_array_mut() {
+        parameters.extend(route.parameters.iter().map(query_parameter));
+    }
+    let binary = value!({"type": "string", "format": "binary"});
+    match route.body {
+        RouteBody::Empty => {}
+        RouteBody::Json(schema, example) => {
+            operation["requestBody"] = json_body(schema, &serde_json::from_str(example).unwrap_or_default());
+        }
+        RouteBody::Binary(description) => {
+            operation["requestBody"] =
+                value!({"required": true, "description": description, "content": {BINARY: {"schema": binary}}});
         }
     }
-    let body = route.body.map(|body| body());
-    let content_type = body.as_ref().map_or("application/json", |(content_type, _, _)| *content_type);
-    let content = match route.response {
-        RouteResponse::Found(schema) | RouteResponse::Json(schema) => Some((content_type, schema())),
-        RouteResponse::Stream(content_type) => Some((content_type, String::schema())),
-        RouteResponse::Plain => None,
-    };
-    let is_possible = |status: &&'static str| match route.response {
-        RouteResponse::Plain => {
-            *status == "503" && !route.path.starts_with("/v1/") && route.path != "/metrics"
+    match route.response {
+        RouteResponse::Object(schema) => set_json_response(&mut operation, schema),
+        RouteResponse::Page(schema, items) => {
+            set_json_response(&mut operation, schema);
+            operation["x-fen-paging"] = value!({"items": items, "cursor": "after", "next": "next"});
         }
-        RouteResponse::Found(_) => READ_ERROR_STATUSES.contains(status) || *status == "404",
-        RouteResponse::Json(_) | RouteResponse::Stream(_) => {
-            (READ_ERROR_STATUSES.contains(status) || route.body.is_some()) && *status != "404"
+        RouteResponse::First(result) => set_results_response(&mut operation, result, "first", schemas),
+        RouteResponse::List(result) => set_results_response(&mut operation, result, "list", schemas),
+        RouteResponse::Binary(content_types) => {
+            let content: Map<String, Value> =
+                content_types.iter().map(|kind| ((*kind).to_owned(), value!({ "schema": binary }))).collect();
+            operation["responses"]["200"]["content"] = Value::Object(content);
         }
-    };
-    let error_responses = ERROR_RESPONSES.iter().map(|(_, status, _)| *status).filter(is_possible);
-    let responses = responses("Success", content, error_responses);
-    let mut operation = value!({"operationId": route.name, "summary": route.summary, "parameters": parameters, "responses": responses});
-    if let Some((content_type, schema, example)) = body {
-        operation["requestBody"] =
-            value!({"required": true, "content": {content_type: {"schema": schema, "example": example}}});
+        RouteResponse::Stream(content_type) => {
+            operation["responses"]["200"]["content"] = value!({content_type: {"schema": String::schema()}});
+        }
+        RouteResponse::Plain => {}
     }
     operation
 }
 
-fn report_operation(report: &ReportRoute) -> Value {
+fn report_operation(report: &ReportRoute, schemas: &mut Schemas) -> Value {
+    let mut operation = base_operation("get", report.path, Usage::Read);
+    operation["operationId"] = value!(report_id(report));
+    operation["summary"] = value!(report.description.trim());
+    operation["x-fen-op"] = value!(report.op);
     let schema = (report.schema)();
-    let (schema, is_single) = match report.form {
-        ReportParameters::Ids => (schema, true),
-        ReportParameters::Nothing | ReportParameters::Account => (routes::reply(&schema), false),
-    };
-    let headers =
-        ["TimeoutMs", "Read"].map(|name| value!({"$ref": format!("#/components/parameters/{name}")}));
-    let parameters: Vec<Value> = path_parameter(report.path, None).into_iter().chain(headers).collect();
-    let error_responses = ERROR_RESPONSES.iter().map(|(_, status, _)| *status);
-    let error_responses = error_responses
-        .filter(|status| READ_ERROR_STATUSES.contains(status) || is_single && *status == "404");
-    value!({"operationId": operation_id(report), "summary": report.description.trim(), "parameters": parameters,
-        "responses": responses("Success", Some(("application/json", schema)), error_responses)})
+    let result = schema["title"].as_str().unwrap_or_default();
+    match report.form {
+        ReportParameters::Ids => set_json_response(&mut operation, result),
+        ReportParameters::Nothing | ReportParameters::Account => {
+            set_results_response(&mut operation, result, "list", schemas);
+        }
+    }
+    operation
 }
 
 /// Returns a report's operation id: `lookup_loans` becomes the singular `lookupLoan`, and `get_account_loans`
 /// becomes `getAccountLoans`.
-fn operation_id(report: &ReportRoute) -> String {
+fn report_id(report: &ReportRoute) -> String {
     let mut words = report.op.split('_');
     let mut name = words.next().unwrap_or_default().to_owned();
     for word in words {
@@ -277,6 +294,20 @@ fn operation_id(report: &ReportRoute) -> String {
     }
     let is_single = report.form == ReportParameters::Ids;
     name.strip_suffix('s').filter(|_| is_single).map_or(name.clone(), str::to_owned)
+}
+
+fn write_operation(write: WriteOperation, schemas: &mut Schemas) -> Value {
+    let request = schemas::request_name(write);
+    let schema = schemas.get(&request).cloned().unwrap_or_default();
+    let usage = if schema["properties"].get("id").is_some() { Usage::Write } else { Usage::WriteWithoutKey };
+    let mut operation = base_operation("post", &operations::path(write), usage);
+    operation["operationId"] = value!(operations::operation_id(write));
+    operation["summary"] = value!(operations::summary(write));
+    operation["x-fen-op"] = value!(write.name());
+    operation["requestBody"] = json_body(&request, &operations::example(write, &schema));
+    let result = if write.spec().area == OperationArea::Loans { "LoanOutcome" } else { "AgreementOutcome" };
+    set_results_response(&mut operation, result, "first", schemas);
+    operation
 }
 
 /// Serves the requested variant of the description.
@@ -307,16 +338,12 @@ fn stringify_large_integers(node: &mut Value) {
     match node {
         Value::Object(fields) => {
             if let Some(Value::Object(properties)) = fields.get_mut("properties") {
-                for (_, schema) in properties.iter_mut().filter(|(name, _)| may_exceed_f64(name)) {
-                    if schema["type"] == "integer" {
-                        schema["type"] = value!("string");
-                    } else if schema["type"] == value!(["integer", "null"]) {
-                        schema["type"] = value!(["string", "null"]);
-                    }
-                    if schema["type"] != "integer"
-                        && let Some(schema) = schema.as_object_mut()
-                    {
+                for schema in properties.values_mut().filter(|schema| schema.get("x-fen-uint64").is_some()) {
+                    let is_nullable = schema["type"].is_array();
+                    schema["type"] = if is_nullable { value!(["string", "null"]) } else { value!("string") };
+                    if let Some(schema) = schema.as_object_mut() {
                         schema.remove("format");
+                        schema.remove("minimum");
                     }
                 }
             }
@@ -340,6 +367,21 @@ mod tests {
         if std::fs::read_to_string(path).unwrap() != current {
             std::fs::write(path, current).unwrap();
             panic!("{path} was out of date and has been regenerated");
+        }
+    }
+
+    #[test]
+    fn references_resolve_and_operation_ids_are_unique() {
+        let description = description();
+        for rest in description.to_string().split("\"$ref\":\"#").skip(1) {
+            let pointer = rest.split('"').next().unwrap();
+            assert!(description.pointer(pointer).is_some(), "{pointer} is not declared");
+        }
+        let mut ids = std::collections::BTreeSet::new();
+        for path in description["paths"].as_object().unwrap().values() {
+            for operation in path.as_object().unwrap().values() {
+                assert!(ids.insert(operation["operationId"].as_str().unwrap()), "{operation}");
+            }
         }
     }
 

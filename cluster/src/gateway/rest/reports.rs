@@ -1,7 +1,7 @@
 //! REST endpoints for statements and reports. They parse the query string and return the same JSON as
 //! `fen ... --json`.
 
-use super::routes::{self, Parameter};
+use super::parameters::{self, Parameter};
 use super::{PageRequest, PageResponse, Place, error, error_response, json};
 use crate::error::ServeError;
 use crate::gateway::{Call, ExecuteError, Gateway};
@@ -224,7 +224,7 @@ fn position_error(error: ServeError) -> ExecuteError {
 /// JSON parsers ignore.
 pub(super) async fn feed(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let open_feed = || {
-        let query = ReportQuery::of(query.as_deref(), routes::FEED)?;
+        let query = ReportQuery::of(query.as_deref(), parameters::FEED)?;
         let number = |name: &str| {
             let parsed = query.text(name).map(str::parse::<u32>).transpose();
             parsed.map_err(|_| invalid_field(name, "must be a number"))
@@ -282,7 +282,7 @@ mod tests {
 
     fn reason(text: &str) -> String {
         let parse = || {
-            let query = ReportQuery::of(Some(text), routes::STATEMENT)?;
+            let query = ReportQuery::of(Some(text), parameters::STATEMENT)?;
             Ok((query.period()?, query.is_set("newest")?, query.parse_limit()?))
         };
         match parse() {
@@ -294,7 +294,7 @@ mod tests {
 
     #[test]
     fn percent_encoded_positions_are_decoded() {
-        let query = ReportQuery::of(Some("from=1%3A5.2.77%2C2%3A9.9.9&follow=true"), routes::FEED).ok();
+        let query = ReportQuery::of(Some("from=1%3A5.2.77%2C2%3A9.9.9&follow=true"), parameters::FEED).ok();
         assert_eq!(query.unwrap().text("from"), Some("1:5.2.77,2:9.9.9"));
     }
 

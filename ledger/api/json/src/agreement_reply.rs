@@ -16,25 +16,25 @@ use serde_json::Value;
 responses! {
     /// An end-of-day sweep to and from another deposit.
     struct SweepView of |sweep: &Sweep| {
-        to: String,
+        to: String as id,
         ceiling: Option<Minor<u128>>,
         floor: Option<Minor<u128>>,
     }
 
     /// A transfer whose value date differs from its booking date.
     struct ValueDateView of |value_date: &(TransferId, Day)| {
-        transfer_id: String = value_date.0.to_string(),
-        value_on: String = value_date.1.to_string(),
+        transfer_id: String as id = value_date.0.to_string(),
+        value_on: String as date = value_date.1.to_string(),
     }
 
     /// An account's current or most recent deposit, as of the business date.
     struct DepositResponse of |deposit: &DepositView| {
-        account_id: String,
-        product_id: String,
+        account_id: String as id,
+        product_id: String as id,
         product_version: u32,
-        opened_on: String,
-        matures_on: Option<String>,
-        closed_on: Option<String>,
+        opened_on: String as date,
+        matures_on: Option<String> as date,
+        closed_on: Option<String> as date,
         renews: bool,
         /// The balance that earns interest today. A negative value is an overdraft.
         earning: Minor,
@@ -43,17 +43,17 @@ responses! {
         tax: Minor,
         /// Interest accrued up to today but not yet posted.
         accrued: Minor,
-        dormant_since: Option<String>,
+        dormant_since: Option<String> as date,
         sweep: Option<SweepView>,
         /// The interest terms, with the field names of `fen interest`.
         terms: Value [default] = terms(deposit.ledger, &deposit.terms),
         value_dates: Vec<ValueDateView> [default],
-        next_posting_on: Option<String>,
+        next_posting_on: Option<String> as date,
     }
 
     /// The current version of a deposit product.
     struct DepositProductResponse of |versioned: &(u32, &DepositProduct)| {
-        product_id: String = versioned.1.id.to_string(),
+        product_id: String as id = versioned.1.id.to_string(),
         version: u32 = versioned.0,
         /// The currency, as an ISO 4217 numeric code.
         ledger: u32 = versioned.1.ledger.get(),
@@ -63,15 +63,15 @@ responses! {
 
     /// An account's spending rule, and the amount spent under it.
     struct RuleResponse of |rule: &SpendingRule| {
-        payees: Vec<String>,
+        payees: Vec<String> as id,
         payee_codes: Vec<u16>,
-        from: Option<String> [skip_serializing_if = "Option::is_none"],
-        until: Option<String> [skip_serializing_if = "Option::is_none"],
+        from: Option<String> as date [skip_serializing_if = "Option::is_none"],
+        until: Option<String> as date [skip_serializing_if = "Option::is_none"],
         payment_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
         day_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
         total_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
         payments_max: Option<u32> [skip_serializing_if = "Option::is_none"],
-        rest_to: Option<String> [skip_serializing_if = "Option::is_none"],
+        rest_to: Option<String> as id [skip_serializing_if = "Option::is_none"],
         spent: Minor<u128> = Minor(0),
         payments: u32 = 0,
     }
@@ -79,16 +79,16 @@ responses! {
     /// A hold on an account's funds.
     struct HoldResponse {
         /// The reference used to release the hold.
-        reference: String,
+        reference: String as id,
         /// The amount in minor units, or `max` for all funds.
-        amount: String,
+        amount: String as money_or_max,
         /// The parties that must still approve the release.
-        waits_for: Vec<String> [default, skip_serializing_if = "Vec::is_empty"],
+        waits_for: Vec<String> as id [default, skip_serializing_if = "Vec::is_empty"],
     }
 
     /// A customer's limits across all of their accounts, and the amounts they have paid.
     struct CustomerResponse of |record: &CustomerRecord| {
-        state: String,
+        state: String as CustomerState,
         level: u8,
         /// The currency of the limits, or 0 if there are none.
         ledger: u32,
@@ -99,12 +99,12 @@ responses! {
         paid_today: Minor<u128> = Minor(0),
         paid_this_year: Minor<u128> = Minor(0),
         shares_facts: bool,
-        reference: String,
+        reference: String as id,
     }
 
     /// The agreements on an account, apart from its balance.
     struct AgreementsResponse {
-        account_id: String,
+        account_id: String as id,
         /// The spending rule. Without one, spending is unrestricted and is not reported.
         rule: Option<RuleResponse> [flatten],
         /// The holds, ordered by reference.

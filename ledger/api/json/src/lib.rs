@@ -19,6 +19,7 @@ pub mod command;
 pub mod decisions;
 pub mod deposit_terms;
 pub mod deposits;
+pub mod enums;
 mod exact_numbers;
 mod fields;
 pub mod filters;
@@ -42,7 +43,7 @@ pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{
     FieldError, Path, boolean, id, integer, list, money, object, parse_id, required, text, unknown_field,
 };
-pub use parse::{SyntaxError, parse};
+pub use parse::{SyntaxError, parse, parse_request};
 
 use std::borrow::Cow;
 use std::fmt::Write as _;

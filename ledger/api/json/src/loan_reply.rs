@@ -48,8 +48,8 @@ responses! {
     /// An instalment, a down payment or a later charge.
     struct InstalmentView of |row: &Row| {
         n: u32 = 0,
-        kind: String = row.kind.name().to_owned(),
-        due_on: String,
+        kind: String as InstalmentKind = row.kind.name().to_owned(),
+        due_on: String as date,
         due: ComponentAmounts,
         paid: ComponentAmounts,
         /// The part paid before the due date.
@@ -65,12 +65,12 @@ responses! {
 
     /// A loan as of the business date.
     struct LoanResponse of |loan: &LoanView| {
-        id: String,
-        product_id: String,
+        id: String as id,
+        product_id: String as id,
         product_version: u32,
-        account_id: String,
-        as_of: String,
-        state: String = loan.state.name().to_owned(),
+        account_id: String as id,
+        as_of: String as date,
+        state: String as LoanState = loan.state.name().to_owned(),
         /// The amount disbursed.
         drawn: Minor,
         overpaid: Minor,
@@ -81,33 +81,33 @@ responses! {
         /// The credit limit, if the loan is a credit line.
         line: Option<Minor>,
         /// The buyer, if the loan was sold.
-        owner: Option<String>,
+        owner: Option<String> as id,
         /// The outstanding amounts, including future interest.
         balances: ComponentAmounts = loan.outstanding.to_response(),
         overdue: ComponentAmounts,
         paid: ComponentAmounts,
         days_past_due: u32 = loan.standing.days_past_due,
-        class: String = loan.standing.class.name().to_owned(),
+        class: String as LoanClass = loan.standing.class.name().to_owned(),
         stage: u8 = loan.standing.stage,
         non_accrual: bool = loan.standing.is_non_accrual,
-        decision: String = loan.facts.decision.to_string(),
+        decision: String as id = loan.facts.decision.to_string(),
         model_version: u32 = loan.facts.model_version,
         score: u32 = loan.facts.score,
         region: u32 = loan.facts.region,
         first_time_borrower: bool = loan.facts.is_first_time_borrower,
-        collateral: String = loan.facts.collateral.to_string(),
+        collateral: String as id = loan.facts.collateral.to_string(),
         instalments: Vec<InstalmentView> = instalments(&loan.rows),
         // A cluster running the first release returns none of the following fields.
-        rate: Option<String> [skip_serializing_if = "Option::is_none"] = Some(loan.rate.percent.to_string()),
-        rate_per: Option<String> [skip_serializing_if = "Option::is_none"] = Some(rate_per(loan.rate.basis).to_owned()),
+        rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = Some(loan.rate.percent.to_string()),
+        rate_per: Option<String> as RatePer [skip_serializing_if = "Option::is_none"] = Some(rate_per(loan.rate.basis).to_owned()),
         /// The date of the last change of the rate.
-        rate_since: Option<String> [skip_serializing_if = "Option::is_none"] = None,
+        rate_since: Option<String> as date [skip_serializing_if = "Option::is_none"] = None,
         /// The annualised cost, including all fees.
-        annual_cost: Option<String> = loan.annual_cost().to_response(),
+        annual_cost: Option<String> as decimal = loan.annual_cost().to_response(),
         /// The part of `balances` that is owed today.
         owed_today: Option<ComponentAmounts> [skip_serializing_if = "Option::is_none"] = Some(loan.owed_today.to_response()),
-        watched_until: Option<String> [skip_serializing_if = "Option::is_none"],
-        given_up_on: Option<String> [skip_serializing_if = "Option::is_none"]
+        watched_until: Option<String> as date [skip_serializing_if = "Option::is_none"],
+        given_up_on: Option<String> as date [skip_serializing_if = "Option::is_none"]
             = loan.given_up.as_ref().map(|given_up| given_up.on.to_string()),
         given_up: Option<ComponentAmounts> [skip_serializing_if = "Option::is_none"]
             = loan.given_up.as_ref().map(|given_up| given_up.parts.to_response()),
@@ -117,11 +117,11 @@ responses! {
 
     /// A summary of a loan in a borrower's loan list. `lookup_loans` returns the details.
     struct LoanSummary of |loan: &LoanView| {
-        id: String,
-        product_id: String,
-        account_id: String,
-        as_of: String,
-        state: String = loan.state.name().to_owned(),
+        id: String as id,
+        product_id: String as id,
+        account_id: String as id,
+        as_of: String as date,
+        state: String as LoanState = loan.state.name().to_owned(),
         /// The amount disbursed.
         drawn: Minor,
         /// The outstanding amounts, including future interest.
@@ -129,9 +129,9 @@ responses! {
         /// The part that is past due.
         overdue: Minor = loan.overdue.total().to_response(),
         days_past_due: u32 = loan.standing.days_past_due,
-        class: String = loan.standing.class.name().to_owned(),
+        class: String as LoanClass = loan.standing.class.name().to_owned(),
         /// The due date of the first unpaid instalment due today or later.
-        next_due_on: Option<String> = next_due(loan).map(|row| row.due_on.to_string()),
+        next_due_on: Option<String> as date = next_due(loan).map(|row| row.due_on.to_string()),
         next_due: Option<Minor> = next_due(loan).map(|row| row.outstanding().total().to_response()),
     }
 }

@@ -34,13 +34,28 @@ impl SyntaxError {
     }
 }
 
+/// The maximum length of a list in a request. It is above the limit of every command, so that a batch that is
+/// moderately too long is reported with its field and its exact limit.
+const REQUEST_LIST_MAX: usize = 1 << 16;
+/// The maximum number of values in a request. A full batch of transfers has about 200,000.
+const REQUEST_VALUES_MAX: usize = 1 << 20;
+
 /// Parses exactly one value, followed only by whitespace.
 pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
-    let mut cursor = TextCursor { text, offset: 0 };
+    parse_document(TextCursor { text, offset: 0, list_max: usize::MAX, values_left: usize::MAX })
+}
+
+/// Parses a client's request like [`parse`], but stops once it has more values than any command accepts. A
+/// parsed value can take ten times the memory of its text.
+pub fn parse_request(text: &str) -> Result<Json<'_>, SyntaxError> {
+    parse_document(TextCursor { text, offset: 0, list_max: REQUEST_LIST_MAX, values_left: REQUEST_VALUES_MAX })
+}
+
+fn parse_document(mut cursor: TextCursor<'_>) -> Result<Json<'_>, SyntaxError> {
     cursor.skip_whitespace();
     let value = cursor.value(0)?;
     cursor.skip_whitespace();
-    if cursor.offset < text.len() {
+    if cursor.offset < cursor.text.len() {
         return Err(cursor.syntax_error("trailing characters after the value"));
     }
     Ok(value)
@@ -50,6 +65,8 @@ pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
 struct TextCursor<'a> {
     text: &'a str,
     offset: usize,
+    list_max: usize,
+    values_left: usize,
 }
 
 impl<'a> TextCursor<'a> {
@@ -80,6 +97,10 @@ impl<'a> TextCursor<'a> {
         if depth > DEPTH_MAX {
             return Err(self.syntax_error("nested too deeply"));
         }
+        if self.values_left == 0 {
+            return Err(self.syntax_error("more than 1048576 values: send several requests"));
+        }
+        self.values_left -= 1;
         match self.peek() {
             None => Err(self.syntax_error("unexpected end of input, expected a value")),
             Some(b'{') => self.object(depth),
@@ -172,6 +193,9 @@ impl<'a> TextCursor<'a> {
             self.skip_whitespace();
             if self.peek() == Some(b']') {
                 return Err(self.syntax_error("trailing comma before ]: remove it"));
+            }
+            if values.len() == self.list_max {
+                return Err(self.syntax_error("the list is too long: a command accepts at most 8189 events"));
             }
             values.push(self.value(depth + 1)?);
             self.skip_whitespace();
@@ -387,6 +411,17 @@ mod tests {
         assert!(parse(&nested(DEPTH_MAX + 1)).is_ok());
         assert_eq!(parse(&nested(DEPTH_MAX + 2)).unwrap_err().message, "nested too deeply");
         assert!(parse(&"[".repeat(1_000_000)).is_err());
+    }
+
+    #[test]
+    fn oversized_request_is_rejected_before_its_end() {
+        let list = |element: &str, count: usize| format!("[{}]", vec![element; count].join(","));
+        assert!(parse_request(&list("{}", REQUEST_LIST_MAX)).is_ok());
+        let long = list("{}", 2 * REQUEST_LIST_MAX);
+        assert_eq!(parse_request(&long).unwrap_err().column, 3 * REQUEST_LIST_MAX + 2);
+        assert!(parse(&long).is_ok());
+        let nested = list(&list("0", REQUEST_LIST_MAX), 16);
+        assert!(parse_request(&nested).unwrap_err().message.contains(&REQUEST_VALUES_MAX.to_string()));
     }
 
     #[test]

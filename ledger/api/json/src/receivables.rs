@@ -122,43 +122,43 @@ fn assignment_fields(receivable: u128, debtor: AccountId, assignment: &Passing) 
 responses! {
     /// One holder's share of a receivable.
     struct HoldingResponse of |holding: &Holding| {
-        account_id: String,
+        account_id: String as id,
         amount: Minor<u128>,
         /// The accounts that are liable if the debtor does not pay, in order of recourse.
-        recourse_to: Vec<String>,
+        recourse_to: Vec<String> as id,
         under_way: bool = holding.is_under_way,
     }
 
     /// An assignment of part of a receivable to another holder.
     struct AssignmentResponse of |assignment: &AssignmentView| {
-        id: String,
-        how: String,
-        from_account_id: String = assignment.from.to_string(),
-        to_account_id: String = assignment.to.to_string(),
+        id: String as id,
+        how: String as AssignmentKind,
+        from_account_id: String as id = assignment.from.to_string(),
+        to_account_id: String as id = assignment.to.to_string(),
         amount: Minor<u128>,
         price: Minor<u128>,
-        on: String,
+        on: String as date,
         recourse: bool = assignment.with_recourse,
         /// `done`, `under_way` or `failed`.
-        status: String = status(assignment).to_owned(),
+        status: String as AssignmentStatus = status(assignment).to_owned(),
     }
 
     /// A receivable as of the business date.
     struct ReceivableResponse of |receivable: &ReceivableView| {
-        id: String,
-        debtor_account_id: String = receivable.debtor.to_string(),
+        id: String as id,
+        debtor_account_id: String as id = receivable.debtor.to_string(),
         ledger: u32,
         amount: Minor<u128>,
         outstanding: Minor<u128>,
-        confirmed_on: String,
-        due_on: String,
+        confirmed_on: String as date,
+        due_on: String as date,
         /// The rate charged on overdue amounts, in percent per year.
-        penalty_rate: Option<String> [skip_serializing_if = "Option::is_none"] = annual_penalty_rate(receivable.late).map(|rate| rate.to_string()),
+        penalty_rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = annual_penalty_rate(receivable.late).map(|rate| rate.to_string()),
         /// The loan product that takes over overdue amounts.
-        overdue_product_id: Option<String> [skip_serializing_if = "Option::is_none"]
+        overdue_product_id: Option<String> as id [skip_serializing_if = "Option::is_none"]
             = (receivable.late.product_id != 0).then(|| receivable.late.product_id.to_string()),
         days_past_due: u32,
-        class: String = receivable.class.name().to_owned(),
+        class: String as LoanClass = receivable.class.name().to_owned(),
         holdings: Vec<HoldingResponse>,
         handovers: Vec<AssignmentResponse>,
     }

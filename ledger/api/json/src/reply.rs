@@ -141,7 +141,7 @@ responses! {
         user_data_32: u32,
         ledger: u32,
         code: u16,
-        flags: Vec<String> = flag_names(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
+        flags: Vec<String> as AccountFlag = flag_names(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
         /// Nanoseconds since the Unix epoch
         timestamp: u64,
     }
@@ -160,7 +160,7 @@ responses! {
         timeout: u32,
         ledger: u32,
         code: u16,
-        flags: Vec<String> = flag_names(&TransferFlags::NAMES, |flag| transfer.flags.contains(flag)),
+        flags: Vec<String> as TransferFlag = flag_names(&TransferFlags::NAMES, |flag| transfer.flags.contains(flag)),
         /// Nanoseconds since the Unix epoch
         timestamp: u64,
     }

@@ -160,29 +160,22 @@ macro_rules! impl_schema {
 impl_schema! {
     String => {"type": "string"},
     bool => {"type": "boolean"},
-    u8 => {"type": "integer", "format": "int32"},
-    u16 => {"type": "integer", "format": "int32"},
-    u32 => {"type": "integer", "format": "int64"},
-    u64 => {"type": "integer", "format": "int64"},
+    u8 => {"type": "integer", "format": "int32", "minimum": 0, "maximum": u8::MAX},
+    u16 => {"type": "integer", "format": "int32", "minimum": 0, "maximum": u16::MAX},
+    u32 => {"type": "integer", "format": "int64", "minimum": 0, "maximum": u32::MAX},
+    u64 => {"type": "integer", "format": "int64", "minimum": 0},
     i64 => {"type": "integer", "format": "int64"},
     Value => {"type": "object"},
-    Id => {"type": "string"},
+    Id => {"type": "string", "format": "id"},
     Date => {"type": "string", "format": "date"},
-}
-
-impl<T> HasSchema for Minor<T> {
-    fn schema() -> Value {
-        json!({"type": "string", "description": "Minor units, decimal digits"})
-    }
+    Minor<i128> => {"type": "string", "format": "minor-units", "pattern": "^-?[0-9]+$"},
+    Minor<u128> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$"},
+    Minor<Total> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$"},
 }
 
 impl<T: HasSchema> HasSchema for Option<T> {
     fn schema() -> Value {
-        let mut schema = T::schema();
-        if schema["type"].is_string() {
-            schema["type"] = json!([schema["type"], "null"]);
-        }
-        schema
+        nullable(T::schema())
     }
 }
 
@@ -196,6 +189,65 @@ impl<K, T: HasSchema> HasSchema for BTreeMap<K, T> {
     fn schema() -> Value {
         json!({"type": "object", "additionalProperties": T::schema()})
     }
+}
+
+/// Returns a reference to a named schema of the API description.
+pub fn reference(name: &str) -> Value {
+    json!({"$ref": format!("#/components/schemas/{name}")})
+}
+
+/// Returns a schema that also allows `null`.
+pub fn nullable(mut schema: Value) -> Value {
+    if schema.get("$ref").is_some() {
+        return json!({"oneOf": [schema, {"type": "null"}]});
+    }
+    if schema["type"].is_string() {
+        schema["type"] = json!([schema["type"], "null"]);
+    }
+    schema
+}
+
+/// Returns the schema of a string: `id`, `date`, `decimal`, `money`, `money_or_max`, `money_or_due`, or the
+/// name of a schema such as an [enumeration](crate::enums).
+pub fn string_schema(kind: &str) -> Value {
+    match kind {
+        "id" => Id::schema(),
+        "date" => Date::schema(),
+        "decimal" => json!({"type": "string", "format": "decimal"}),
+        "money" => Minor::<u128>::schema(),
+        other => match other.strip_prefix("money_or_") {
+            Some(keyword) => json!({"type": "string", "format": "minor-units",
+                "pattern": format!("^([0-9]+|{keyword})$"), "x-fen-keywords": [keyword]}),
+            None => reference(other),
+        },
+    }
+}
+
+/// Replaces the strings of a field's schema with those of the given kind, if one is given.
+pub(crate) fn narrow(mut schema: Value, kind: &str) -> Value {
+    if kind.is_empty() {
+        schema
+    } else if let Some(items) = schema.get_mut("items") {
+        *items = string_schema(kind);
+        schema
+    } else if schema["type"].is_array() {
+        nullable(string_schema(kind))
+    } else {
+        string_schema(kind)
+    }
+}
+
+/// Gives a struct's schema its public name in `title`, and its documentation in `$comment`, where the
+/// description of a field of this type does not overwrite it.
+pub(crate) fn titled(mut schema: Value, struct_name: &str, documentation: &str) -> Value {
+    let name = match struct_name {
+        "CustomerResponse" => "CustomerLimits",
+        "DayEndResponse" => "DayEndStatus",
+        other => other.trim_end_matches("Response").trim_end_matches("View"),
+    };
+    schema["title"] = json!(name);
+    schema["$comment"] = json!(documentation.trim());
+    schema
 }
 
 /// A response field: its name, description, schema and `serde` attributes.
@@ -225,13 +277,14 @@ pub fn object(fields: impl IntoIterator<Item = SchemaField>) -> Value {
     json!({"type": "object", "required": required, "properties": properties})
 }
 
-/// Declares response structs. A field's type may be followed by `serde` attributes in brackets.
+/// Declares response structs. A string field's type may be followed by `as` and a kind of [`string_schema`],
+/// and any type by `serde` attributes in brackets.
 /// `of |value: &Type|` names the source type: each field is converted from the source field of the same name,
 /// or from the expression after its `=`.
 macro_rules! responses {
     ($($(#[doc = $about:literal])+ struct $name:ident $(: $($more:ident),+)? $(of |$one:ident: &$value:ty|)? { $($body:tt)* })*) => {
         $($crate::responses::responses! {
-            @one ($(#[doc = $about])+) [$($($more),+)?] [$($one: $value)?] $name { $($body)* }
+            @one ($($about)+) [$($($more),+)?] [$($one: $value)?] $name { $($body)* }
         })*
     };
     (@one $about:tt $more:tt [] $name:ident $body:tt) => {
@@ -241,10 +294,10 @@ macro_rules! responses {
         $crate::responses::responses! { @answer $about $more $name $body }
         $crate::responses::responses! { @made_of $name |$one: $value| $body }
     };
-    (@answer ($(#[$about:meta])+) [$($more:ident),*] $name:ident {
-        $($(#[doc = $words:literal])* $field:ident: $type:ty $([$($how:tt)+])? $(= $made:expr)?,)*
+    (@answer ($($about:literal)+) [$($more:ident),*] $name:ident {
+        $($(#[doc = $words:literal])* $field:ident: $type:ty $(as $kind:ident)? $([$($how:tt)+])? $(= $made:expr)?,)*
     }) => {
-        $(#[$about])+
+        $(#[doc = $about])+
         #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize, $($more),*)]
         #[allow(missing_docs, clippy::option_option, reason = "fields are named as in JSON, where they may be null or absent")]
         pub struct $name {
@@ -253,17 +306,21 @@ macro_rules! responses {
 
         impl $crate::responses::HasSchema for $name {
             fn schema() -> serde_json::Value {
-                $crate::responses::object([$((
+                let schema = $crate::responses::object([$((
                     stringify!($field),
                     concat!($($words),*),
-                    <$type as $crate::responses::HasSchema>::schema(),
+                    $crate::responses::narrow(
+                        <$type as $crate::responses::HasSchema>::schema(),
+                        concat!($(stringify!($kind))?),
+                    ),
                     concat!($(stringify!($($how)+))?),
-                ),)*])
+                ),)*]);
+                $crate::responses::titled(schema, stringify!($name), concat!($($about),+))
             }
         }
     };
     (@made_of $name:ident |$one:ident: $value:ty| {
-        $($(#[doc = $words:literal])* $field:ident: $type:ty $([$($how:tt)+])? $(= $made:expr)?,)*
+        $($(#[doc = $words:literal])* $field:ident: $type:ty $(as $kind:ident)? $([$($how:tt)+])? $(= $made:expr)?,)*
     }) => {
         impl From<&$value> for $name {
             fn from($one: &$value) -> Self {

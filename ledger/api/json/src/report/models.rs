@@ -15,7 +15,7 @@ responses! {
         /// The ISO 4217 numeric currency code.
         ledger: u32,
         /// The scale of the scores: `probability`, `points` or `sum`.
-        scale: String,
+        scale: String as ScoreScale,
         /// In ascending order of month.
         months: Vec<MonthReport>,
         /// In ascending order of score.
@@ -25,7 +25,7 @@ responses! {
         /// The population stability index of the last month's scores against earlier scores. Below 0.1 the
         /// scores are stable. Above 0.25 the applicants differ from the population that the model was built
         /// for. Absent until both samples have 100 decisions.
-        drift: Option<String>,
+        drift: Option<String> as decimal,
     }
 
     /// A model's decisions in one month.
@@ -45,9 +45,9 @@ responses! {
         /// The band number.
         band: i64,
         /// The inclusive lower bound of the scores.
-        from: Option<String>,
+        from: Option<String> as decimal,
         /// The exclusive upper bound of the scores.
-        below: Option<String>,
+        below: Option<String> as decimal,
         /// The number of applications decided.
         decided: u64,
         /// The loans disbursed for these applications.

@@ -1,0 +1,153 @@
+//! The query parameters of the REST routes. Handlers reject any parameter that is not in their list, and the
+//! API description is generated from the same lists.
+
+/// A query parameter.
+#[derive(Clone, Copy)]
+pub(super) struct Parameter {
+    pub(super) name: &'static str,
+    /// The type, in the notation of `schemas.rs`.
+    pub(super) kind: &'static str,
+    pub(super) description: &'static str,
+    pub(super) is_required: bool,
+}
+
+const fn optional(name: &'static str, kind: &'static str, description: &'static str) -> Parameter {
+    Parameter { name, kind, description, is_required: false }
+}
+
+const fn required(name: &'static str, kind: &'static str, description: &'static str) -> Parameter {
+    Parameter { name, kind, description, is_required: true }
+}
+
+const FROM: Parameter = optional("from", "date", "The first business date, such as 2026-03-01");
+const TO: Parameter = optional("to", "date", "The last business date");
+const BY: Parameter = optional(
+    "by",
+    "DateBasis",
+    "Which date of an entry the range applies to; defaults to booked",
+);
+const NEWEST: Parameter = optional("newest", "bool", "Newest first");
+const LIMIT: Parameter =
+    optional("limit", "u16:1..8189", "Maximum number of results; defaults to 100");
+const AFTER: Parameter = optional("after", "text", "The `next` cursor of the previous page");
+const WHO: Parameter = optional(
+    "who",
+    "bool",
+    "Adds asked_by: the caller who submitted each transfer and the one who approved it",
+);
+const LEDGER: Parameter = optional("ledger", "u32", "Currency or asset");
+const CODE: Parameter = optional("code", "u16", "The code of transfers and accounts");
+const LEDGERS: Parameter = optional("ledger", "text", "Currency or asset, a range");
+const CODES: Parameter = optional("code", "text", "A range");
+const IDS: Parameter =
+    optional("id", "text", "Range of ids: LOW..HIGH (inclusive), LOW.., ..HIGH, or a single value");
+const REFERENCE: Parameter = optional("reference", "text", "user_data_128, a range");
+const DATA_64: Parameter = optional("user_data_64", "text", "A range");
+const DATA_32: Parameter = optional("user_data_32", "text", "A range");
+const FLAGS: Parameter = optional("flags", "text", "Flags that must be set, separated by commas");
+const WITHOUT: Parameter = optional("without", "text", "Flags that must not be set");
+
+pub(super) const STATEMENT: &[Parameter] = &[FROM, TO, BY, NEWEST, LIMIT, AFTER, WHO];
+pub(super) const LOAN_STATEMENT: &[Parameter] = &[NEWEST, LIMIT, WHO];
+pub(super) const GENERAL_LEDGER: &[Parameter] =
+    &[optional("as_of", "date", "A business date; defaults to now")];
+pub(super) const FEED: &[Parameter] = &[
+    optional(
+        "from",
+        "text",
+        "The position of the last line processed; omit it to start at the beginning of history",
+    ),
+    optional("follow", "bool", "Keep waiting for new changes instead of ending at the end of the feed"),
+    LEDGER,
+    CODE,
+    optional("product", "id", "Postings and control accounts of one loan product"),
+];
+/// Lists the parameters common to both searches, followed by the given ones.
+macro_rules! search {
+    ($($own:expr,)+) => {
+        &[IDS, REFERENCE, DATA_64, DATA_32, LEDGERS, CODES, FLAGS, WITHOUT, FROM, TO, NEWEST, LIMIT, AFTER, $($own,)+]
+    };
+}
+
+pub(super) const SEARCH_TRANSFERS: &[Parameter] = search![
+    optional("account", "id", "The account on either side"),
+    optional("debit", "id", "The debited account"),
+    optional("credit", "id", "The credited account"),
+    optional("amount", "text", "A range, in minor units"),
+    optional("pending", "text", "The id of the pending transfer that it posts or voids, a range"),
+    optional("timeout", "text", "Seconds, a range"),
+];
+pub(super) const SEARCH_ACCOUNTS: &[Parameter] = search![
+    optional("customer", "u64", "The upper half of the id, or the whole id if the upper half is zero"),
+    optional("debits_pending", "text", "A range"),
+    optional("debits_posted", "text", "A range"),
+    optional("credits_pending", "text", "A range"),
+    optional("credits_posted", "text", "A range"),
+];
+pub(super) const TURNOVER: &[Parameter] = &[
+    FROM,
+    TO,
+    optional("by_day", "bool", "Report each day separately"),
+    optional("account", "id", "The entries of one account"),
+    LEDGER,
+    CODE,
+];
+pub(super) const EXPORT_TRANSFERS: &[Parameter] = &[
+    FROM,
+    TO,
+    BY,
+    optional("ledger", "text", "Ledgers, separated by commas"),
+    optional("account", "text", "Accounts, separated by commas"),
+];
+pub(super) const EXPORT_ACCOUNTS: &[Parameter] = &[FROM, TO, LEDGERS, CODES];
+pub(super) const HEADS: &[Parameter] = &[
+    optional("shard", "u32", "One shard only"),
+    optional("books", "bool", "Also return the digest of the entire ledger state"),
+];
+pub(super) const INCLUSION: &[Parameter] = &[
+    required("shard", "u32", "The shard"),
+    required("transfer", "id", "The transfer id"),
+    required("records", "u64", "The number of records that the digest covers"),
+    optional("who", "bool", "Also return the preceding records that identify its submitter"),
+];
+pub(super) const CONSISTENCY: &[Parameter] = &[
+    required("shard", "u32", "The shard"),
+    required("older", "u64", "The number of records in the older digest"),
+    required("newer", "u64", "The number of records in the newer digest"),
+];
+/// Parameters that are parsed as a `fen exec` filter.
+pub(super) const ENTRIES: &[Parameter] = &[
+    LIMIT,
+    optional("debits", "bool", "Include entries that debit the account; defaults to true"),
+    optional("credits", "bool", "Include entries that credit the account; defaults to true"),
+    optional("reversed", "bool", "Newest first"),
+    optional("timestamp_min", "u64", "Inclusive, nanoseconds since 1970"),
+    optional("timestamp_max", "u64", "Inclusive"),
+    optional("code", "u16", "Only this code"),
+];
+pub(super) const NUMBERS: &[Parameter] = &[optional(
+    "numbers",
+    "NumberEncoding",
+    "`text`: for clients whose numbers are doubles; their calls request timestamps as strings",
+)];
+
+pub(super) const PROPOSALS: &[Parameter] = &[optional("status", "ProposalStatus", "Only proposals with this status")];
+pub(super) const AUDIT: &[Parameter] = &[
+    optional("who", "text", "The caller or approver, such as person/clerk-1"),
+    optional("op", "text", "The operation"),
+    optional("about", "text", "The subject, such as `loan 17`"),
+    optional("from", "text", "The earliest time in UTC, or a prefix of one, such as a date"),
+    optional("to", "text", "The latest time; a date includes the whole day"),
+    optional("changes", "bool", "Only changes, without reads"),
+    LIMIT,
+];
+const FORMAT: Parameter = optional("format", "DocumentFormat", "Defaults to pdf");
+const LANGUAGE: Parameter = optional("language", "DocumentLanguage", "Defaults to en");
+pub(super) const STATEMENT_DOCUMENT: &[Parameter] = &[FROM, TO, FORMAT, LANGUAGE];
+pub(super) const DOCUMENT: &[Parameter] = &[FORMAT, LANGUAGE];
+pub(super) const SUBMIT_FILE: &[Parameter] = &[
+    optional("message_id", "text", "The file's id, if it does not contain one"),
+    optional("rules", "text", "The name of one of the bank's rule sets on the node"),
+    optional("duplicates", "DuplicatePolicy", "What to do with payments that an earlier file made; defaults to hold"),
+];
+pub(super) const FILE_REPORT: &[Parameter] = &[optional("format", "FileReportFormat", "Defaults to csv; xml is pain.002")];

@@ -1,0 +1,128 @@
+//! The enumerations that appear in JSON, each with the values that the readers accept and the writers
+//! produce. The REST API description lists them under these names.
+
+use fen_book::agreement::status::AgreementStatus;
+use fen_book::batches::BatchState;
+use fen_book::customer::CustomerState;
+use fen_book::decision::{DecisionCause, DecisionOutcome, ScoreScale};
+use fen_book::loan::allocation::{Direction, InAdvance, Target};
+use fen_book::loan::classes::Class;
+use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment};
+use fen_book::loan::event::ChargeKind;
+use fen_book::loan::holidays::{Roll, WEEKDAYS};
+use fen_book::loan::product::LineKind;
+use fen_book::loan::product_status::ProductStatus;
+use fen_book::loan::row::RowKind;
+use fen_book::loan::status::LoanStatus;
+use fen_book::loan::view::LoanState;
+use fen_book::{AccountFlags, CreateAccountStatus, CreateTransferStatus, SetLimitStatus, TransferFlags};
+use fen_deposits::{
+    Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, EarlyWay, MaturedOn, MinimumBy,
+    PostingEvery, RoundedEach, TierRule,
+};
+use fen_terms::{
+    Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, PeriodUnit, RoundingMode,
+};
+
+/// The name of an enumeration and its values.
+pub type Enumeration = (&'static str, Vec<&'static str>);
+
+/// Lists enums that have `ALL` and `name`, each under its public name.
+macro_rules! enumerations {
+    ($($name:literal $type:ident,)*) => {
+        vec![$(($name, $type::ALL.iter().map(|value| value.name()).collect::<Vec<&'static str>>()),)*]
+    };
+}
+
+/// Returns the statuses of write operations.
+pub fn statuses() -> Vec<Enumeration> {
+    let mut statuses = enumerations![
+        "AccountStatus" CreateAccountStatus,
+        "TransferStatus" CreateTransferStatus,
+        "LimitStatus" SetLimitStatus,
+        "ProductStatus" ProductStatus,
+    ];
+    statuses.push(("LoanStatus", by_number(|number| LoanStatus::from_number(number).map(LoanStatus::name))));
+    let agreements = by_number(|number| AgreementStatus::from_number(number).map(AgreementStatus::name));
+    statuses.push(("AgreementStatus", agreements));
+    statuses
+}
+
+/// Returns the distinct names of a status that embeds other statuses, which its `ALL` omits.
+fn by_number(name_of: fn(u16) -> Option<&'static str>) -> Vec<&'static str> {
+    let mut names = Vec::new();
+    for name in (0..=u16::MAX).filter_map(name_of) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+/// Returns the enumerations other than statuses.
+pub fn choices() -> Vec<Enumeration> {
+    let mut choices = enumerations![
+        "AllocationDirection" Direction,
+        "Amortisation" Amortisation,
+        "BackdatedRule" Backdated,
+        "BalanceRule" BalanceRule,
+        "ChangeRule" ChangeRule,
+        "ChargeKind" ChargeKind,
+        "ChargedOverdraft" ChargedOverdraft,
+        "Compounding" Compounding,
+        "CustomerState" CustomerState,
+        "DayCount" DayCount,
+        "DecisionCause" DecisionCause,
+        "DecisionOutcome" DecisionOutcome,
+        "DownPaymentFrom" DownPaymentFrom,
+        "EarlyWithdrawalMethod" EarlyWay,
+        "FlatBase" FlatBase,
+        "HolidayRoll" Roll,
+        "InAdvance" InAdvance,
+        "InterestAccrual" Accrual,
+        "InterestMethod" InterestMethod,
+        "InterestOn" InterestOn,
+        "LaterDraws" LaterDraws,
+        "LineKind" LineKind,
+        "LoanClass" Class,
+        "MaturedOn" MaturedOn,
+        "MinimumBy" MinimumBy,
+        "PaymentFileState" BatchState,
+        "PeriodUnit" PeriodUnit,
+        "PostingDay" Booked,
+        "PostingEvery" PostingEvery,
+        "Prepayment" Prepayment,
+        "RoundedEach" RoundedEach,
+        "RoundingMode" RoundingMode,
+        "ScoreScale" ScoreScale,
+        "TierRule" TierRule,
+    ];
+    let loan_states = [
+        LoanState::Approved,
+        LoanState::Cancelled,
+        LoanState::Sold,
+        LoanState::WrittenOff,
+        LoanState::ChargedOff,
+        LoanState::Overpaid,
+        LoanState::Closed,
+        LoanState::Active,
+    ];
+    let row_kinds = [
+        RowKind::Instalment,
+        RowKind::DownPayment,
+        RowKind::DrawFee,
+        RowKind::Arrears,
+        RowKind::Prepayment,
+        RowKind::Extra,
+    ];
+    choices.extend([
+        ("AccountFlag", AccountFlags::NAMES.iter().map(|(name, _)| *name).collect()),
+        ("AllocationTarget", Target::all().map(Target::name).collect()),
+        ("DepositDayCount", DayCount::ALL.iter().map(|count| count.name()).chain(["months"]).collect()),
+        ("InstalmentKind", row_kinds.map(RowKind::name).to_vec()),
+        ("LoanState", loan_states.map(LoanState::name).to_vec()),
+        ("TransferFlag", TransferFlags::NAMES.iter().map(|(name, _)| *name).collect()),
+        ("Weekday", WEEKDAYS.iter().map(|(_, name)| *name).collect()),
+    ]);
+    choices
+}
