@@ -51,6 +51,12 @@ fn resolve<'a>(document: &'a Value, part: &'a Value) -> &'a Value {
 
 /// Records each path of the old description that is missing from the new one.
 fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Comparison<'_>) {
+    // `oneOf` a named schema and null is the same as that schema with null among its types.
+    if let (None, Some(named)) = (old.get("oneOf"), new.pointer("/oneOf/0")) {
+        let mut inlined = resolve(comparison.new, named).clone();
+        inlined["type"] = serde_json::json!([inlined["type"], new["oneOf"][1]["type"]]);
+        return collect_missing(old, &inlined, location, comparison);
+    }
     if [old, new].iter().any(|part| reference(part).is_some()) {
         let pair = [old, new].map(|part| reference(part).unwrap_or(location).to_owned());
         if comparison.seen.insert(pair.into()) {

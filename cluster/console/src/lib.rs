@@ -47,6 +47,7 @@ mod sum_cache;
 pub use embedded::Embedded;
 pub use host::{Credential, Host, User, all_permissions};
 pub use logins::{Login, Logins};
+pub use staff::services;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;

@@ -27,6 +27,7 @@ mod period;
 mod portfolio;
 mod products;
 mod search;
+pub mod services;
 mod show;
 mod standing;
 mod transfer;

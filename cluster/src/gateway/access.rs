@@ -315,8 +315,19 @@ impl Gateway {
     ) -> Result<Response<wire::AccessReply>, Status> {
         let request: Asked = serde_json::from_str(json)
             .map_err(|error| Status::invalid_argument(format!("invalid access command: {error}")))?;
+        let reply = self.execute_access(request, call).await.map_err(status)?;
+        let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
+        Ok(Response::new(wire::AccessReply { json }))
+    }
+
+    /// Executes an access control request, and records the reason for a failure in the audit stream.
+    pub(super) async fn execute_access(
+        &self,
+        request: Asked,
+        call: &Call,
+    ) -> Result<AccessReply, ServeError> {
         let is_personal = matches!(request, Asked::Customers(_));
-        let reply = Box::pin(self.handle_access(request, call)).await.inspect_err(|error| {
+        Box::pin(self.handle_access(request, call)).await.inspect_err(|error| {
             if let Some(caller) = Caller::current() {
                 // A validation error can quote a customer's details.
                 let is_redacted = is_personal && matches!(error, ServeError::Rejected(_));
@@ -326,10 +337,7 @@ impl Gateway {
                     error.to_string()
                 });
             }
-        });
-        let reply = reply.map_err(status)?;
-        let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
-        Ok(Response::new(wire::AccessReply { json }))
+        })
     }
 
     async fn handle_access(&self, request: Asked, call: &Call) -> Result<AccessReply, ServeError> {

@@ -1,5 +1,6 @@
 //! Maps a call to its operation, where the call's name is enough to determine it.
 
+use super::rest::operations::is_operation_path;
 use super::rest::routes::{ROUTES, Route};
 use axum::http::Method;
 use fen_access::Operation;
@@ -96,8 +97,8 @@ fn classify_rest(method: &Method, path: &str) -> CallAccess {
     let is_match = |route: &&Route| route.path == path && method.as_str().eq_ignore_ascii_case(route.method);
     // For a known path with an unsupported method, the only response is that the method is not allowed.
     let route = ROUTES.iter().find(is_match).or_else(|| ROUTES.iter().find(|route| route.path == path));
-    let is_report = || Report::ROUTES.iter().any(|report| report.path == path);
-    route.map_or(if is_report() { CallAccess::ByContent } else { CallAccess::Unknown }, |route| route.access)
+    let is_command = || Report::ROUTES.iter().any(|report| report.path == path) || is_operation_path(path);
+    route.map_or(if is_command() { CallAccess::ByContent } else { CallAccess::Unknown }, |route| route.access)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Posi
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEvent;
 use fen_json::reply::{JsonResponse, reply};
-use fen_json::{FieldError, Path, parse};
+use fen_json::{FieldError, Path, parse_request};
 use fen_terms::Day;
 use std::fmt::Write as _;
 use zerocopy::{Immutable, IntoBytes};
@@ -96,7 +96,7 @@ fn transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ServeEr
 impl Gateway {
     /// Parses and executes a command, and returns its reply.
     pub(crate) async fn execute(&self, command: &str, call: &Call) -> Result<String, ExecuteError> {
-        let json = parse(command).map_err(|malformed| Path::Root.error(malformed.to_string()))?;
+        let json = parse_request(command).map_err(|malformed| Path::Root.error(malformed.to_string()))?;
         Box::pin(self.dispatch(parse_command(&json)?, call)).await
     }
 

@@ -95,6 +95,9 @@ impl GatewayListener {
         let console_routes =
             ConsoleRoutes { context: gateway.context(), services: services.clone(), names: names.clone() };
         let is_secure = tls_acceptor.is_some();
+        let host: Arc<dyn fen_console::Host> =
+            Arc::new(NodeHost::new(gateway.context(), services.clone(), ListenerKind::Clients { is_secure }));
+        let services = services.layer(axum::Extension(host));
         let router = services.merge(console_routes.for_listener(ListenerKind::Clients { is_secure }));
         let origin_check = middleware::from_fn_with_state(names.clone(), cross_site::check);
         let router = router.layer(origin_check).layer(middleware::from_fn(record_call_metrics));

@@ -1,7 +1,7 @@
 //! The REST API for users and tools: the JSON format of `fen exec` over HTTP. Its description is served at
 //! `/v1/openapi.json`.
 //!
-//! A request body is a `fen exec` command without its `op` field, and a response is the line that `fen exec`
+//! For the ledger, a request body is a `fen exec` command without its `op` field, and a response is the line that `fen exec`
 //! prints. An invalid body returns 400 with the path of the field. A rejection by the ledger is a normal
 //! result, as everywhere: 200 with a status for each event. A request that the caller's grants do not allow
 //! returns 403, and an unauthenticated one 401. `Busy` is 503 with `Retry-After`, and a full disk is 507.
@@ -9,12 +9,18 @@
 //! carries `Fen-Age-Ms`. `Fen-Read: snapshot` makes `lookup_accounts` show one point in time across shards.
 //! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
+mod access;
 mod body;
+mod customers;
 mod history;
 mod openapi;
+pub(super) mod operations;
+mod parameters;
 mod records;
 mod reports;
 pub(super) mod routes;
+mod schemas;
+mod workflows;
 
 use crate::config::REQUEST_MB_MAX;
 use crate::error::{ServeError, client_message, code_headers};
@@ -28,13 +34,15 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use body::FullBody;
 use fen_api::{AGE_KEY, ErrorCode, READ_KEY, TIMEOUT_KEY};
+use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
-use fen_json::{FieldError, Json, Path as Place, parse, quote_large_numbers, write_text};
+use fen_json::{FieldError, Json, Path as Place, quote_large_numbers, write_text};
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
+use parameters::Parameter;
 use reports::ReportQuery;
-use routes::Parameter;
 use std::time::Duration;
+use workflows::{read, write};
 
 const BODY_BYTES_MAX: usize = REQUEST_MB_MAX << 20;
 /// The header that requests integers that can exceed 2^53 as strings.
@@ -48,33 +56,44 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
         let handler = move |gateway, path, query, headers| report(route, gateway, path, query, headers);
         router.route(route.path, get(handler))
     });
-    reports
+    // Loan events share one route, whose name in metrics and in the audit trail is released.
+    let writes = WriteOperation::ALL.iter().filter(|operation| operation.spec().area != OperationArea::Loans);
+    let writes = writes.fold(reports, |router, &operation| {
+        router.route(&operations::path(operation), command_route(operation.name()))
+    });
+    writes
+        .merge(bank_routes())
         .route("/v1/commands", post(command))
         .route("/v1/accounts", command_route("create_accounts"))
         .route("/v1/accounts/{id}", lookup_route("lookup_positions"))
         .route("/v1/accounts/{id}/transfers", account_entries_route("get_account_transfers"))
         .route("/v1/accounts/{id}/balances", account_entries_route("get_account_balances"))
-        .route("/v1/accounts/{id}/statement", json_route(routes::STATEMENT, reports::account_statement))
+        .route("/v1/accounts/{id}/statement", json_route(parameters::STATEMENT, reports::account_statement))
         .route("/v1/transfers", command_route("create_transfers"))
         .route("/v1/transfers/{id}", lookup_route("lookup_transfers"))
+        .route("/v1/limits", command_route("set_limits"))
+        .route("/v1/chains/post", command_route("post_pending_chains"))
+        .route("/v1/chains/void", command_route("void_pending_chains"))
         .route("/v1/records/accounts", post(records::accounts))
         .route("/v1/records/transfers", post(records::transfers))
         .route("/v1/records/statuses", get(records::statuses))
         .route("/v1/products", command_route("put_product"))
+        .route("/v1/products/{id}", lookup_route("lookup_products"))
+        .route("/v1/deposit-products", command_route("put_deposit_product"))
         .route("/v1/loans/{what}", post(loan_event))
-        .route("/v1/loans/{what}/statement", json_route(routes::LOAN_STATEMENT, reports::loan_statement))
+        .route("/v1/loans/{what}/statement", json_route(parameters::LOAN_STATEMENT, reports::loan_statement))
         .route("/v1/day-ends", json_route(&[], reports::day_end_status).merge(command_route("day_end")))
         .route("/v1/feed", get(reports::feed))
-        .route("/v1/general-ledger", json_route(routes::GENERAL_LEDGER, reports::general_ledger))
+        .route("/v1/general-ledger", json_route(parameters::GENERAL_LEDGER, reports::general_ledger))
         .route("/v1/portfolio", json_route(&[], reports::portfolio))
-        .route("/v1/search/transfers", json_route(routes::SEARCH_TRANSFERS, history::transfers))
-        .route("/v1/search/accounts", json_route(routes::SEARCH_ACCOUNTS, history::accounts))
-        .route("/v1/turnover", json_route(routes::TURNOVER, history::turnover))
+        .route("/v1/search/transfers", json_route(parameters::SEARCH_TRANSFERS, history::transfers))
+        .route("/v1/search/accounts", json_route(parameters::SEARCH_ACCOUNTS, history::accounts))
+        .route("/v1/turnover", json_route(parameters::TURNOVER, history::turnover))
         .route("/v1/export/transfers", get(history::export_transfers))
         .route("/v1/export/accounts", get(history::export_accounts))
-        .route("/v1/proof/heads", json_route(routes::HEADS, history::heads))
-        .route("/v1/proof/inclusion", json_route(routes::INCLUSION, history::inclusion))
-        .route("/v1/proof/consistency", json_route(routes::CONSISTENCY, history::consistency))
+        .route("/v1/proof/heads", json_route(parameters::HEADS, history::heads))
+        .route("/v1/proof/inclusion", json_route(parameters::INCLUSION, history::inclusion))
+        .route("/v1/proof/consistency", json_route(parameters::CONSISTENCY, history::consistency))
         .route("/v1/trial-balance", json_route(&[], reports::trial_balance))
         .route("/v1/openapi.json", get(openapi::serve_description))
         .layer(from_fn(exact_numbers))
@@ -87,6 +106,38 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
             )
         })
         .with_state(gateway)
+}
+
+/// Builds the router for customer records, access control, documents and payment files.
+fn bank_routes() -> Router<Gateway> {
+    let customer = json_route(&[], customers::lookup).merge(post_route(customers::put));
+    let description =
+        json_route(&[], customers::lookup_description).merge(post_route(customers::put_description));
+    let statement = read(parameters::STATEMENT_DOCUMENT, workflows::statement);
+    let files =
+        read(&[], workflows::list_files).merge(write(parameters::SUBMIT_FILE, workflows::submit_file));
+    Router::new()
+        .route("/v1/customers/{id}", customer)
+        .route("/v1/customers/{id}/erase", write(&[], workflows::erase_customer))
+        .route("/v1/customers/search", post_route(customers::search))
+        .route("/v1/transfers/{id}/description", description)
+        .route("/v1/proposals", json_route(parameters::PROPOSALS, access::list_proposals))
+        .route("/v1/proposals/{id}", json_route(&[], access::lookup_proposal))
+        .route("/v1/proposals/{id}/approve", post_route(access::approve))
+        .route("/v1/proposals/{id}/withdraw", post_route(access::withdraw))
+        .route("/v1/grants", json_route(&[], access::list_grants).merge(post_route(access::grant)))
+        .route("/v1/grants/revoke", post_route(access::revoke))
+        .route("/v1/audit", json_route(parameters::AUDIT, access::audit))
+        .route("/v1/accounts/{id}/documents/statement", statement)
+        .route("/v1/loans/{what}/documents/schedule", read(parameters::DOCUMENT, workflows::schedule))
+        .route("/v1/loans/{what}/documents/reminder", read(parameters::DOCUMENT, workflows::reminder))
+        .route("/v1/transfers/{id}/documents/receipt", read(parameters::DOCUMENT, workflows::receipt))
+        .route("/v1/payment-files", files)
+        .route("/v1/payment-files/{id}", read(&[], workflows::lookup_file))
+        .route("/v1/payment-files/{id}/approve", write(&[], workflows::approve_file))
+        .route("/v1/payment-files/{id}/cancel", write(&[], workflows::cancel_file))
+        .route("/v1/payment-files/{id}/resume", write(&[], workflows::resume_file))
+        .route("/v1/payment-files/{id}/report", read(parameters::FILE_REPORT, workflows::file_report))
 }
 
 /// Middleware that converts numbers in the response to the form requested by [`NUMBERS_KEY`].
@@ -243,10 +294,8 @@ fn single_result(reply: &str) -> Response {
 
 /// Converts a request body into a command with the given `op`, or returns a validation error.
 fn command_with_op(op: &str, body: &[u8]) -> Result<String, FieldError> {
-    let text = std::str::from_utf8(body)
-        .map_err(|error| Place::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to())))?;
     // Parse the body on its own first, so that columns in error messages refer to the body.
-    parse(text).map_err(|malformed| Place::Root.error(malformed.to_string()))?;
+    let (text, _) = body::parse_body(body)?;
     let Some(fields) = text.trim_start().strip_prefix('{') else {
         return Err(Place::Root.error("must be an object"));
     };
@@ -283,6 +332,8 @@ struct PageRequest<'a> {
     /// The id in the path, if there is one.
     id: &'a str,
     query: &'a ReportQuery<'a>,
+    /// Empty for a GET request.
+    body: &'a [u8],
 }
 
 /// A JSON response body, or `None` if the id does not exist.
@@ -301,12 +352,52 @@ fn json_route(
             let call = &call_from_headers(&headers);
             let id = path.iter().next().map_or("", |(_, id)| id);
             let result = match ReportQuery::of(query.as_deref(), parameters) {
-                Ok(query) => handler(PageRequest { gateway: &gateway, call, id, query: &query }).await,
+                Ok(query) => {
+                    handler(PageRequest { gateway: &gateway, call, id, query: &query, body: &[] }).await
+                }
                 Err(invalid) => Err(invalid),
             };
             reports::json_response(result, call)
         },
     )
+}
+
+/// Creates a POST handler that returns JSON and accepts no query parameters.
+fn post_route(handler: fn(PageRequest<'_>) -> PageResponse<'_>) -> MethodRouter<Gateway> {
+    post(
+        async move |State(gateway): State<Gateway>,
+                    path: RawPathParams,
+                    RawQuery(query): RawQuery,
+                    headers: HeaderMap,
+                    FullBody(body): FullBody| {
+            let call = &call_from_headers(&headers);
+            let id = path.iter().next().map_or("", |(_, id)| id);
+            let result = match ReportQuery::of(query.as_deref(), &[]) {
+                Ok(query) => {
+                    handler(PageRequest { gateway: &gateway, call, id, query: &query, body: &body }).await
+                }
+                Err(invalid) => Err(invalid),
+            };
+            reports::json_response(result, call)
+        },
+    )
+}
+
+/// Executes a command that lists records of an account. Returns `None` if the account does not exist.
+async fn list_of_account(
+    gateway: &Gateway,
+    call: &Call,
+    account: u128,
+    command: &str,
+) -> Result<Option<String>, ExecuteError> {
+    let reply = gateway.execute(command, call).await?;
+    if reply.ends_with("\"results\":[]}") {
+        let ids = super::execute::ids(std::iter::once(account));
+        if gateway.lookup_accounts(&ids, call).await?.found.iter().all(|found| found.account.is_none()) {
+            return Ok(None);
+        }
+    }
+    Ok(Some(reply))
 }
 
 async fn loan_event(
@@ -374,7 +465,8 @@ async fn report(
                 Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
                 Ok(account) => {
                     let command = format!("{{\"op\":\"{}\",\"account_id\":\"{account}\"}}", route.op);
-                    execute_command(&gateway, &headers, &command, ok_json).await
+                    let call = call_from_headers(&headers);
+                    reports::json_response(list_of_account(&gateway, &call, account, &command).await, &call)
                 }
             }
         }
@@ -389,17 +481,18 @@ fn account_entries_route(op: &'static str) -> MethodRouter<Gateway> {
                     Path(id): Path<String>,
                     RawQuery(query): RawQuery,
                     headers: HeaderMap| {
-            if let Err(invalid) = fen_json::id(&Json::Text(id.as_str().into()), &Place::Root.field("id")) {
-                return error_response(&ExecuteError::Invalid(invalid));
-            }
+            let account = match reports::parse_id(&id) {
+                Ok(account) => account,
+                Err(invalid) => return error_response(&invalid),
+            };
             let (call, query) = (call_from_headers(&headers), query.unwrap_or_default());
             let pairs = reports::pairs(&query);
             let limit = pairs.iter().find(|(name, _)| *name == "limit").map(|(_, value)| &**value);
             if let Err(invalid) = reports::parse_limit(limit) {
                 return error_response(&invalid);
             }
-            let result = gateway.execute(&filter_command(op, &id, &query), &call).await;
-            let result = result.map(Some).map_err(|reason| match reason {
+            let result = list_of_account(&gateway, &call, account, &filter_command(op, &id, &query)).await;
+            let result = result.map_err(|reason| match reason {
                 ExecuteError::Invalid(FieldError { field, reason }) => {
                     let field = field.strip_prefix("filter.").map_or_else(|| field.clone(), str::to_owned);
                     ExecuteError::Invalid(FieldError { field, reason })

@@ -68,6 +68,13 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Takes the lock that is held while a file is registered. A process has one draft in the payment file
+/// directory, whichever listener or API submits the file.
+pub(super) fn lock_draft() -> MutexGuard<'static, ()> {
+    static DRAFT: Mutex<()> = Mutex::new(());
+    locked(&DRAFT)
+}
+
 /// Returns a connection for jobs of many commands, each of which completes before the next starts.
 fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
     match &session.cluster {
@@ -77,8 +84,7 @@ fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
 }
 
 impl BackgroundJobs {
-    /// Takes the lock that is held while a file is submitted: the payment file directory holds only one draft
-    /// at a time.
+    /// Locks the record of submitted uploads, so that a form that is sent twice submits its file once.
     pub(super) fn lock_submissions(&self) -> MutexGuard<'_, Submitted> {
         locked(&self.0.submitted)
     }

@@ -10,7 +10,7 @@ mod templates;
 
 pub(super) use templates::template;
 
-use super::background_jobs::{BackgroundJobs, JobState};
+use super::background_jobs::{BackgroundJobs, JobState, lock_draft};
 use super::forms::{FormError, PageResult, rejected};
 use super::show;
 use crate::error::Error;
@@ -323,6 +323,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
             return Ok(None);
         }
         let id = Some(id.as_str()).filter(|id| !id.is_empty());
+        let _draft = lock_draft();
         let entered =
             payment_files.register(&path, &rules, (&by, id), on_repeats).map(|entered| entered.entry);
         match &entered {

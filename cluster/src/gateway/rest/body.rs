@@ -1,4 +1,4 @@
-//! Extracts a request body, reporting failures in the API's standard error format.
+//! Extracts and parses a request body, reporting failures in the API's standard error format.
 
 use super::error;
 use crate::config::REQUEST_MB_MAX;
@@ -6,7 +6,27 @@ use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
 use axum::response::Response;
+use fen_json::terms::Fields;
+use fen_json::{FieldError, Json, Path, parse_request};
 use tonic::{Code, Status};
+
+/// Parses a body as JSON, and also returns its text.
+pub(super) fn parse_body(body: &[u8]) -> Result<(&str, Json<'_>), FieldError> {
+    let text = std::str::from_utf8(body)
+        .map_err(|error| Path::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to())))?;
+    Ok((text, parse_request(text).map_err(|malformed| Path::Root.error(malformed.to_string()))?))
+}
+
+/// Parses a body that is an object with the `known` fields.
+pub(super) fn read_fields<T>(
+    body: &[u8],
+    known: &[&str],
+    read: fn(&Fields<'_, '_>) -> Result<T, FieldError>,
+) -> Result<T, FieldError> {
+    let ((_, json), root) = (parse_body(body)?, Path::Root);
+    let fields = Fields::of(&json, &root, known)?;
+    read(&fields)
+}
 
 /// A completely received request body.
 pub(super) struct FullBody(pub(super) Bytes);

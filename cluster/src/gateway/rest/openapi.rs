@@ -46,7 +46,12 @@ enum Occurs {
 /// The error responses, each with its name, HTTP status and description.
 const ERROR_RESPONSES: [(&str, &str, Occurs, &str); 11] = [
     ("Wrong", "400", Occurs::Always, "`invalid_request`: the request is invalid; nothing was applied"),
-    ("Unknown", "401", Occurs::Always, "`unauthenticated`: use a certificate or `Authorization: Bearer TOKEN`"),
+    (
+        "Unknown",
+        "401",
+        Occurs::Always,
+        "`unauthenticated`: use a certificate or `Authorization: Bearer TOKEN`",
+    ),
     (
         "Forbidden",
         "403",
@@ -242,8 +247,7 @@ fn route_operation(route: &Route, schemas: &mut Schemas) -> Value {
             operation["requestBody"] = json_body(schema, &serde_json::from_str(example).unwrap_or_default());
         }
         RouteBody::Binary(description) => {
-            operation["requestBody"] =
-                value!({"required": true, "description": description, "content": {BINARY: {"schema": binary}}});
+            operation["requestBody"] = value!({"required": true, "description": description, "content": {BINARY: {"schema": binary}}});
         }
     }
     match route.response {
@@ -262,7 +266,12 @@ fn route_operation(route: &Route, schemas: &mut Schemas) -> Value {
         RouteResponse::Stream(content_type) => {
             operation["responses"]["200"]["content"] = value!({content_type: {"schema": String::schema()}});
         }
-        RouteResponse::Plain => {}
+        RouteResponse::Plain => {
+            operation["parameters"] = route.parameters.iter().map(query_parameter).collect();
+            if let Some(responses) = operation["responses"].as_object_mut() {
+                responses.retain(|status, _| status == "200" || status == "503");
+            }
+        }
     }
     operation
 }

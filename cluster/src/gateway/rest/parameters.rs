@@ -21,14 +21,10 @@ const fn required(name: &'static str, kind: &'static str, description: &'static 
 
 const FROM: Parameter = optional("from", "date", "The first business date, such as 2026-03-01");
 const TO: Parameter = optional("to", "date", "The last business date");
-const BY: Parameter = optional(
-    "by",
-    "DateBasis",
-    "Which date of an entry the range applies to; defaults to booked",
-);
+const BY: Parameter =
+    optional("by", "DateBasis", "Which date of an entry the range applies to; defaults to booked");
 const NEWEST: Parameter = optional("newest", "bool", "Newest first");
-const LIMIT: Parameter =
-    optional("limit", "u16:1..8189", "Maximum number of results; defaults to 100");
+const LIMIT: Parameter = optional("limit", "u16:1..8189", "Maximum number of results; defaults to 100");
 const AFTER: Parameter = optional("after", "text", "The `next` cursor of the previous page");
 const WHO: Parameter = optional(
     "who",
@@ -131,7 +127,8 @@ pub(super) const NUMBERS: &[Parameter] = &[optional(
     "`text`: for clients whose numbers are doubles; their calls request timestamps as strings",
 )];
 
-pub(super) const PROPOSALS: &[Parameter] = &[optional("status", "ProposalStatus", "Only proposals with this status")];
+pub(super) const PROPOSALS: &[Parameter] =
+    &[optional("status", "ProposalStatus", "Only proposals with this status")];
 pub(super) const AUDIT: &[Parameter] = &[
     optional("who", "text", "The caller or approver, such as person/clerk-1"),
     optional("op", "text", "The operation"),
@@ -148,6 +145,11 @@ pub(super) const DOCUMENT: &[Parameter] = &[FORMAT, LANGUAGE];
 pub(super) const SUBMIT_FILE: &[Parameter] = &[
     optional("message_id", "text", "The file's id, if it does not contain one"),
     optional("rules", "text", "The name of one of the bank's rule sets on the node"),
-    optional("duplicates", "DuplicatePolicy", "What to do with payments that an earlier file made; defaults to hold"),
+    optional(
+        "duplicates",
+        "DuplicatePolicy",
+        "What to do with payments that an earlier file made; defaults to hold",
+    ),
 ];
-pub(super) const FILE_REPORT: &[Parameter] = &[optional("format", "FileReportFormat", "Defaults to csv; xml is pain.002")];
+pub(super) const FILE_REPORT: &[Parameter] =
+    &[optional("format", "FileReportFormat", "Defaults to csv; xml is pain.002")];

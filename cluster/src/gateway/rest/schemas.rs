@@ -69,7 +69,8 @@ pub(super) fn all() -> Schemas {
         if name.ends_with("Request") {
             schema["additionalProperties"] = json!(false);
         }
-        for (field, schema) in schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten()
+        for (field, schema) in
+            schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten()
         {
             if may_exceed_f64(field) && schema["format"] == "int64" {
                 schema["x-fen-uint64"] = json!(true);
@@ -82,7 +83,8 @@ pub(super) fn all() -> Schemas {
 /// Returns the name of the schema of a `fen exec` response that lists `result`, and adds that schema.
 pub(super) fn add_results(result: &str, schemas: &mut Schemas) -> String {
     let name = format!("{result}Results");
-    let properties = json!({"op": String::schema(), "results": {"type": "array", "items": reference(result)}});
+    let properties =
+        json!({"op": String::schema(), "results": {"type": "array", "items": reference(result)}});
     let schema = json!({"type": "object", "required": ["op", "results"], "properties": properties});
     schemas.insert(name.clone(), schema);
     name
@@ -108,7 +110,8 @@ fn add_operation_requests(schemas: &mut Schemas) {
                 properties.insert(field.to_owned(), schema.clone());
             }
         }
-        let required: Vec<&str> = own["description"].as_str().unwrap_or_default().split_whitespace().collect();
+        let required: Vec<&str> =
+            own["description"].as_str().unwrap_or_default().split_whitespace().collect();
         let description = format!("The fields of `{}`.", spec.name);
         schemas.insert(
             request_name(operation),
@@ -122,7 +125,8 @@ fn add_enumerations(schemas: &mut Schemas) {
         schemas.insert(name.to_owned(), json!({"type": "string", "enum": values}));
     }
     for (name, values) in enums::statuses() {
-        let success: Vec<&str> = SUCCESS_STATUSES.into_iter().filter(|status| values.contains(status)).collect();
+        let success: Vec<&str> =
+            SUCCESS_STATUSES.into_iter().filter(|status| values.contains(status)).collect();
         schemas.insert(name.to_owned(), json!({"type": "string", "enum": values, "x-fen-success": success}));
     }
 }

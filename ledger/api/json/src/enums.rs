@@ -17,8 +17,8 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanState;
 use fen_book::{AccountFlags, CreateAccountStatus, CreateTransferStatus, SetLimitStatus, TransferFlags};
 use fen_deposits::{
-    Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, EarlyWay, MaturedOn, MinimumBy,
-    PostingEvery, RoundedEach, TierRule,
+    Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, EarlyWay, MaturedOn,
+    MinimumBy, PostingEvery, RoundedEach, TierRule,
 };
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, PeriodUnit, RoundingMode,

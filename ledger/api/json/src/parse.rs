@@ -48,7 +48,12 @@ pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
 /// Parses a client's request like [`parse`], but stops once it has more values than any command accepts. A
 /// parsed value can take ten times the memory of its text.
 pub fn parse_request(text: &str) -> Result<Json<'_>, SyntaxError> {
-    parse_document(TextCursor { text, offset: 0, list_max: REQUEST_LIST_MAX, values_left: REQUEST_VALUES_MAX })
+    parse_document(TextCursor {
+        text,
+        offset: 0,
+        list_max: REQUEST_LIST_MAX,
+        values_left: REQUEST_VALUES_MAX,
+    })
 }
 
 fn parse_document(mut cursor: TextCursor<'_>) -> Result<Json<'_>, SyntaxError> {

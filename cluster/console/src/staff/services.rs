@@ -1,0 +1,283 @@
+//! The staff workflows that the REST API shares with the console's pages: documents, payment files, and
+//! erasing a customer.
+//!
+//! Every method blocks, and sends its requests as the user, so they are authorised where they are executed.
+//! The exception is [`Services::file_report`], which reads the node's own copy of a file: its caller checks
+//! the permission to read files.
+
+use super::background_jobs::lock_draft;
+use super::files::load_rules;
+use crate::host::User;
+use fen_access::role::Permission;
+use fen_api::Network;
+use fen_book::batches::{BatchEntry, BatchOrder, BatchState};
+use fen_book::{AccountId, TransferId};
+use fen_connection::{Connection, ConnectionError, ErrorCode};
+use fen_paper::{DocumentError, DocumentSettings, DocumentSource, Fonts, StatementDays};
+use fen_payments::file_store::FileStoreError;
+use fen_payments::ledger::LedgerError;
+use fen_payments::run::RunError;
+use fen_payments::run_at_low_priority;
+use fen_payments::uploads::Uploads;
+use fen_workflows::customer::{self, Unsettled};
+use fen_workflows::files::{FilesError, PaymentFiles};
+use fen_workflows::order::new_id;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::runtime::Handle;
+
+pub use fen_paper::{DocumentFormat, Language};
+pub use fen_workflows::files::{DuplicatePolicy, ReportFormat};
+
+/// Held while a file is executed, so that a retried request waits for the first.
+static EXECUTION: Mutex<()> = Mutex::new(());
+
+/// The reason why a workflow failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ServiceError {
+    /// The stable code.
+    pub code: ErrorCode,
+    /// The explanation for a person.
+    pub message: String,
+}
+
+impl ServiceError {
+    fn invalid(message: impl Into<String>) -> Self {
+        Self { code: ErrorCode::InvalidRequest, message: message.into() }
+    }
+}
+
+impl From<ConnectionError> for ServiceError {
+    fn from(error: ConnectionError) -> Self {
+        Self { code: error.code(), message: error.to_string() }
+    }
+}
+
+impl From<DocumentError> for ServiceError {
+    fn from(error: DocumentError) -> Self {
+        let code = if let DocumentError::Ledger(cause) = &error {
+            cause.code()
+        } else if matches!(error, DocumentError::NotFound(_)) {
+            ErrorCode::NotFound
+        } else {
+            ErrorCode::InvalidRequest
+        };
+        Self { code, message: error.to_string() }
+    }
+}
+
+impl From<FilesError> for ServiceError {
+    fn from(error: FilesError) -> Self {
+        let code = match &error {
+            FilesError::Unknown => ErrorCode::NotFound,
+            FilesError::Books(LedgerError::Rejected(rejected))
+            | FilesError::Stopped(RunError::Ledger(LedgerError::Rejected(rejected))) => rejected.code,
+            FilesError::Store(FileStoreError::Io(_, cause))
+                if cause.kind() == std::io::ErrorKind::StorageFull =>
+            {
+                ErrorCode::DiskFull
+            }
+            FilesError::Books(_) | FilesError::Stopped(_) => ErrorCode::Unavailable,
+            FilesError::Store(_)
+            | FilesError::Repeats(_)
+            | FilesError::Rejected(_)
+            | FilesError::Write(_) => ErrorCode::InvalidRequest,
+        };
+        Self { code, message: error.to_string() }
+    }
+}
+
+/// A document to render.
+#[derive(Clone, Copy, Debug)]
+pub enum DocumentSubject {
+    /// The statement of an account for a range of days.
+    Statement(u128, StatementDays),
+    /// The schedule of a loan.
+    Schedule(u128),
+    /// The reminder for a loan that is past due.
+    Reminder(u128),
+    /// The receipt for a payment.
+    Receipt(u128),
+}
+
+/// An action on a submitted payment file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FileAction {
+    /// Gives the second person's approval.
+    Approve,
+    /// Cancels the remaining items.
+    Cancel,
+    /// Executes the items that are due.
+    Resume,
+}
+
+/// A rendered document or report.
+#[derive(Clone, Debug)]
+pub struct Download {
+    /// The suggested file name.
+    pub name: String,
+    /// The MIME type.
+    pub media_type: &'static str,
+    /// The bytes.
+    pub content: Vec<u8>,
+}
+
+/// The workflows, on behalf of one user.
+pub struct Services {
+    user: User,
+    directory: Option<PathBuf>,
+}
+
+impl Services {
+    /// Creates the workflows for a user and the directory of payment files and document settings.
+    pub fn new(user: User, directory: Option<PathBuf>) -> Self {
+        Self { user, directory }
+    }
+
+    /// Erases a customer who has no balance and no open loan. Returns the nodes that have not erased them yet.
+    pub fn erase_customer(&self, number: u64) -> Result<Vec<String>, ServiceError> {
+        let books = &*self.user.books;
+        let obstacle = match customer::unsettled(books, &customer::accounts(books, number)?)? {
+            Some(Unsettled::Account(account)) => {
+                format!("account {account} has a balance or pending transfers")
+            }
+            Some(Unsettled::Loan(loan)) => format!("loan {loan} is not repaid"),
+            None => {
+                let file = self.user.customers.as_deref();
+                return Ok(file
+                    .ok_or_else(|| ServiceError::invalid("there is no customer file"))?
+                    .erase(number)?);
+            }
+        };
+        Err(ServiceError::invalid(format!("customer {number} cannot be erased: {obstacle}")))
+    }
+
+    /// Renders a document.
+    pub fn document(
+        &self,
+        subject: DocumentSubject,
+        format: DocumentFormat,
+        language: Language,
+    ) -> Result<Download, ServiceError> {
+        let files = self.directory.as_deref();
+        let settings =
+            files.map_or_else(|| Ok(DocumentSettings::default()), DocumentSettings::read_from_dir)?;
+        let source = DocumentSource {
+            connection: &*self.user.books,
+            customers: self.user.customers.as_deref(),
+            files,
+            settings: &settings,
+            language,
+        };
+        let document = match subject {
+            DocumentSubject::Statement(account, days) => source.statement(AccountId::new(account), days),
+            DocumentSubject::Schedule(loan) => source.schedule(loan),
+            DocumentSubject::Reminder(loan) => source.reminder(loan),
+            DocumentSubject::Receipt(payment) => source.receipt(TransferId::new(payment)),
+        }?;
+        Ok(Download {
+            name: format!("{}.{}", document.file_name, format.extension()),
+            media_type: format.media_type(),
+            content: document.render(format, &settings, &Fonts::cached(&settings))?,
+        })
+    }
+
+    fn directory(&self) -> Result<&Path, ServiceError> {
+        self.directory
+            .as_deref()
+            .ok_or_else(|| ServiceError::invalid("this node does not store payment files"))
+    }
+
+    fn payment_files(&self) -> Result<PaymentFiles<'_>, ServiceError> {
+        Ok(PaymentFiles::new(&*self.user.books, self.directory()?))
+    }
+
+    /// Returns all payment files, newest first.
+    pub fn files(&self) -> Result<Vec<BatchEntry>, ServiceError> {
+        Ok(self.payment_files()?.all()?)
+    }
+
+    /// Returns a payment file by its key.
+    pub fn file(&self, key: u128) -> Result<BatchEntry, ServiceError> {
+        Ok(self.payment_files()?.find(key)?)
+    }
+
+    /// Submits a payment file under one of the bank's rule sets, and executes it if it needs no approval and
+    /// the user may execute files. A file that was submitted before resumes where it stopped.
+    pub fn submit_file(
+        &self,
+        content: &[u8],
+        rules: &str,
+        message_id: Option<&str>,
+        duplicates: DuplicatePolicy,
+    ) -> Result<BatchEntry, ServiceError> {
+        let directory = self.directory()?;
+        let rules = load_rules(directory, rules).map_err(|error| ServiceError::invalid(error.message))?;
+        let (uploads, name) = (Uploads::in_dir(directory), new_id());
+        let (books, by) = (&*self.user.books, self.user.principal.as_str());
+        let submitted = run_at_low_priority(|| {
+            let _draft = lock_draft();
+            let path = uploads
+                .store(name, content)
+                .map_err(|error| FileStoreError::Io(uploads.path(name), error))?;
+            PaymentFiles::new(books, directory).register(&path, &rules, (by, message_id), duplicates)
+        });
+        // If this fails, the periodic cleanup removes the upload.
+        drop(uploads.remove(name));
+        let entry = submitted?.entry;
+        if entry.state != BatchState::AwaitsRelease && self.user.permissions.has(Permission::ReportFiles) {
+            return self.execute(&entry);
+        }
+        // Executing a file also distributes its texts. Payments do not depend on them.
+        if !self.payment_files()?.replicate_texts(&entry).is_ok_and(|missing| missing.is_empty()) {
+            tracing::warn!(
+                file = entry.file.message_id,
+                "remittance texts were not distributed to all nodes"
+            );
+        }
+        Ok(entry)
+    }
+
+    /// Approves, cancels or resumes a payment file, and executes what is due if this node stores the file.
+    pub fn act_on_file(&self, key: u128, action: FileAction) -> Result<BatchEntry, ServiceError> {
+        let (files, by) = (self.payment_files()?, self.user.principal.clone());
+        let known = files.find(key)?;
+        let entry = match action {
+            FileAction::Approve => files.send_command(&BatchOrder::Release { key, by })?,
+            FileAction::Cancel => files.send_command(&BatchOrder::Cancel { key, by })?,
+            FileAction::Resume => return self.execute(&known),
+        };
+        if files.is_stored_locally(&entry) && self.user.permissions.has(Permission::ReportFiles) {
+            return self.execute(&entry);
+        }
+        Ok(entry)
+    }
+
+    /// Executes the due items of a file and returns its new state.
+    fn execute(&self, entry: &BatchEntry) -> Result<BatchEntry, ServiceError> {
+        let directory = self.directory()?;
+        let connection: Arc<dyn Connection> = match &self.user.cluster {
+            Some(client) => Arc::new(Network::on(Handle::current(), client.clone()).in_order()),
+            None => self.user.books.clone(),
+        };
+        let executed = run_at_low_priority(|| {
+            let _execution = EXECUTION.lock().unwrap_or_else(PoisonError::into_inner);
+            let files = PaymentFiles::new(&*connection, directory);
+            files.resume(&files.reload(entry)?)?;
+            files.reload(entry)
+        });
+        Ok(executed?)
+    }
+
+    /// Returns the outcome of each item of a file that this node stores.
+    pub fn file_report(&self, key: u128, format: ReportFormat) -> Result<Download, ServiceError> {
+        let (extension, media_type) = match format {
+            ReportFormat::Csv => ("csv", "text/csv; charset=utf-8"),
+            ReportFormat::Ndjson => ("ndjson", "application/x-ndjson"),
+            ReportFormat::StatusReport => ("xml", "application/xml"),
+        };
+        let files = self.payment_files()?;
+        let content = files.report(&files.find(key)?, format)?;
+        Ok(Download { name: format!("{key:x}-report.{extension}"), media_type, content })
+    }
+}

@@ -1,0 +1,133 @@
+//! REST endpoints for customer records and payment descriptions. The gateway authorises and audits them like
+//! the same requests from `fen customer`.
+//!
+//! **Invariant.** Personal data appears only in bodies, never in a path, a query string or an error message.
+
+use super::body::read_fields;
+use super::reports::{invalid_field, parse_id};
+use super::{PageRequest, PageResponse};
+use crate::gateway::{ExecuteError, malformed_response};
+use fen_access::request::{AccessReply, Request as AccessRequest};
+use fen_customers::{
+    ClusterRequest, CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, DetailField, text_key,
+};
+use fen_json::terms::Fields;
+use fen_json::{FieldError, Json, Path, id, integer, text};
+use serde_json::{Value, json};
+
+/// The maximum length of a field or a description, in bytes.
+const TEXT_BYTES_MAX: usize = 2_000;
+const MATCHES_DEFAULT: u16 = 20;
+const MATCHES_MAX: u16 = 200;
+
+/// Returns the customer number for an id, which is either that number or one of the customer's account ids.
+pub(super) fn customer_number(id: u128) -> u64 {
+    let upper = id >> 64;
+    u64::try_from(if upper == 0 { id } else { upper }).unwrap_or(u64::MAX)
+}
+
+fn personal_text(json: &Json, path: &Path) -> Result<String, FieldError> {
+    let value = text(json, path)?;
+    if value.len() > TEXT_BYTES_MAX {
+        return Err(path.error(format!("is longer than {TEXT_BYTES_MAX} bytes")));
+    }
+    Ok(value.to_owned())
+}
+
+async fn send(page: PageRequest<'_>, request: Value) -> Result<Value, ExecuteError> {
+    let reply = page.gateway.execute_access(AccessRequest::Customers(request), page.call).await?;
+    let AccessReply::Customers(reply) = reply else { return Err(malformed_response().into()) };
+    Ok(reply)
+}
+
+async fn execute(page: PageRequest<'_>, request: CustomerRequest) -> Result<CustomerReply, ExecuteError> {
+    let request = json!(request);
+    serde_json::from_value(send(page, request).await?).map_err(|_| malformed_response().into())
+}
+
+async fn change(page: PageRequest<'_>, request: CustomerRequest) -> Result<Option<String>, ExecuteError> {
+    let CustomerReply::Done { missing } = execute(page, request).await? else {
+        return Err(malformed_response().into());
+    };
+    Ok(Some(json!({ "missing": missing }).to_string()))
+}
+
+fn customer_json(customer: u64, details: &CustomerDetails) -> Value {
+    let mut fields = json!(details);
+    fields["id"] = json!(customer.to_string());
+    fields
+}
+
+pub(super) fn lookup(page: PageRequest<'_>) -> PageResponse<'_> {
+    Box::pin(async move {
+        let customer = customer_number(parse_id(page.id)?);
+        let CustomerReply::Details(details) = execute(page, CustomerRequest::Read(customer)).await? else {
+            return Err(malformed_response().into());
+        };
+        Ok(details.map(|details| customer_json(customer, &details).to_string()))
+    })
+}
+
+fn parse_details(fields: &Fields) -> Result<CustomerDetails, FieldError> {
+    let mut details = CustomerDetails::default();
+    for field in DetailField::ALL {
+        if let Some(value) = fields.optional(field.name(), personal_text)? {
+            details = details.with(field, &value);
+        }
+    }
+    Ok(details)
+}
+
+pub(super) fn put(page: PageRequest<'_>) -> PageResponse<'_> {
+    Box::pin(async move {
+        let customer = customer_number(parse_id(page.id)?);
+        let details = read_fields(page.body, &DetailField::ALL.map(DetailField::name), parse_details)?;
+        if details.is_empty() {
+            return Err(invalid_field("", "specify at least one field"));
+        }
+        change(page, CustomerRequest::Change(vec![(customer, details)])).await
+    })
+}
+
+fn parse_search(fields: &Fields) -> Result<ClusterRequest, FieldError> {
+    let text = fields.required("text", personal_text)?;
+    let limit: u16 = fields.optional("limit", integer)?.unwrap_or(MATCHES_DEFAULT);
+    if !(1..=MATCHES_MAX).contains(&limit) {
+        return Err(fields.path_of("limit").error(format!("must be from 1 to {MATCHES_MAX}")));
+    }
+    Ok(ClusterRequest::Search { text, limit: usize::from(limit) })
+}
+
+pub(super) fn search(page: PageRequest<'_>) -> PageResponse<'_> {
+    Box::pin(async move {
+        let request = read_fields(page.body, &["text", "limit"], parse_search)?;
+        let request = json!(request);
+        let matches: CustomerMatches =
+            serde_json::from_value(send(page, request).await?).map_err(|_| malformed_response())?;
+        let customers: Vec<Value> =
+            matches.found.iter().map(|found| customer_json(found.customer, &found.details)).collect();
+        Ok(Some(json!({"customers": customers, "missing_shards": matches.missing_shards}).to_string()))
+    })
+}
+
+pub(super) fn lookup_description(page: PageRequest<'_>) -> PageResponse<'_> {
+    Box::pin(async move {
+        let request = CustomerRequest::Purposes(vec![text_key(parse_id(page.id)?)]);
+        let CustomerReply::Names(texts) = execute(page, request).await? else {
+            return Err(malformed_response().into());
+        };
+        Ok(texts.into_iter().flatten().next().map(|text| json!({ "text": text }).to_string()))
+    })
+}
+
+fn parse_description(fields: &Fields) -> Result<(u128, String), FieldError> {
+    Ok((fields.required("debit_account_id", id)?, fields.required("text", personal_text)?))
+}
+
+pub(super) fn put_description(page: PageRequest<'_>) -> PageResponse<'_> {
+    Box::pin(async move {
+        let payment = text_key(parse_id(page.id)?);
+        let (account, text) = read_fields(page.body, &["debit_account_id", "text"], parse_description)?;
+        change(page, CustomerRequest::Explain { payment, payer: customer_number(account), text }).await
+    })
+}

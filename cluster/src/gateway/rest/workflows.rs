@@ -1,0 +1,225 @@
+//! REST endpoints for staff workflows that take several requests: documents, payment files, and erasing a
+//! customer.
+//!
+//! They run the console's code on a blocking thread, over an in-memory connection that carries the caller's
+//! identity. Each of their requests is therefore authorised and audited like that of any other client.
+
+use super::body::FullBody;
+use super::customers::customer_number;
+use super::parameters::Parameter;
+use super::reports::{ReportQuery, invalid_field, parse_id};
+use super::{coded_error, error, error_response, ok_json};
+use crate::gateway::{ExecuteError, Gateway};
+use axum::extract::RawPathParams;
+use axum::http::request::Parts;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, MethodRouter, on};
+use fen_access::audit::format_timestamp;
+use fen_book::batches::{BatchEntry, BatchState};
+use fen_console::services::{
+    DocumentFormat, DocumentSubject, Download, DuplicatePolicy, FileAction, Language, ReportFormat,
+    ServiceError, Services,
+};
+use fen_console::{Credential, Host};
+use fen_json::responses::Date;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// A request to a workflow.
+pub(super) struct WorkflowRequest<'a> {
+    services: &'a Services,
+    /// The id in the path, if there is one.
+    id: &'a str,
+    query: &'a ReportQuery<'a>,
+    body: &'a [u8],
+}
+
+/// The reason why a workflow failed.
+pub(super) enum WorkflowFailure {
+    Request(ExecuteError),
+    Service(ServiceError),
+}
+
+impl From<ExecuteError> for WorkflowFailure {
+    fn from(error: ExecuteError) -> Self {
+        Self::Request(error)
+    }
+}
+
+impl From<ServiceError> for WorkflowFailure {
+    fn from(error: ServiceError) -> Self {
+        Self::Service(error)
+    }
+}
+
+type WorkflowResult = Result<Response, WorkflowFailure>;
+type Workflow = fn(&WorkflowRequest<'_>) -> WorkflowResult;
+
+/// Creates the GET handler of a workflow that accepts the given query parameters.
+pub(super) fn read(parameters: &'static [Parameter], workflow: Workflow) -> MethodRouter<Gateway> {
+    route(MethodFilter::GET, parameters, workflow)
+}
+
+/// Creates the POST handler of a workflow that accepts the given query parameters.
+pub(super) fn write(parameters: &'static [Parameter], workflow: Workflow) -> MethodRouter<Gateway> {
+    route(MethodFilter::POST, parameters, workflow)
+}
+
+fn route(
+    method: MethodFilter,
+    parameters: &'static [Parameter],
+    workflow: Workflow,
+) -> MethodRouter<Gateway> {
+    on(method, async move |path: RawPathParams, parts: Parts, FullBody(body): FullBody| {
+        let id = path.iter().next().map_or("", |(_, id)| id).to_owned();
+        let query = parts.uri.query().map(str::to_owned);
+        let services = match services_for(&parts) {
+            Ok(services) => services,
+            Err(reason) => return error(StatusCode::FORBIDDEN, "", &reason),
+        };
+        let task = tokio::task::spawn_blocking(move || match ReportQuery::of(query.as_deref(), parameters) {
+            Ok(query) => {
+                workflow(&WorkflowRequest { services: &services, id: &id, query: &query, body: &body })
+                    .unwrap_or_else(|failure| failure_response(&failure))
+            }
+            Err(invalid) => error_response(&invalid),
+        });
+        task.await.unwrap_or_else(|_| {
+            error(StatusCode::SERVICE_UNAVAILABLE, "", "the request was interrupted: retry it")
+        })
+    })
+}
+
+/// Returns the services as the caller, who presented a token or a certificate.
+fn services_for(parts: &Parts) -> Result<Services, String> {
+    let host = parts.extensions.get::<Arc<dyn Host>>().ok_or("this connection does not serve workflows")?;
+    let authorization = parts.headers.get(header::AUTHORIZATION).filter(|_| host.accepts_tokens());
+    let token = authorization.and_then(|value| value.to_str().ok()?.split_once(' '));
+    let credential = token.map_or(Credential::Connection, |(_, token)| Credential::Token(token.trim()));
+    Ok(Services::new(host.authenticate(&parts.extensions, credential)?, host.files_directory()))
+}
+
+fn failure_response(failure: &WorkflowFailure) -> Response {
+    let ServiceError { code, message } = match failure {
+        WorkflowFailure::Request(invalid) => return error_response(invalid),
+        WorkflowFailure::Service(error) => error,
+    };
+    let status = match code.name() {
+        "invalid_request" | "unsupported" => StatusCode::BAD_REQUEST,
+        "unauthenticated" => StatusCode::UNAUTHORIZED,
+        "permission_denied" | "approval_required" | "awaiting_approval" => StatusCode::FORBIDDEN,
+        "not_found" => StatusCode::NOT_FOUND,
+        "disk_full" => StatusCode::INSUFFICIENT_STORAGE,
+        _ => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    coded_error(status, *code, "", message)
+}
+
+/// Parses a parameter with a fixed set of values. The first is the default.
+fn choice<T: Copy>(query: &ReportQuery<'_>, name: &str, values: &[(&str, T)]) -> Result<T, ExecuteError> {
+    let given = query.text(name);
+    let found = values.iter().find(|(text, _)| given.is_none_or(|given| given == *text));
+    found.map(|(_, value)| *value).ok_or_else(|| {
+        let known: Vec<&str> = values.iter().map(|(text, _)| *text).collect();
+        invalid_field(name, format!("must be one of {}", known.join(", ")))
+    })
+}
+
+fn download_response(download: Download) -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, download.media_type.to_owned()),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{}\"", download.name)),
+    ];
+    (headers, download.content).into_response()
+}
+
+pub(super) fn erase_customer(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let missing = request.services.erase_customer(customer_number(parse_id(request.id)?))?;
+    Ok(ok_json(json!({ "missing": missing }).to_string()))
+}
+
+fn document(request: &WorkflowRequest<'_>, subject: DocumentSubject) -> WorkflowResult {
+    let format =
+        choice(request.query, "format", &[("pdf", DocumentFormat::Pdf), ("csv", DocumentFormat::Csv)])?;
+    let language =
+        choice(request.query, "language", &Language::ALL.map(|language| (language.tag(), language)))?;
+    Ok(download_response(request.services.document(subject, format, language)?))
+}
+
+pub(super) fn statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let day = |name: &str| request.query.day(name).map(|day| day.map(|day| Date::from(day).0));
+    // Rejects a range that ends before it starts.
+    request.query.period()?;
+    document(request, DocumentSubject::Statement(parse_id(request.id)?, (day("from")?, day("to")?)))
+}
+
+pub(super) fn schedule(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    document(request, DocumentSubject::Schedule(parse_id(request.id)?))
+}
+
+pub(super) fn reminder(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    document(request, DocumentSubject::Reminder(parse_id(request.id)?))
+}
+
+pub(super) fn receipt(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    document(request, DocumentSubject::Receipt(parse_id(request.id)?))
+}
+
+fn file_json(entry: &BatchEntry) -> Value {
+    let (file, progress) = (&entry.file, &entry.progress);
+    let next_on = Date::of(entry.next_on).filter(|_| entry.state == BatchState::Waits);
+    json!({
+        "id": file.key.to_string(), "message_id": file.message_id, "format": file.format,
+        "state": entry.state.name(), "ledger": file.ledger.get(), "items": file.items,
+        "sum": file.sum.to_string(), "processed": progress.position, "accepted": progress.taken,
+        "accepted_sum": progress.taken_sum.to_string(), "rejected": progress.refused, "next_on": next_on,
+        "submitted_by": file.submitted_by, "approved_by": entry.released_by, "cancelled_by": entry.cancelled_by,
+        "submitted_at": format_timestamp(entry.submitted_at.get() / 1_000_000),
+    })
+}
+
+pub(super) fn list_files(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let files: Vec<Value> = request.services.files()?.iter().map(file_json).collect();
+    Ok(ok_json(json!({ "files": files }).to_string()))
+}
+
+pub(super) fn lookup_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    Ok(ok_json(file_json(&request.services.file(parse_id(request.id)?)?).to_string()))
+}
+
+pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let policies = [
+        ("hold", DuplicatePolicy::Hold),
+        ("pay_again", DuplicatePolicy::PayAgain),
+        ("pay_only_new", DuplicatePolicy::PayOnlyNew),
+    ];
+    let duplicates = choice(request.query, "duplicates", &policies)?;
+    let (rules, message_id) =
+        (request.query.text("rules").unwrap_or_default(), request.query.text("message_id"));
+    let entry = request.services.submit_file(request.body, rules, message_id, duplicates)?;
+    Ok(ok_json(file_json(&entry).to_string()))
+}
+
+fn act_on_file(request: &WorkflowRequest<'_>, action: FileAction) -> WorkflowResult {
+    Ok(ok_json(file_json(&request.services.act_on_file(parse_id(request.id)?, action)?).to_string()))
+}
+
+pub(super) fn approve_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    act_on_file(request, FileAction::Approve)
+}
+
+pub(super) fn cancel_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    act_on_file(request, FileAction::Cancel)
+}
+
+pub(super) fn resume_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    act_on_file(request, FileAction::Resume)
+}
+
+pub(super) fn file_report(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let formats =
+        [("csv", ReportFormat::Csv), ("ndjson", ReportFormat::Ndjson), ("xml", ReportFormat::StatusReport)];
+    let format = choice(request.query, "format", &formats)?;
+    Ok(download_response(request.services.file_report(parse_id(request.id)?, format)?))
+}
