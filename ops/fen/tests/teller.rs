@@ -333,6 +333,10 @@ fn customers_are_imported_found_changed_and_erased() {
     let imported = run(&["customer", "import", text(&file), "--data", text(&data)], b"");
     assert_eq!((code(&imported), out(&imported).as_str()), (1, "Imported 2 customers, rejected 1 rows.\n"));
     assert!(err(&imported).contains("line 4: 'x' is not a valid customer number"), "{}", err(&imported));
+    std::fs::write(&file, "id,name,notes\n1001,,kept\n1004,,nameless\n1005,Bo,\n").unwrap();
+    let imported = run(&["customer", "import", text(&file), "--data", text(&data)], b"");
+    assert!(out(&imported).starts_with("Imported 2 customers, rejected 1 row"), "{}", out(&imported));
+    assert!(err(&imported).contains("line 3: customer 1004 is new and has no name"), "{}", err(&imported));
     let found = fixture.run_json("customer find wei");
     assert_eq!(found["customers"][0]["customer"], "1001");
     let printed = fixture.run_ok("customer 1001 --email wang@example.com");

@@ -6,7 +6,10 @@
 //! person, become other names. A row is rejected if an earlier row has the same number with a different
 //! name, or if a spreadsheet has rounded its identity number.
 
+mod columns;
+
 use crate::details::{CustomerDetails, DetailField};
+use columns::{COLUMNS, CustomerColumn};
 use fen_tabular::{
     IntegerFormat, Table, TableConfig, TableError, TextEncoding, folded, is_scientific_notation,
     plain_number, strip_leading_zeros,
@@ -14,186 +17,6 @@ use fen_tabular::{
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::Read;
-
-/// The meaning of a column.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum CustomerColumn {
-    Number,
-    Company,
-    FirstName,
-    LastName,
-    Field(DetailField),
-}
-
-/// The recognised column names, compared by [`column_key`]. If several columns could be the customer number,
-/// the first name in this list wins.
-const COLUMNS: &[(CustomerColumn, &[&str])] = &[
-    (
-        CustomerColumn::Number,
-        &[
-            "customer",
-            "customer number",
-            "customer no",
-            "customer no.",
-            "customer id",
-            "client number",
-            "client id",
-            "client no",
-            "member number",
-            "客户号",
-            "客户编号",
-            "客户代码",
-            "客户id",
-            "客户",
-            "kundennummer",
-            "kunden-nr.",
-            "kunde",
-            "number",
-            "no",
-            "no.",
-            "id",
-            "编号",
-        ],
-    ),
-    (
-        CustomerColumn::Field(DetailField::Name),
-        &[
-            "name",
-            "full name",
-            "customer name",
-            "client name",
-            "account holder",
-            "holder",
-            "姓名",
-            "名称",
-            "客户姓名",
-            "客户名称",
-            "户名",
-            "kundenname",
-        ],
-    ),
-    (
-        CustomerColumn::Company,
-        &["company", "company name", "organisation", "organization", "公司名称", "firma"],
-    ),
-    (
-        CustomerColumn::FirstName,
-        &["first name", "firstname", "given name", "given names", "forename", "middle name", "名", "vorname"],
-    ),
-    (
-        CustomerColumn::LastName,
-        &["last name", "lastname", "surname", "family name", "姓", "nachname", "familienname"],
-    ),
-    (
-        CustomerColumn::Field(DetailField::OtherName),
-        &[
-            "other name",
-            "other names",
-            "latin name",
-            "english name",
-            "pinyin",
-            "alias",
-            "former name",
-            "maiden name",
-            "英文名",
-            "英文名称",
-            "英文姓名",
-            "拼音",
-            "曾用名",
-            "geburtsname",
-        ],
-    ),
-    (
-        CustomerColumn::Field(DetailField::Identity),
-        &[
-            "identity",
-            "identity number",
-            "identity no",
-            "identity card",
-            "id number",
-            "id no",
-            "id card",
-            "id card number",
-            "passport",
-            "passport number",
-            "national id",
-            "registration number",
-            "身份证",
-            "身份证号",
-            "身份证号码",
-            "证件号",
-            "证件号码",
-            "统一社会信用代码",
-            "ausweisnummer",
-        ],
-    ),
-    (
-        CustomerColumn::Field(DetailField::Address),
-        &[
-            "address",
-            "address 1",
-            "address line 1",
-            "street",
-            "address 2",
-            "address line 2",
-            "postcode",
-            "postal code",
-            "zip",
-            "zip code",
-            "city",
-            "town",
-            "province",
-            "state",
-            "country",
-            "地址",
-            "住址",
-            "联系地址",
-            "通讯地址",
-            "邮编",
-            "城市",
-            "省份",
-            "adresse",
-            "straße",
-            "strasse",
-            "str.",
-            "anschrift",
-            "plz",
-            "ort",
-            "wohnort",
-            "stadt",
-            "land",
-        ],
-    ),
-    (
-        CustomerColumn::Field(DetailField::Phone),
-        &[
-            "phone",
-            "phone number",
-            "telephone",
-            "tel",
-            "tel.",
-            "mobile",
-            "mobile phone",
-            "mobile number",
-            "cell",
-            "电话",
-            "手机",
-            "手机号",
-            "手机号码",
-            "联系电话",
-            "telefon",
-            "handy",
-        ],
-    ),
-    (
-        CustomerColumn::Field(DetailField::Email),
-        &["email", "e-mail", "email address", "e-mail address", "mail", "邮箱", "电子邮箱", "电子邮件"],
-    ),
-    (
-        CustomerColumn::Field(DetailField::Notes),
-        &["notes", "note", "remark", "remarks", "comment", "comments", "备注", "bemerkung", "notiz"],
-    ),
-];
 
 /// A customer parsed from one row.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -482,12 +305,19 @@ fn is_identity_card(number: &str) -> bool {
     number.len() == 18 && digits.zip(WEIGHTS).map(|(digit, weight)| digit * weight).sum::<u32>() % 11 == 1
 }
 
+fn narrow_digit(character: char) -> char {
+    let digit = u32::from(character).checked_sub(u32::from('０'));
+    digit.and_then(|digit| char::from_digit(digit, 10)).unwrap_or(character)
+}
+
 /// Parses a customer number, accepting the formats that programs and spreadsheets produce.
 fn number(cell: &str) -> Result<u64, String> {
     if is_scientific_notation(cell) {
         return Err(format!("'{cell}' was truncated by a spreadsheet: save the column as text"));
     }
-    let plain = plain_number(cell).map_or(cell.into(), |(digits, _)| digits);
+    // Chinese and Japanese input methods type full-width digits.
+    let narrow: String = cell.chars().map(narrow_digit).collect();
+    let plain = plain_number(&narrow).map_or(narrow.as_str().into(), |(digits, _)| digits);
     let digits = strip_leading_zeros(&plain).unwrap_or(&plain);
     let number = digits.parse().ok().filter(|number| *number > 0);
     number.ok_or_else(|| format!("'{cell}' is not a valid customer number"))
@@ -523,6 +353,7 @@ mod tests {
         let chinese =
             "客户资料,,\n\n客户号,姓名,身份证号码,手机\n001003,王伟,440301199003071234,138\n1004.0,李娜,,\n";
         assert_eq!(rows(chinese), ["1003 王伟 |  | 440301199003071234", "1004 李娜 |  | "]);
+        assert_eq!(rows("id,name\n１００９,A\n"), ["1009 A |  | "]);
         let parts = "City;Last name;First name;Customer No;Street\nShenzhen;Wang;Wei;1,003;\"1, Main Road\"\n;;;;\nBerlin;张;三;5;\n";
         assert_eq!(rows(parts), ["1003 Wei Wang | 1, Main Road, Shenzhen | ", "5 张三 | Berlin | "]);
     }

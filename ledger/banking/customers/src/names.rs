@@ -120,11 +120,23 @@ pub(crate) struct NameQuery {
     /// The words, each of which must occur somewhere in the names.
     words: Vec<String>,
     number_hash: u32,
+    /// The query as a passport spells it, if that differs: Müller also finds Mueller.
+    passport: Option<Box<Self>>,
 }
 
 impl NameQuery {
     /// Parses a query. Returns `None` if the text has no letter or digit.
     pub(crate) fn parse(text: &str) -> Option<Self> {
+        let text: String = text.nfc().collect();
+        let query = Self::literal(&text)?;
+        let passport = Self::literal(&respell(&text.to_lowercase(), passport_spelling));
+        Some(Self {
+            passport: passport.filter(|other| other.full_text != query.full_text).map(Box::new),
+            ..query
+        })
+    }
+
+    fn literal(text: &str) -> Option<Self> {
         let mut words: Vec<String> = text
             .split(|character: char| !character.is_alphanumeric())
             .map(normalize)
@@ -136,6 +148,7 @@ impl NameQuery {
             full_text: normalize(text),
             words,
             number_hash: hash_number(text),
+            passport: None,
         })
     }
 
@@ -147,6 +160,7 @@ impl NameQuery {
             || is_number(details.get(DetailField::Identity))
             || is_number(details.get(DetailField::Phone))
             || listed_numbers(details).any(is_number)
+            || self.passport.as_ref().is_some_and(|passport| passport.matches(details))
     }
 }
 
@@ -284,6 +298,7 @@ impl NameIndex {
             found.extend(prefix_matches);
         }
         found.extend(substring_matches);
+        found.extend(query.passport.iter().flat_map(|passport| self.find(passport, limit)));
         let mut seen = std::collections::HashSet::new();
         found.retain(|row| seen.insert(*row));
         found.truncate(limit);

@@ -291,6 +291,22 @@ mod tests {
     }
 
     #[test]
+    fn umlauts_and_their_passport_spellings_find_each_other() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = CustomerStore::new(directory.path(), 0);
+        for (customer, name) in [(1, "Müller"), (2, "Mueller"), (3, "Muller")] {
+            change(&store, customer, DetailField::Name, name, 1);
+        }
+        for (text, expected) in
+            [("MÜLLER", vec![1, 2, 3]), ("mu\u{308}ller", vec![1, 2, 3]), ("mueller", vec![1, 2])]
+        {
+            let mut found = numbers(&store, text);
+            found.sort_unstable();
+            assert_eq!(found, expected, "{text}");
+        }
+    }
+
+    #[test]
     fn unchanged_customer_is_not_stored_again() {
         let directory = tempfile::tempdir().unwrap();
         let store = CustomerStore::new(directory.path(), 0);

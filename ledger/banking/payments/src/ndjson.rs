@@ -153,7 +153,13 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         serde_json::from_slice(&self.line).map_err(|error| {
             let (message, column) = (error.to_string(), error.column());
             let message = message.strip_suffix(&format!(" at line 1 column {column}")).unwrap_or(&message);
-            FileError::format(format!("{}, column {column}", self.location()), message)
+            let error = FileError::format(format!("{}, column {column}", self.location()), message);
+            if self.line.contains(&b'\r') {
+                return error.help(
+                    "the lines end in a carriage return alone: save the file with LF or CRLF line endings",
+                );
+            }
+            error
         })
     }
 

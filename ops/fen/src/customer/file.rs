@@ -8,14 +8,16 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::id;
 use crate::print::{self, Column};
 use clap::Args;
+use fen_connection::ConnectionError;
 use fen_customers::backup::{BackupDirs, KEY_RETENTION_DAYS, Keys, back_up, restore as put_back};
 use fen_customers::{
-    CustomerDetails, CustomerFile, CustomerImport, CustomerMatches, CustomerStore, DetailField,
+    CustomerDetails, CustomerFile, CustomerImport, CustomerMatches, CustomerStore, DetailField, ImportedRow,
 };
 use fen_paper::SentStatements;
 use fen_tabular::TextEncoding;
 use fen_workflows::customer::{self, Unsettled};
 use serde_json::json;
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -144,6 +146,30 @@ fn encoding(name: &str) -> Result<TextEncoding, String> {
     TextEncoding::from_label(name).ok_or_else(|| translate!("cli-customer-is-not-known-encoding", name))
 }
 
+/// Stores rows, except those that would create a customer without a name. Returns the number of rows stored and
+/// the nodes that have not received them yet.
+fn store_rows(
+    file: &dyn CustomerFile,
+    rows: Vec<ImportedRow>,
+    reject: &mut dyn FnMut((u64, String)),
+) -> Result<(u64, Vec<String>), ConnectionError> {
+    let with_name = rows.iter().filter(|row| !row.details.get(DetailField::Name).is_empty());
+    let mut named: HashSet<u64> = with_name.map(|row| row.customer).collect();
+    let others: Vec<u64> =
+        rows.iter().map(|row| row.customer).filter(|number| !named.contains(number)).collect();
+    named.extend(file.names(&others)?.into_keys());
+    let mut changes = Vec::new();
+    for ImportedRow { line, customer, details } in rows {
+        if named.contains(&customer) {
+            changes.push((customer, details));
+        } else {
+            reject((line, translate!("cli-customer-new-customer-has-no-name", customer)));
+        }
+    }
+    let count = changes.len() as u64;
+    Ok((count, if changes.is_empty() { Vec::new() } else { file.change(changes)? }))
+}
+
 /// Runs the [`Import`] command.
 pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open_or_create()?;
@@ -160,37 +186,35 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
     };
     let mut rows = CustomerImport::open(reader, options.encoding).map_err(|reason| invalid_input(&reason))?;
     let (mut imported, mut rejected, mut batch, mut lagging_nodes) =
-        (0_u64, Vec::new(), Vec::new(), Vec::new());
-    let (mut is_finished, mut rejected_count, mut last_rejected) = (false, 0_usize, None);
+        (0_u64, Vec::<(u64, String)>::new(), Vec::new(), Vec::new());
+    let (mut is_finished, mut rejected_count, mut last_rejected) = (false, 0_usize, None::<(u64, String)>);
+    let mut reject = |row: (u64, String)| {
+        rejected_count += 1;
+        if rejected.len() < if json { LISTED_ROWS_MAX } else { REPORTED_ROWS_MAX } {
+            rejected.push(row);
+        } else if last_rejected.as_ref().is_none_or(|last| last.0 <= row.0) {
+            last_rejected = Some(row);
+        }
+    };
     while !is_finished {
         match rows.next_row() {
-            Ok(Some(row)) => batch.push((row.customer, row.details)),
+            Ok(Some(row)) => batch.push(row),
             Ok(None) => is_finished = true,
-            Err(row) => {
-                rejected_count += 1;
-                if rejected.len() < if json { LISTED_ROWS_MAX } else { REPORTED_ROWS_MAX } {
-                    rejected.push(row);
-                } else {
-                    last_rejected = Some(row);
-                }
-            }
+            Err(row) => reject(row),
         }
         if batch.len() >= IMPORT_BATCH_SIZE || (is_finished && !batch.is_empty()) {
-            let count = batch.len() as u64;
-            match file.change(std::mem::take(&mut batch)) {
-                Ok(lagging) => {
-                    imported += count;
-                    lagging_nodes = lagging;
-                }
-                Err(error) => {
-                    return Err(Failure::from(error)
-                        .help(translate!("cli-customer-customers-were-imported-before-error", imported)));
-                }
-            }
+            let (count, lagging) = store_rows(file.as_ref(), std::mem::take(&mut batch), &mut reject)
+                .map_err(|error| {
+                    Failure::from(error)
+                        .help(translate!("cli-customer-customers-were-imported-before-error", imported))
+                })?;
+            imported += count;
+            lagging_nodes = lagging;
         }
     }
     // The last error is always reported, because it may be the one that ended the import early.
     rejected.extend(last_rejected);
+    rejected.sort_by_key(|(line, _)| *line);
     let unknown = rows.unknown_columns().join(", ");
     if !unknown.is_empty() {
         eprintln!("fen: {}", translate!("cli-customer-ignoring-unknown-columns", unknown));

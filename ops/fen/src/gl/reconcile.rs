@@ -143,6 +143,9 @@ fn select_account(
     requested: Option<&str>,
     ledger: u32,
 ) -> Result<Vec<BankStatement>, Failure> {
+    if all.is_empty() {
+        return Err(Failure::usage(text!("cli-gl-files-have-no-entries")));
+    }
     let mut names: Vec<String> = all.iter().map(|statement| statement.account.clone()).collect();
     names.sort_unstable();
     names.dedup();

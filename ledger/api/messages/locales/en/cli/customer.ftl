@@ -30,6 +30,7 @@ cli-customer-erased-name-and-contact-details-of-customer = Erased the name and c
 cli-customer-permanently-erase-all-personal-data-of-customer = Permanently erase all personal data of customer { $customer }?
 cli-customer-imported-rejected-rows = Imported { $imported }, rejected { $rejected } rows.
 cli-customer-and-more-rows = and { $reported_rows_max } more rows
+cli-customer-new-customer-has-no-name = customer { $customer } is new and has no name
 cli-customer-line-line-reason = line { $line }: { $reason }
 cli-customer-customers-were-imported-before-error = { $imported } customers were imported before the error
 cli-customer-ignoring-unknown-columns = ignoring unknown columns: { $unknown }

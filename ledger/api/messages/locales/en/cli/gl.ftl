@@ -83,6 +83,7 @@ cli-gl-from-to-in = from { $first } to { $last }, in { $currency }: { $matched }
     }
 cli-gl-transfer-transfer = transfer { $transfer }
 cli-gl-statements-are-for = the statements are for { $names }
+cli-gl-files-have-no-entries = the files contain no statement entries
 cli-gl-there-is-no-statement-for-account = there is no statement for account { $account }
 cli-gl-select-one-statement-of = select one: --statement-of { $last }
 cli-gl-statements-are-for-several-accounts = the statements are for several accounts: { $names }

@@ -30,6 +30,7 @@ cli-customer-erased-name-and-contact-details-of-customer = 已删除客户 { $cu
 cli-customer-permanently-erase-all-personal-data-of-customer = 永久删除客户 { $customer } 的全部资料吗？
 cli-customer-imported-rejected-rows = 已录入 { $imported }，拒绝 { $rejected } 行。
 cli-customer-and-more-rows = 另有 { $reported_rows_max } 行
+cli-customer-new-customer-has-no-name = 客户 { $customer } 是新客户，但没有姓名
 cli-customer-line-line-reason = 第 { $line } 行：{ $reason }
 cli-customer-customers-were-imported-before-error = 此前已录入 { $imported } 位客户
 cli-customer-ignoring-unknown-columns = 以下各列无法识别，未保存：{ $unknown }

@@ -68,6 +68,7 @@ cli-gl-only-on-other-bank-statement = 仅对方对账单有；请在本行入账
 cli-gl-from-to-in = { $first } 至 { $last }，币种 { $currency }：{ $matched } 笔相符
 cli-gl-transfer-transfer = 转账号 { $transfer }
 cli-gl-statements-are-for = 对账单的账户为 { $names }
+cli-gl-files-have-no-entries = 文件中没有对账单明细
 cli-gl-there-is-no-statement-for-account = 没有账户 { $account } 的对账单
 cli-gl-select-one-statement-of = 请指定其中一个：--statement-of { $last }
 cli-gl-statements-are-for-several-accounts = 对账单涉及多个账户：{ $names }
