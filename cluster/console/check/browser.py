@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
-"""An operator's and a clerk's day in a real browser, on the cluster that `fen demo --keep` leaves running.
+"""Tests the console in a real browser, on the cluster that `fen demo --keep` leaves running.
 
     cargo xtask browser
 
-Follows the link that the demo prints, pays a loan out and finds it in the portfolio; works through a clerk's day, also with the
-keyboard alone and without JavaScript; kills a shard's leader meanwhile; opens every page at the widths of a phone, a tablet and a
-desk, and has axe-core look for what keeps people out. With --short it opens the pages of the clerk's day only. With --pictures it
-keeps a picture of each page at each width, and in the dark, in target/screenshots; with --docs it makes those of docs/console.md
-anew. Needs Debian's package `chromium`. The browser reaches this machine's own loopback and nothing else.
+Logs in with the demo's link and runs a teller's tasks, also with only the keyboard and without JavaScript, and kills a
+shard's leader. It opens every page at phone, tablet and desktop widths and checks accessibility with axe-core.
+
+--short opens only the teller's pages. --pictures saves a screenshot of each page at each width and in dark mode in
+target/screenshots. --docs regenerates the screenshots of docs/console.md. Requires Debian's `chromium` package. The
+browser can reach only loopback.
 """
 
 import argparse
@@ -27,20 +28,20 @@ from PIL import Image
 from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
 
 WIDTHS = {"phone": 360, "tablet": 820, "desk": 1360}
-PICTURES = Path("target/screenshots")
+SCREENSHOTS = Path("target/screenshots")
 DOCS = Path("docs/console")
-# What is shown in the documents.
-SHOWN = ("loan", "portfolio")
-# Most clicks from the demo's link to the new loan in the portfolio.
+# The pages whose screenshots appear in the manual.
+MANUAL_PAGES = ("loan", "portfolio")
+# The maximum number of clicks from the demo's link to the new loan in the portfolio.
 CLICKS_MAX = 6
-# Most steps by the key Tab to whatever a page offers.
+# The maximum number of Tab presses to reach an element.
 TABS_MAX = 120
-# How long anything may take: others may use the machine, too.
-PATIENCE_MS = 60_000
-# How often a page takes its live figures anew.
-LIVE_MS = 3_000
-# Nothing is asked of the network beyond this machine.
-QUIET = [
+# The timeout of every step. It is generous, because the machine may be busy.
+TIMEOUT_MS = 60_000
+# The interval at which a page refreshes its live data.
+REFRESH_MS = 3_000
+# Chromium flags that block all network access except loopback.
+OFFLINE_FLAGS = [
     "--disable-background-networking",
     "--disable-component-update",
     "--disable-quic",
@@ -51,20 +52,20 @@ QUIET = [
 
 
 @contextmanager
-def part(name: str) -> Iterator[None]:
-    """A part of the day, and how long it took."""
-    begun = time.monotonic()
+def step(name: str) -> Iterator[None]:
+    """Runs one step of the test and prints its duration."""
+    started = time.monotonic()
     yield
-    print(f"  {name} ({time.monotonic() - begun:.0f} s)", flush=True)
+    print(f"  {name} ({time.monotonic() - started:.0f} s)", flush=True)
 
 
 class Nodes:
-    """The tour's cluster, which ends with this program."""
+    """The demo's cluster, which stops when this program exits."""
 
     def __init__(self, fen: str):
-        self.tour = subprocess.Popen([fen, "demo", "--keep"], stdout=subprocess.PIPE, text=True)
-        assert self.tour.stdout
-        for line in self.tour.stdout:
+        self.demo = subprocess.Popen([fen, "demo", "--keep"], stdout=subprocess.PIPE, text=True)
+        assert self.demo.stdout
+        for line in self.demo.stdout:
             found = re.search(r"http://\S+/console/login/\S+", line)
             if found:
                 self.link = found.group(0)
@@ -72,216 +73,216 @@ class Nodes:
         sys.exit("fen demo --keep ended without a link")
 
     def kill(self, node: str) -> None:
-        """Kills the process of a node, unless it is away; the tour starts it again."""
-        children = Path(f"/proc/{self.tour.pid}/task").glob("*/children")
+        """Kills a node's process, if it is running. The demo restarts it."""
+        children = Path(f"/proc/{self.demo.pid}/task").glob("*/children")
         for process in " ".join(path.read_text() for path in children).split():
-            words = Path(f"/proc/{process}/cmdline").read_text().split("\0")
-            if any(word.endswith(f"node-{node}.toml") for word in words):
+            command_line = Path(f"/proc/{process}/cmdline").read_text().split("\0")
+            if any(word.endswith(f"node-{node}.toml") for word in command_line):
                 os.kill(int(process), signal.SIGKILL)
 
     def stop(self) -> None:
-        self.tour.send_signal(signal.SIGINT)
-        self.tour.wait(timeout=60)
+        self.demo.send_signal(signal.SIGINT)
+        self.demo.wait(timeout=60)
 
 
-class Visit:
-    """A page of the browser that notes what goes wrong in it, and counts clicks."""
+class Session:
+    """A browser page that records errors and counts clicks."""
 
     def __init__(self, browser: Browser, arguments: argparse.Namespace, home: str):
         self.browser, self.arguments, self.home = browser, arguments, home
         self.page: Page = browser.new_context().new_page()
-        self.page.set_default_timeout(PATIENCE_MS)
-        self.page.set_default_navigation_timeout(PATIENCE_MS)
-        self.faults: list[str] = []
+        self.page.set_default_timeout(TIMEOUT_MS)
+        self.page.set_default_navigation_timeout(TIMEOUT_MS)
+        self.errors: list[str] = []
         self.clicks = 0
-        self.page.on("console", lambda said: self.note(said.text) if said.type == "error" else None)
-        self.page.on("pageerror", lambda error: self.note(str(error)))
-        self.page.on("request", lambda request: self.leaves(request.url))
+        self.page.on("console", lambda entry: self.record_error(entry.text) if entry.type == "error" else None)
+        self.page.on("pageerror", lambda error: self.record_error(str(error)))
+        self.page.on("request", lambda request: self.check_origin(request.url))
 
-    def note(self, fault: str) -> None:
-        # A node that is away on purpose says so in the browser's log, too.
-        if "net::ERR" not in fault and "status of 5" not in fault:
-            self.faults.append(f"{self.page.url}: {fault}")
+    def record_error(self, message: str) -> None:
+        # A deliberately killed node causes network errors in the browser's log.
+        if "net::ERR" not in message and "status of 5" not in message:
+            self.errors.append(f"{self.page.url}: {message}")
 
-    def leaves(self, url: str) -> None:
+    def check_origin(self, url: str) -> None:
         if not url.startswith(self.home):
-            self.note(f"loads {url}")
+            self.record_error(f"loads {url}")
 
     def open(self, address: str) -> None:
         self.page.goto(self.home + address)
-        self.ask_again()
+        self.reload_on_timeout()
 
-    def ask_again(self) -> None:
-        """Where others have all of the machine, a node may not answer in time: its page says to load it again."""
+    def reload_on_timeout(self) -> None:
+        """Reloads the page if a node timed out, which can happen on a busy machine."""
         for _attempt in range(5):
             if not self.page.get_by_text("Reload the page in a moment").count():
                 return
             self.page.reload()
 
-    def click(self, what: Locator) -> None:
+    def click(self, element: Locator) -> None:
         self.clicks += 1
-        what.click()
+        element.click()
 
-    def look(self, name: str) -> None:
-        """Holds the page against all widths, lets others judge it, and takes its pictures."""
+    def check_page(self, name: str) -> None:
+        """Checks the page's layout at all widths and its accessibility, and takes screenshots."""
         for width_name, width in WIDTHS.items():
             self.page.set_viewport_size({"width": width, "height": 900})
             if self.page.evaluate("document.documentElement.scrollWidth > document.documentElement.clientWidth"):
-                self.note(f"is wider than a {width_name}")
+                self.record_error(f"overflows at {width_name} width")
             if self.arguments.pictures:
-                self.page.screenshot(path=PICTURES / f"{name}-{width_name}.png", full_page=True)
+                self.page.screenshot(path=SCREENSHOTS / f"{name}-{width_name}.png", full_page=True)
         if self.arguments.pictures:
             self.page.emulate_media(color_scheme="dark")
-            self.page.screenshot(path=PICTURES / f"{name}-dark.png", full_page=True)
+            self.page.screenshot(path=SCREENSHOTS / f"{name}-dark.png", full_page=True)
             self.page.emulate_media(color_scheme="light")
-        if self.arguments.docs and name in SHOWN:
-            self.picture(DOCS / f"{name}.png")
+        if self.arguments.docs and name in MANUAL_PAGES:
+            self.save_for_manual(DOCS / f"{name}.png")
         for violation in Axe().run(self.page).response["violations"]:
             where = ", ".join(str(node["target"]) for node in violation["nodes"][:3])
-            self.note(f"{violation['id']}: {violation['help']} ({where})")
+            self.record_error(f"{violation['id']}: {violation['help']} ({where})")
 
-    def picture(self, path: Path) -> None:
-        """A small one, for the documents."""
+    def save_for_manual(self, path: Path) -> None:
+        """Saves a small screenshot for the manual."""
         self.page.set_viewport_size({"width": 1200, "height": 760})
         self.page.screenshot(path=path)
         Image.open(path).convert("RGB").quantize(64).save(path, optimize=True)
         self.page.set_viewport_size({"width": WIDTHS["desk"], "height": 900})
 
-    def is_told(self) -> None:
-        """The page says what was done."""
-        expect(self.page.get_by_role("status").first).to_be_visible(timeout=PATIENCE_MS)
-        self.ask_again()
+    def expect_confirmation(self) -> None:
+        """Waits for the page's confirmation message."""
+        expect(self.page.get_by_role("status").first).to_be_visible(timeout=TIMEOUT_MS)
+        self.reload_on_timeout()
 
     def tab_to(self, selector: str) -> None:
-        """Goes by the keyboard alone to the next thing of this kind."""
+        """Presses Tab until an element that matches the selector has the focus."""
         for _step in range(TABS_MAX):
             self.page.keyboard.press("Tab")
             if self.page.evaluate("kind => document.activeElement.matches(kind)", selector):
                 return
-        raise AssertionError(f"{self.page.url}: no key leads to {selector}")
+        raise AssertionError(f"{self.page.url}: cannot reach {selector} with the Tab key")
 
 
 def open_form(page: Page, name: str) -> None:
-    """Opens one of the forms that a page offers by their names."""
+    """Expands the form with this name."""
     page.locator("summary", has_text=re.compile(f"^{name}$")).click()
 
 
-def pay_out(visit: Visit, amount: str) -> None:
-    """Pays a loan out, from the page of its borrower."""
-    form = visit.page.locator("form[action$='/loans']")
+def disburse(session: Session, amount: str) -> None:
+    """Disburses a loan from the borrower's page."""
+    form = session.page.locator("form[action$='/loans']")
     product = form.locator("[name=product]")
     if not product.input_value():
-        # The list of products was not there in time: it is typed.
+        # The product list did not load in time, so type the id.
         product.fill("1")
     form.locator("[name=amount]").fill(amount)
-    visit.click(form.get_by_role("button"))
-    visit.is_told()
+    session.click(form.get_by_role("button"))
+    session.expect_confirmation()
 
 
-def loan_is_paid_out(visit: Visit, link: str) -> None:
-    """From the demo's link to the new loan in the portfolio, as a clerk goes who has never been there."""
-    page = visit.page
-    visit.clicks = 1
+def check_disbursement(session: Session, link: str) -> None:
+    """Disburses a loan and finds it in the portfolio, navigating as a new user would."""
+    page = session.page
+    session.clicks = 1
     page.goto(link)
     page.wait_for_url("**/console/")
     page.get_by_role("searchbox").fill("1003")
-    visit.click(page.get_by_role("button", name="Search"))
-    pay_out(visit, "1,500.00")
+    session.click(page.get_by_role("button", name="Search"))
+    disburse(session, "1,500.00")
     loan = page.url
-    # Loaded again, it is not paid out again.
+    # Reloading must not disburse the loan again.
     page.reload()
-    visit.click(page.get_by_role("link", name="Portfolio", exact=True))
-    paid = page.locator(f"a[href='{loan.removeprefix(visit.home)}']")
-    expect(paid).to_have_count(1, timeout=PATIENCE_MS)
-    visit.click(paid)
+    session.click(page.get_by_role("link", name="Portfolio", exact=True))
+    paid = page.locator(f"a[href='{loan.removeprefix(session.home)}']")
+    expect(paid).to_have_count(1, timeout=TIMEOUT_MS)
+    session.click(paid)
     page.wait_for_url(loan)
-    assert visit.clicks <= CLICKS_MAX, f"{visit.clicks} clicks"
-    visit.look("loan")
+    assert session.clicks <= CLICKS_MAX, f"{session.clicks} clicks"
+    session.check_page("loan")
 
 
-def account_is_used(visit: Visit) -> None:
-    """Holds money on an account, and pays from it; sent twice, it is paid once."""
-    page = visit.page
-    visit.open("/console/customers/1003")
-    visit.look("customer")
+def check_hold_and_payment(session: Session) -> None:
+    """Places a hold on an account and pays from it. A double click must pay only once."""
+    page = session.page
+    session.open("/console/customers/1003")
+    session.check_page("customer")
     page.locator("main table a[href^='/console/accounts/']").first.click()
     open_form(page, "Place a hold")
     hold = page.locator("form[action$='/hold']")
     hold.locator("[name=amount]").fill("10.00")
     hold.get_by_role("button").click()
-    visit.is_told()
-    expect(page.get_by_role("heading", name="Holds", exact=True)).to_be_visible(timeout=PATIENCE_MS)
+    session.expect_confirmation()
+    expect(page.get_by_role("heading", name="Holds", exact=True)).to_be_visible(timeout=TIMEOUT_MS)
     open_form(page, "Pay")
     pay = page.locator("form[action$='/pay']")
     pay.locator("[name=to]").fill("1004/1")
     pay.locator("[name=amount]").fill("1.25")
-    visit.look("account")
+    session.check_page("account")
     pay.get_by_role("button").click()
-    # Who was never paid before is asked about.
+    # The first payment to a payee needs a confirmation.
     page.get_by_role("button", name="Yes, continue").dblclick(no_wait_after=True)
     page.wait_for_url("**/console/transfers/*")
-    visit.is_told()
-    visit.look("payment")
+    session.expect_confirmation()
+    session.check_page("payment")
 
 
-def file_is_submitted(visit: Visit) -> None:
-    """Drops a payment file, submits it, and finds its payment by what the payer wrote."""
-    page = visit.page
+def check_payment_file(session: Session) -> None:
+    """Uploads and submits a payment file, then finds its payment by the remittance text."""
+    page = session.page
     payer, payee = (customer << 64 | 1 for customer in (1003, 1004))
     accounts = f'"debit_account":"{payer}","credit_account":"{payee}"'
     item = f'{{"id":"E1","act":"transfer",{accounts},"amount":"2.00","currency":"CNY"'
     file = f'{{"message_id":"RENT-1","initiator":"Clerk"}}\n{item},"remittance":"Rent <script>alert(1)</script>"}}\n'
-    visit.open("/console/files")
+    session.open("/console/files")
     page.locator("input[type=file]").set_input_files({"name": "rent.ndjson", "mimeType": "text/plain", "buffer": file.encode()})
     page.get_by_role("button", name="Check the file").click()
-    expect(page.get_by_text("RENT-1").first).to_be_visible(timeout=PATIENCE_MS)
-    visit.look("payment-file-check")
+    expect(page.get_by_text("RENT-1").first).to_be_visible(timeout=TIMEOUT_MS)
+    session.check_page("payment-file-check")
     name = page.locator("[name=by]")
     if name.count():
         name.fill("anna")
     page.get_by_role("button", name="Submit").click()
-    visit.is_told()
-    # Live figures tell it without a reload.
-    expect(page.locator("#file dd").first).to_have_text("Done", timeout=PATIENCE_MS)
-    visit.look("payment-file")
-    visit.open("/console/search?q=rent+script")
-    assert page.get_by_text("<script>").count(), "what a payer wrote is found, and stays text"
-    visit.look("search")
+    session.expect_confirmation()
+    # The page updates without a reload.
+    expect(page.locator("#file dd").first).to_have_text("Done", timeout=TIMEOUT_MS)
+    session.check_page("payment-file")
+    session.open("/console/search?q=rent+script")
+    assert page.get_by_text("<script>").count(), "the remittance text must be found and escaped"
+    session.check_page("search")
 
 
-def keys_are_enough(visit: Visit) -> None:
+def check_keyboard_only(session: Session) -> None:
     """Pays with the keyboard alone."""
-    page, keys = visit.page, visit.page.keyboard
-    visit.open("/console/")
-    visit.tab_to("input[type=search]")
+    page, keys = session.page, session.page.keyboard
+    session.open("/console/")
+    session.tab_to("input[type=search]")
     keys.type("1005")
     keys.press("Enter")
     page.wait_for_url("**/console/customers/1005")
-    visit.tab_to("main a[href^='/console/accounts/']")
+    session.tab_to("main a[href^='/console/accounts/']")
     keys.press("Enter")
     page.wait_for_url("**/console/accounts/*")
-    visit.tab_to("summary")
+    session.tab_to("summary")
     keys.press("Enter")
-    visit.tab_to("[name=to]")
+    session.tab_to("[name=to]")
     keys.type("1004/1")
-    visit.tab_to("[name=amount]")
+    session.tab_to("[name=amount]")
     keys.type("3.00")
     keys.press("Enter")
     page.wait_for_url("**/pay")
-    visit.tab_to("main button")
+    session.tab_to("main button")
     keys.press("Enter")
     page.wait_for_url("**/console/transfers/*")
-    visit.is_told()
+    session.expect_confirmation()
 
 
-def scripts_are_not_needed(visit: Visit) -> None:
-    """Repays a loan on a phone whose browser runs no scripts."""
-    state = visit.page.context.storage_state()
+def check_without_javascript(session: Session) -> None:
+    """Repays a loan on a phone with JavaScript disabled."""
+    state = session.page.context.storage_state()
     phone = {"width": WIDTHS["phone"], "height": 700}
-    context = visit.browser.new_context(storage_state=state, java_script_enabled=False, viewport=phone)  # type: ignore[arg-type]
+    context = session.browser.new_context(storage_state=state, java_script_enabled=False, viewport=phone)  # type: ignore[arg-type]
     page = context.new_page()
-    page.set_default_timeout(PATIENCE_MS)
-    page.goto(visit.home + "/console/")
+    page.set_default_timeout(TIMEOUT_MS)
+    page.goto(session.home + "/console/")
     page.get_by_role("link", name="Menu").click()
     page.get_by_role("link", name="Customers", exact=True).click()
     page.locator("main input[type=search]").fill("1006")
@@ -290,28 +291,28 @@ def scripts_are_not_needed(visit: Visit) -> None:
     form = page.locator("form[action$='/repay']")
     form.locator("[name=amount]").fill("5.00")
     form.get_by_role("button", name="Repay", exact=True).click()
-    expect(page.get_by_role("status")).to_contain_text("Repaid 5.00", timeout=PATIENCE_MS)
+    expect(page.get_by_role("status")).to_contain_text("Repaid 5.00", timeout=TIMEOUT_MS)
     context.close()
 
 
-def every_page(visit: Visit) -> None:
-    links = visit.page.locator("nav#menu li a")
+def check_every_page(session: Session) -> None:
+    links = session.page.locator("nav#menu li a")
     pages = [(str(links.nth(at).text_content()), links.nth(at).get_attribute("href")) for at in range(links.count())]
     pages.append(("Schedule", "/console/schedule"))
     pages.append(("Product", "/console/products/1"))
     pages.append(("Accounts of a kind", "/console/trial-balance/156/1"))
     pages.append(("Nothing found", "/console/search?q=nobody"))
     for name, address in pages:
-        visit.open(str(address))
-        expect(visit.page.locator("[data-live=soon]")).to_have_count(0, timeout=PATIENCE_MS)
-        visit.look(re.sub(r"\W+", "-", name.lower()))
+        session.open(str(address))
+        expect(session.page.locator("[data-live=soon]")).to_have_count(0, timeout=TIMEOUT_MS)
+        session.check_page(re.sub(r"\W+", "-", name.lower()))
 
 
-def leader_to_kill(visit: Visit) -> str:
-    """The node that leads shard 1: another than the browser's own, which stays, so that it has somebody to ask."""
-    page = visit.page
+def leader_to_kill(session: Session) -> str:
+    """Returns the leader of shard 1, after moving leadership away from the node that serves the browser."""
+    page = session.page
     for _attempt in range(100):
-        visit.open("/console/nodes")
+        session.open("/console/nodes")
         leader = re.search(r"shard 1\s+Node (\d+)", page.locator("#nodes").inner_text())
         if leader and leader.group(1) != "1":
             return leader.group(1)
@@ -321,78 +322,78 @@ def leader_to_kill(visit: Visit) -> str:
             form.locator("select[name=group]").select_option("1")
             form.locator("select[name=to]").select_option("2")
             form.get_by_role("button").click()
-            visit.is_told()
+            session.expect_confirmation()
         time.sleep(0.2)
-    raise AssertionError("node 1 keeps leading")
+    raise AssertionError("cannot move leadership away from node 1")
 
 
-def leader_is_lost(visit: Visit, nodes: Nodes) -> None:
-    """All is well; a shard's leader is killed; the console says so first, and loans are paid out all the same."""
-    page = visit.page
-    leader = leader_to_kill(visit)
-    visit.open("/console/cluster")
-    told = page.get_by_text(f"node {leader} is not responding").first
-    # Live figures tell it without a reload; the tour may start the node again before they do.
-    while not told.is_visible():
+def check_leader_failure(session: Session, nodes: Nodes) -> None:
+    """Kills a shard's leader. The console must report it, and disbursements must still succeed."""
+    page = session.page
+    leader = leader_to_kill(session)
+    session.open("/console/cluster")
+    warning = page.get_by_text(f"node {leader} is not responding").first
+    # The page updates without a reload, but the demo may restart the node before it does.
+    while not warning.is_visible():
         nodes.kill(leader)
         with suppress(AssertionError):
-            expect(told).to_be_visible(timeout=2 * LIVE_MS)
-    if visit.arguments.pictures:
-        visit.look("a-node-is-lost")
-    visit.open("/console/customers/1003")
-    pay_out(visit, "200.00")
-    visit.open("/console/cluster")
-    expect(page.get_by_text("Healthy: every shard can commit")).to_be_visible(timeout=2 * PATIENCE_MS)
+            expect(warning).to_be_visible(timeout=2 * REFRESH_MS)
+    if session.arguments.pictures:
+        session.check_page("a-node-is-lost")
+    session.open("/console/customers/1003")
+    disburse(session, "200.00")
+    session.open("/console/cluster")
+    expect(page.get_by_text("Healthy: every shard can commit")).to_be_visible(timeout=2 * TIMEOUT_MS)
 
 
-def live(visit: Visit, nodes: Nodes) -> None:
-    """All of the day."""
-    with part("a loan is paid out and found in the portfolio"):
-        loan_is_paid_out(visit, nodes.link)
-    with part("money is held, a payment made"):
-        account_is_used(visit)
-    with part("a payment file is submitted, and found by what its payer wrote"):
-        file_is_submitted(visit)
-    with part("a payment is made with the keyboard alone"):
-        keys_are_enough(visit)
-    with part("a loan is repaid without scripts"):
-        scripts_are_not_needed(visit)
-    if not visit.arguments.short:
-        with part("every page"):
-            every_page(visit)
-    with part("a leader is killed, which is told, and a loan is paid out meanwhile"):
-        leader_is_lost(visit, nodes)
+def run_steps(session: Session, nodes: Nodes) -> None:
+    """Runs all steps."""
+    with step("disburse a loan and find it in the portfolio"):
+        check_disbursement(session, nodes.link)
+    with step("place a hold and make a payment"):
+        check_hold_and_payment(session)
+    with step("submit a payment file and search for its remittance text"):
+        check_payment_file(session)
+    with step("pay with only the keyboard"):
+        check_keyboard_only(session)
+    with step("repay a loan without JavaScript"):
+        check_without_javascript(session)
+    if not session.arguments.short:
+        with step("check every page"):
+            check_every_page(session)
+    with step("kill a leader, see it reported, and disburse a loan"):
+        check_leader_failure(session, nodes)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("fen", help="the program")
-    parser.add_argument("--short", action="store_true", help="open the pages of the clerk's day only")
-    parser.add_argument("--pictures", action="store_true", help="keep a picture of every page")
-    parser.add_argument("--docs", action="store_true", help="make the pictures of the documents anew")
+    parser.add_argument("fen", help="the path of fen")
+    parser.add_argument("--short", action="store_true", help="open only the teller's pages")
+    parser.add_argument("--pictures", action="store_true", help="save a screenshot of every page")
+    parser.add_argument("--docs", action="store_true", help="regenerate the screenshots of the manual")
     arguments = parser.parse_args()
     chromium = shutil.which("chromium") or sys.exit("chromium is not installed: apt-get install chromium")
-    PICTURES.mkdir(parents=True, exist_ok=True)
+    SCREENSHOTS.mkdir(parents=True, exist_ok=True)
     DOCS.mkdir(parents=True, exist_ok=True)
-    with part("fen demo --keep prints a link"):
+    with step("start fen demo --keep"):
         nodes = Nodes(arguments.fen)
     try:
         with sync_playwright() as playwright:
-            browser = playwright.chromium.launch(executable_path=chromium, args=QUIET)
-            visit = Visit(browser, arguments, nodes.link.split("/console/")[0])
+            browser = playwright.chromium.launch(executable_path=chromium, args=OFFLINE_FLAGS)
+            session = Session(browser, arguments, nodes.link.split("/console/")[0])
             try:
-                live(visit, nodes)
+                run_steps(session, nodes)
             except Exception:
-                # What the browser shows tells more than where the script stood.
-                visit.page.screenshot(path=PICTURES / "stopped.png", full_page=True)
-                print(f"stopped at {visit.page.url}: {PICTURES / 'stopped.png'}", file=sys.stderr)
+                # A screenshot helps more than the traceback.
+                session.page.screenshot(path=SCREENSHOTS / "stopped.png", full_page=True)
+                print(f"stopped at {session.page.url}: {SCREENSHOTS / 'stopped.png'}", file=sys.stderr)
                 raise
             browser.close()
     finally:
         nodes.stop()
-    if visit.faults:
-        sys.exit("\n".join(["the pages have faults:", *visit.faults]))
-    print("all is well")
+    if session.errors:
+        sys.exit("\n".join(["page errors:", *session.errors]))
+    print("all browser checks passed")
 
 
 if __name__ == "__main__":

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""A branch's day in a real browser: twenty-one tasks, in each language of the console.
+"""Runs 21 tasks of a bank branch in a real browser, in each language of the console.
 
     cargo xtask browser
 
-The person who does them has no manual and knows no address: the script finds everything by the words that stand on the pages,
-which it looks up in the console's own tables of words. No task takes more than four clicks from the page on which it begins,
-and no id is typed. With --pictures it keeps a picture of the page at the end of each task, on a phone and in the dark, too.
+The script acts as a user without a manual or URLs: it finds every element by its visible text, which it reads from the
+message catalogue. No task may take more than four clicks from its starting page, and no id is typed. --pictures saves a
+screenshot after each task, also at phone width and in dark mode.
 """
 
 import argparse
@@ -26,11 +26,11 @@ from playwright.sync_api import Browser, Locator, expect, sync_playwright
 
 LOCALES = Path(__file__).parents[3] / "ledger/api/messages/locales"
 EXAMPLES = Path(__file__).parents[3] / "ops/examples"
-PICTURES = Path("target/screenshots")
+SCREENSHOTS = Path("target/screenshots")
 CLICKS_MAX = 4
-PATIENCE_MS = 60_000
-# Nothing is asked of the network beyond this machine.
-QUIET = [
+TIMEOUT_MS = 60_000
+# Chromium flags that block all network access except loopback.
+OFFLINE_FLAGS = [
     "--disable-background-networking",
     "--disable-component-update",
     "--no-first-run",
@@ -40,110 +40,110 @@ QUIET = [
 LANGUAGES = {"en-US": "en", "zh-CN": "zh-Hans"}
 
 
-def words_of(tag: str) -> dict[str, str]:
+def load_messages(tag: str) -> dict[str, str]:
     """The console's one-line messages by area and name, such as `staff.pay`, with `{}` for each argument."""
-    words = {}
+    messages = {}
     for file in (LOCALES / tag / "console").glob("*.ftl"):
         for name, text in re.findall(rf"^console-{file.stem}-([\w-]+) = (.*)$", file.read_text(), re.MULTILINE):
-            words[f"{file.stem}.{name.replace('-', '_')}"] = re.sub(r"\{ \$\w+ \}", "{}", text)
-    return words
+            messages[f"{file.stem}.{name.replace('-', '_')}"] = re.sub(r"\{ \$\w+ \}", "{}", text)
+    return messages
 
 
 class Clerk:
-    """Somebody at the counter, who reads one language."""
+    """A teller who uses the console in one language."""
 
-    def __init__(self, browser: Browser, link: str, language: str, keeps_pictures: bool):
-        self.words, self.language, self.keeps_pictures = words_of(LANGUAGES[language]), language, keeps_pictures
+    def __init__(self, browser: Browser, link: str, language: str, saves_screenshots: bool):
+        self.messages, self.language, self.saves_screenshots = load_messages(LANGUAGES[language]), language, saves_screenshots
         self.page = browser.new_context(locale=language).new_page()
-        self.page.set_default_timeout(PATIENCE_MS)
+        self.page.set_default_timeout(TIMEOUT_MS)
         self.page.goto(link)
         self.page.wait_for_url("**/console/")
         self.clicks = 0
 
-    def says(self, name: str) -> str:
-        return self.words[name]
+    def message(self, name: str) -> str:
+        return self.messages[name]
 
-    def click(self, what: Locator) -> None:
+    def click(self, element: Locator) -> None:
         self.clicks += 1
-        what.locator("visible=true").first.click()
+        element.locator("visible=true").first.click()
 
     @contextmanager
     def task(self, name: str) -> Iterator[None]:
-        """One of the day's tasks."""
-        self.clicks, begun = 0, time.monotonic()
+        """Runs one task, checks its number of clicks, and prints its duration."""
+        self.clicks, started = 0, time.monotonic()
         yield
         assert self.clicks <= CLICKS_MAX, f"{name}: {self.clicks} clicks"
-        print(f"  {self.language} {name}: {self.clicks} clicks, {time.monotonic() - begun:.1f} s", flush=True)
-        if self.keeps_pictures:
-            self.picture(f"day-{self.language}-{name.replace(' ', '-')}")
+        print(f"  {self.language} {name}: {self.clicks} clicks, {time.monotonic() - started:.1f} s", flush=True)
+        if self.saves_screenshots:
+            self.save_screenshots(f"day-{self.language}-{name.replace(' ', '-')}")
 
-    def picture(self, name: str) -> None:
+    def save_screenshots(self, name: str) -> None:
         for width, kind in [(1360, "desk"), (360, "phone")]:
             self.page.set_viewport_size({"width": width, "height": 900})
-            self.page.screenshot(path=PICTURES / f"{name}-{kind}.png", full_page=True)
+            self.page.screenshot(path=SCREENSHOTS / f"{name}-{kind}.png", full_page=True)
         self.page.emulate_media(color_scheme="dark")
         self.page.set_viewport_size({"width": 1360, "height": 900})
-        self.page.screenshot(path=PICTURES / f"{name}-dark.png", full_page=True)
+        self.page.screenshot(path=SCREENSHOTS / f"{name}-dark.png", full_page=True)
         self.page.emulate_media(color_scheme="light")
 
     def find(self, text: str) -> None:
-        """Types into the box on every page, and goes on with Enter."""
+        """Types into the search box and presses Enter."""
         self.page.get_by_role("searchbox").first.fill(text)
         self.page.keyboard.press("Enter")
-        expect(self.page.get_by_role("heading", name=text).first).to_be_visible(timeout=PATIENCE_MS)
+        expect(self.page.get_by_role("heading", name=text).first).to_be_visible(timeout=TIMEOUT_MS)
 
     def choose(self, name: str) -> None:
         """Opens a form by its name, or follows a link."""
-        text = re.compile(f"^{re.escape(self.says(name))}$")
+        text = re.compile(f"^{re.escape(self.message(name))}$")
         self.click(self.page.locator("summary, a", has_text=text))
 
     def field(self, name: str) -> Locator:
-        label = re.compile(f"^{re.escape(self.says(name))}")
+        label = re.compile(f"^{re.escape(self.message(name))}")
         return self.page.get_by_role("main").get_by_label(label).locator("visible=true").first
 
     def fill(self, name: str, text: str) -> None:
         self.field(name).fill(text)
 
     def press(self, name: str) -> None:
-        self.click(self.page.get_by_role("button", name=self.says(name), exact=True))
+        self.click(self.page.get_by_role("button", name=self.message(name), exact=True))
 
-    def is_told(self, name: str) -> None:
-        """The page says at its top that it was done, in the sentence of this name."""
-        parts = [re.escape(part.strip()) for part in self.says(name).split("{}")]
-        told = self.page.get_by_role("status").filter(has_text=re.compile(".*".join(parts), re.DOTALL))
-        expect(told.first).to_be_visible(timeout=PATIENCE_MS)
+    def expect_confirmation(self, name: str) -> None:
+        """Waits for the confirmation message with this name."""
+        parts = [re.escape(part.strip()) for part in self.message(name).split("{}")]
+        confirmation = self.page.get_by_role("status").filter(has_text=re.compile(".*".join(parts), re.DOTALL))
+        expect(confirmation.first).to_be_visible(timeout=TIMEOUT_MS)
 
-    def prints(self, name: str) -> None:
-        """Fetches the paper behind a link of this name."""
-        link = self.page.get_by_role("link", name=self.says(name), exact=True).first
-        paper = self.page.request.get(str(link.evaluate("link => link.href")))
-        is_pdf = paper.ok and paper.body().startswith(b"%PDF-")
-        # Where the machine has no font with Chinese letters, the page says which one to install.
-        assert is_pdf or (self.language == "zh-CN" and "fonts-noto-cjk" in paper.text()), f"{name}: {paper.status}"
+    def download(self, name: str) -> None:
+        """Downloads the document behind the link with this name."""
+        link = self.page.get_by_role("link", name=self.message(name), exact=True).first
+        document = self.page.request.get(str(link.evaluate("link => link.href")))
+        is_pdf = document.ok and document.body().startswith(b"%PDF-")
+        # Without a Chinese font, the response names the one to install.
+        assert is_pdf or (self.language == "zh-CN" and "fonts-noto-cjk" in document.text()), f"{name}: {document.status}"
 
     def open_account(self) -> None:
-        """The first account of the customer whose page is open."""
+        """Opens the first account of the current customer."""
         self.click(self.page.get_by_role("table").first.get_by_role("link"))
 
 
 def morning(clerk: Clerk, names: dict[str, str]) -> None:
-    """Customers, and what is done with their accounts."""
+    """Runs the tasks on customers and accounts."""
     wang, li = names["wang"], names["li"]
     for name, phone in [(wang, "138 0013 8000"), (li, "")]:
-        with clerk.task(f"enter a customer and open an account {len(phone)}"):
+        with clerk.task(f"create a customer and open an account {len(phone)}"):
             clerk.choose("frame.home")
             clerk.fill("people.name", name)
             clerk.fill("people.phone", phone)
             clerk.press("staff.open_account")
-            clerk.is_told("staff.opened")
+            clerk.expect_confirmation("staff.opened")
     with clerk.task("take in cash"):
         clerk.find(wang)
         clerk.open_account()
         clerk.choose("people.cash_in")
         clerk.fill("staff.amount", "5,000.00")
         clerk.press("people.cash_in")
-        clerk.is_told("staff.paid")
-    with clerk.task("pay somebody by name with a text"):
+        clerk.expect_confirmation("staff.paid")
+    with clerk.task("pay by name with a remittance text"):
         clerk.find(wang)
         clerk.open_account()
         clerk.choose("staff.pay")
@@ -151,11 +151,11 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("staff.amount", "1,200.00")
         clerk.fill("people.purpose", "Rent 三月")
         clerk.press("staff.pay")
-        # Who was never paid before is asked about.
+        # The first payment to a payee needs a confirmation.
         expect(clerk.page.get_by_role("alert")).to_contain_text(li)
         clerk.press("people.confirm_yes")
-        clerk.is_told("staff.paid")
-    with clerk.task("read who paid and what for"):
+        clerk.expect_confirmation("staff.paid")
+    with clerk.task("read the payer and remittance text"):
         clerk.find(li)
         clerk.open_account()
         expect(clerk.page.get_by_text("Rent 三月")).to_be_visible()
@@ -163,32 +163,32 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
     with clerk.task("print a statement"):
         clerk.find(li)
         clerk.open_account()
-        clerk.prints("people.statement_pdf")
+        clerk.download("people.statement_pdf")
     with clerk.task("correct a telephone number"):
         clerk.find(li)
         clerk.choose("people.change")
         clerk.fill("people.phone", "139 2222 1111")
         clerk.press("people.save")
-        clerk.is_told("people.saved")
-    with clerk.task("open a further account in another currency"):
+        clerk.expect_confirmation("people.saved")
+    with clerk.task("open an account in another currency"):
         clerk.find(li)
         clerk.fill("staff.currency", "USD")
         clerk.press("staff.open_account")
-        clerk.is_told("staff.opened")
-    with clerk.task("open savings from the list of products"):
+        clerk.expect_confirmation("staff.opened")
+    with clerk.task("open a savings account from the product list"):
         clerk.find(wang)
         clerk.field("people.deposit_product").select_option(index=1)
         clerk.press("staff.open_account")
-        clerk.is_told("staff.opened")
-        expect(clerk.page.get_by_role("heading", name=clerk.says("staff.interest"), exact=True)).to_be_visible()
-    with clerk.task("let an account be overdrawn"):
+        clerk.expect_confirmation("staff.opened")
+        expect(clerk.page.get_by_role("heading", name=clerk.message("staff.interest"), exact=True)).to_be_visible()
+    with clerk.task("set an overdraft limit"):
         clerk.find(li)
         clerk.open_account()
         clerk.choose("staff.change_limit")
         clerk.fill("staff.limit", "300.00")
         clerk.press("staff.change_limit")
-        clerk.is_told("staff.agreement_done")
-    with clerk.task("pay the rent every month"):
+        clerk.expect_confirmation("staff.agreement_done")
+    with clerk.task("create a monthly standing order"):
         clerk.find(wang)
         clerk.open_account()
         clerk.choose("people.standing_new")
@@ -196,25 +196,25 @@ def morning(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("staff.amount", "1,200.00")
         clerk.fill("staff.your_name", "anna")
         clerk.press("people.standing_create")
-        clerk.is_told("people.standing_created")
-    with clerk.task("take a payment back"):
+        clerk.expect_confirmation("people.standing_created")
+    with clerk.task("reverse a payment"):
         clerk.find(wang)
         clerk.open_account()
         clerk.click(
-            clerk.page.get_by_role("row").filter(has_text="1,200.00").get_by_role("link", name=clerk.says("staff.payment"))
+            clerk.page.get_by_role("row").filter(has_text="1,200.00").get_by_role("link", name=clerk.message("staff.payment"))
         )
         clerk.choose("staff.reverse")
         clerk.press("staff.reverse_confirm")
-        clerk.is_told("staff.payment_reversed")
+        clerk.expect_confirmation("staff.payment_reversed")
 
 
 def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
-    """Loans, and the end of the day."""
-    with clerk.task("pay a loan out"):
+    """Runs the tasks on loans and day-end."""
+    with clerk.task("disburse a loan"):
         clerk.find(names["wang"])
         product = clerk.field("staff.product")
         if product.evaluate("field => field.tagName") == "SELECT":
-            # The only product is chosen already.
+            # The only product is preselected.
             product.select_option(index=product.locator("option").count() - 1)
         else:
             product.fill("102")
@@ -222,49 +222,49 @@ def afternoon(clerk: Clerk, names: dict[str, str]) -> None:
         clerk.fill("staff.rate_percent", "12")
         clerk.fill("staff.periods", "12")
         clerk.press("staff.disburse")
-        clerk.is_told("staff.disbursed")
+        clerk.expect_confirmation("staff.disbursed")
     loan = clerk.page.url
     with clerk.task("take a repayment"):
         clerk.fill("staff.amount", "500.00")
         clerk.press("staff.repay")
-        clerk.is_told("staff.repaid")
-    with clerk.task("notice that more is paid than is owed"):
+        clerk.expect_confirmation("staff.repaid")
+    with clerk.task("see the overpayment warning"):
         clerk.fill("staff.amount", "15,000.00")
         clerk.press("staff.repay")
         expect(clerk.page.get_by_role("alert")).to_contain_text("11,500.00")
         clerk.choose("people.confirm_no")
         assert clerk.page.url == loan
-    with clerk.task("print what is paid when"):
-        clerk.prints("people.schedule_pdf")
+    with clerk.task("print the repayment schedule"):
+        clerk.download("people.schedule_pdf")
     with clerk.task("charge a fee"):
         clerk.choose("staff.charge")
         clerk.fill("staff.amount", "20.00")
         clerk.press("staff.charge")
-        clerk.is_told("staff.loan_operation_done")
+        clerk.expect_confirmation("staff.loan_operation_done")
     with clerk.task("forgive it"):
         clerk.choose("staff.waive")
         clerk.field("staff.kind").select_option("fee")
         clerk.fill("staff.amount", "20.00")
         clerk.press("staff.waive")
-        clerk.is_told("staff.loan_operation_done")
-    with clerk.task("spread the loan over more instalments"):
+        clerk.expect_confirmation("staff.loan_operation_done")
+    with clerk.task("extend the term of a loan"):
         clerk.choose("staff.reschedule")
         clerk.fill("staff.new_periods", "18")
         clerk.press("staff.reschedule")
-        clerk.is_told("staff.loan_operation_done")
+        clerk.expect_confirmation("staff.loan_operation_done")
     with clerk.task("close the month"):
         clerk.choose("frame.home")
         clerk.choose("people.job_accounts")
         clerk.press("people.close_month")
-        clerk.is_told("people.month_closed")
+        clerk.expect_confirmation("people.month_closed")
     with clerk.task("close the day"):
         clerk.choose("people.close_the_day")
         clerk.press("staff.close_day")
-        clerk.is_told("staff.day_end_started")
+        clerk.expect_confirmation("staff.day_end_started")
 
 
 def bank(fen: str, folder: Path) -> None:
-    """Books with cash and a product, on today's date."""
+    """Creates a ledger with a cash account and a product, on today's date."""
     yesterday = (date.today() - timedelta(days=1)).isoformat()
     for command in [
         ["account", "open", "1", "--currency", "CNY", "--bank", "--code", "1001"],
@@ -275,8 +275,8 @@ def bank(fen: str, folder: Path) -> None:
         subprocess.run([fen, *command, "--data", folder], check=True, stdout=subprocess.DEVNULL)
 
 
-def work(browser: Browser, fen: str, language: str, keeps_pictures: bool) -> None:
-    """A day at a bank of its own."""
+def work(browser: Browser, fen: str, language: str, saves_screenshots: bool) -> None:
+    """Runs all tasks on a new ledger."""
     names = {"en-US": {"wang": "Wang Wei", "li": "Anna Müller"}, "zh-CN": {"wang": "王伟", "li": "李娜"}}[language]
     with tempfile.TemporaryDirectory() as folder:
         books = Path(folder) / "books"
@@ -285,14 +285,14 @@ def work(browser: Browser, fen: str, language: str, keeps_pictures: bool) -> Non
         console = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         try:
             assert console.stdout
-            clerk = Clerk(browser, json.loads(console.stdout.readline())["url"], language, keeps_pictures)
+            clerk = Clerk(browser, json.loads(console.stdout.readline())["url"], language, saves_screenshots)
             try:
                 morning(clerk, names)
                 afternoon(clerk, names)
             except Exception:
-                # What the browser shows tells more than where the script stood.
-                clerk.page.screenshot(path=PICTURES / "stopped.png", full_page=True)
-                print(f"stopped at {clerk.page.url}: {PICTURES / 'stopped.png'}", file=sys.stderr)
+                # A screenshot helps more than the traceback.
+                clerk.page.screenshot(path=SCREENSHOTS / "stopped.png", full_page=True)
+                print(f"stopped at {clerk.page.url}: {SCREENSHOTS / 'stopped.png'}", file=sys.stderr)
                 raise
         finally:
             console.send_signal(signal.SIGINT)
@@ -301,18 +301,18 @@ def work(browser: Browser, fen: str, language: str, keeps_pictures: bool) -> Non
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("fen", help="the program")
-    parser.add_argument("--pictures", action="store_true", help="keep pictures of every task")
+    parser.add_argument("fen", help="the path of fen")
+    parser.add_argument("--pictures", action="store_true", help="save screenshots of every task")
     arguments, _others = parser.parse_known_args()
     chromium = shutil.which("chromium") or sys.exit("chromium is not installed: apt-get install chromium")
-    PICTURES.mkdir(parents=True, exist_ok=True)
-    expect.set_options(timeout=PATIENCE_MS)
+    SCREENSHOTS.mkdir(parents=True, exist_ok=True)
+    expect.set_options(timeout=TIMEOUT_MS)
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=chromium, args=QUIET)
+        browser = playwright.chromium.launch(executable_path=chromium, args=OFFLINE_FLAGS)
         for language in LANGUAGES:
             work(browser, arguments.fen, language, arguments.pictures)
         browser.close()
-    print("the day is done in every language")
+    print("all tasks passed in every language")
 
 
 if __name__ == "__main__":

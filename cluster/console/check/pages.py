@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""How long the console's pages take on three nodes with a million customers.
+"""Measures the latency of the console's pages on three nodes with a million customers.
 
     cluster/console/check/pages.py target/release/fen --customers 1000000 --folder bank
 
-Starts three nodes on this machine's loopback, enters customers with names, an account each and loans for some, and loads
-every page twenty times over one connection. Prints the shortest, the median and the longest time of each in milliseconds, and
-the processor time that all nodes took for one beyond what they take at rest. A folder that is there already is used again. Ends
-with 1 if half of the loads of any page took longer than `--most` milliseconds.
+Starts three nodes on loopback, creates named customers with one account each and loans for some, and loads every page
+twenty times over one connection. Prints each page's minimum, median and maximum latency in milliseconds, and the CPU time
+of all nodes per load, above their idle usage. An existing directory is reused. Exits 1 if the median of any page exceeds
+`--most` milliseconds.
 """
 
 import argparse
@@ -41,14 +41,14 @@ CASH, FIRST, PAYER = 1, 1001, 1001
 LOANS = 2_000
 PRODUCT = 102
 TICKS = os.sysconf("SC_CLK_TCK")
-# Accounts and payments in one command.
-AT_ONCE = 8_000
-# Seconds in which the nodes are watched at rest.
-RESTED = 4
+# The number of accounts or payments per command.
+BATCH_SIZE = 8_000
+# The duration of the idle measurement, in seconds.
+IDLE_SECONDS = 4
 
 
 def name_of(number: int) -> tuple[str, str]:
-    """Names that follow from the number, in Chinese and in Latin letters."""
+    """Returns a name derived from the number, in Chinese or Latin script."""
     mixed = number * 0x9E3779B97F4A7C15 % 2**64
     family, latin = FAMILIES[mixed % 8]
     given = "".join(chr(0x4E00 + (mixed >> shift) % 3_000) for shift in (20, 40))
@@ -56,7 +56,7 @@ def name_of(number: int) -> tuple[str, str]:
 
 
 class Bank:
-    """Three nodes with books, until the end of the program."""
+    """A three-node cluster that runs until the program exits."""
 
     def __init__(self, fen: str, folder: Path):
         self.fen, self.folder = fen, folder
@@ -81,9 +81,9 @@ class Bank:
         self.run("deposit", "product", str(EXAMPLES / "deposits/demand.toml"))
         numbers = range(FIRST, FIRST + customers)
         opened = []
-        for first in range(0, customers, AT_ONCE):
+        for first in range(0, customers, BATCH_SIZE):
             flags = ["debits_must_not_exceed_credits"]
-            some = numbers[first : first + AT_ONCE]
+            some = numbers[first : first + BATCH_SIZE]
             events = [{"id": number, "ledger": 156, "code": 1, "flags": flags} for number in some]
             paid = [
                 {
@@ -101,7 +101,7 @@ class Bank:
                 json.dumps({"op": "create_transfers", "events": paid}),
             ]
         self.run("exec", lines=opened)
-        # One who pays others a lot.
+        # A customer with many outgoing payments.
         often = [
             {
                 "id": 2 * 10**9 + turn,
@@ -123,11 +123,11 @@ class Bank:
             "periods": 12,
             "effective_on": day,
         }
-        paid_out = [
+        disbursed = [
             loan | {"id": str(3 * 10**9 + turn), "loan_id": str(4 * 10**9 + turn), "account_id": str(FIRST + 1 + turn)}
             for turn in range(LOANS)
         ]
-        self.run("exec", lines=[json.dumps(event) for event in paid_out])
+        self.run("exec", lines=[json.dumps(event) for event in disbursed])
         self.run("day-end", "run", "--through", (date.today() - timedelta(days=1)).isoformat())
         table = self.folder / "customers.csv"
         with table.open("w", newline="") as file:
@@ -138,7 +138,7 @@ class Bank:
                 rows.writerow([number, name, latin, f"4403{number:014}", f"138{number:08}", "1 Long Street, Shenzhen"])
         self.run("customer", "import", str(table))
         table.unlink()
-        # From then on history tells who asked for something, and is read for it.
+        # From now on the history records callers, and pages read them.
         pia = str(self.folder / "pia")
         subprocess.run(
             [self.fen, "access", "issue", "pia", "--authority", str(self.folder), "--out", pia], check=True, capture_output=True
@@ -149,8 +149,8 @@ class Bank:
             capture_output=True,
         )
 
-    def processor_seconds(self) -> float:
-        """What the nodes have taken since they began."""
+    def cpu_seconds(self) -> float:
+        """Returns the CPU time of all nodes since they started."""
         seconds = 0.0
         for children in Path(f"/proc/{self.nodes.pid}/task").glob("*/children"):
             for process in children.read_text().split():
@@ -163,7 +163,7 @@ class Bank:
         self.nodes.wait(timeout=120)
 
 
-# Each job's pages. Texts in brackets are put there by `pages`.
+# The pages of each staff role. `pages` fills in the placeholders in brackets.
 PAGES = {
     "counter": [
         "/console/?as=teller",
@@ -199,7 +199,7 @@ PAGES = {
 
 
 class Browser:
-    """One connection, logged in."""
+    """A logged-in HTTP connection."""
 
     def __init__(self, bank: Bank):
         self.connection = http.client.HTTPConnection(bank.address, timeout=60)
@@ -218,14 +218,14 @@ class Browser:
 
 
 def measure(bank: Bank, times: int) -> list[tuple[str, str, list[float], float]]:
-    """Job, page, times, processor time: in milliseconds."""
+    """Returns the role, the page, the latencies and the CPU time, in milliseconds."""
     browser, found = Browser(bank), []
-    # What was begun with the nodes, or by filling them, ends first.
-    at_rest, last = 0.0, float("inf")
-    while at_rest < 0.8 * last or last == float("inf"):
-        before, last = bank.processor_seconds(), at_rest or float("inf")
-        time.sleep(RESTED)
-        at_rest = (bank.processor_seconds() - before) / RESTED
+    # Let the background work from startup and from loading the data finish.
+    idle_usage, last = 0.0, float("inf")
+    while idle_usage < 0.8 * last or last == float("inf"):
+        before, last = bank.cpu_seconds(), idle_usage or float("inf")
+        time.sleep(IDLE_SECONDS)
+        idle_usage = (bank.cpu_seconds() - before) / IDLE_SECONDS
     parts = {
         "few": FIRST + 700,
         "many": PAYER,
@@ -238,41 +238,41 @@ def measure(bank: Bank, times: int) -> list[tuple[str, str, list[float], float]]
     for job, pages in PAGES.items():
         for page in pages:
             path = page.format(**parts)
-            # Sums over all accounts are made once, behind the page.
+            # Totals over all accounts are computed once, in the background.
             for _ in range(3):
                 status, _text = browser.load(path)
             assert status in (200, 303), f"{path}: {status}"
-            took, before, first = [], bank.processor_seconds(), time.monotonic()
+            took, before, first = [], bank.cpu_seconds(), time.monotonic()
             for _ in range(times):
-                begun = time.monotonic()
+                started = time.monotonic()
                 browser.load(path)
-                took.append((time.monotonic() - begun) * 1_000)
-            processor = bank.processor_seconds() - before - at_rest * (time.monotonic() - first)
-            found.append((job, page, took, max(processor, 0) * 1_000 / times))
+                took.append((time.monotonic() - started) * 1_000)
+            cpu_time = bank.cpu_seconds() - before - idle_usage * (time.monotonic() - first)
+            found.append((job, page, took, max(cpu_time, 0) * 1_000 / times))
     return found
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("fen", help="the program")
-    parser.add_argument("--customers", type=int, default=1_000_000, help="how many")
-    parser.add_argument("--folder", type=Path, default=Path("target/pages"), help="where the books lie")
+    parser.add_argument("fen", help="the path of fen")
+    parser.add_argument("--customers", type=int, default=1_000_000, help="the number of customers")
+    parser.add_argument("--folder", type=Path, default=Path("target/pages"), help="the data directory")
     parser.add_argument("--times", type=int, default=20, help="how often each page is loaded")
-    parser.add_argument("--most", type=float, default=100, help="milliseconds that a page may take")
+    parser.add_argument("--most", type=float, default=100, help="the maximum median latency, in milliseconds")
     arguments = parser.parse_args()
     is_new = not arguments.folder.exists()
     bank = Bank(str(Path(arguments.fen).resolve()), arguments.folder)
     try:
         if is_new:
-            begun = time.monotonic()
+            started = time.monotonic()
             bank.fill(arguments.customers)
-            print(f"{arguments.customers:,} customers entered in {time.monotonic() - begun:.0f} s", flush=True)
+            print(f"{arguments.customers:,} customers entered in {time.monotonic() - started:.0f} s", flush=True)
         found = measure(bank, arguments.times)
     finally:
         bank.stop()
-    print(f"{'job':12} {'shortest':>8} {'median':>7} {'longest':>8} {'processor':>10}  page (ms)")
-    for job, page, took, processor in found:
-        print(f"{job:12} {min(took):8.1f} {statistics.median(took):7.1f} {max(took):8.1f} {processor:10.1f}  {page}")
+    print(f"{'job':12} {'min':>8} {'median':>7} {'max':>8} {'CPU':>10}  page (ms)")
+    for job, page, took, cpu_time in found:
+        print(f"{job:12} {min(took):8.1f} {statistics.median(took):7.1f} {max(took):8.1f} {cpu_time:10.1f}  {page}")
     if any(statistics.median(took) > arguments.most for _, _, took, _ in found):
         sys.exit(f"a page takes more than {arguments.most:.0f} ms")
 

@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
-"""Checks the chart: check.py FEN [--pods]
+"""Checks the Helm chart: check.py FEN [--pods]
 
-Renders it with several values, holds what comes out against the schemas that Kubernetes publishes, and has `fen` read each node's
-configuration. With --pods the rendered pods run, in network namespaces: founded by the chart's own job, restarted one after the
-other under new addresses while a client pays, and one of them replaced after its volume was lost; then, with grants in
-force, another one replaced, a backup taken and restored for a test. That takes root.
+Renders it with several sets of values, validates the output against the published Kubernetes schemas, and has `fen` parse
+each node's configuration.
 
-Needs `helm` on PATH, and the Python package kubernetes-validate.
+--pods, which requires root, runs the rendered pods in network namespaces. The chart's job initialises the cluster. While a
+client sends payments, the pods are restarted one by one with new addresses, and one is replaced after losing its volume.
+Then, with grants enforced, another is replaced, and a backup is taken and test-restored.
+
+Requires `helm` on PATH, and the Python package kubernetes-validate.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ from pods import RENDERED, Files, Net, Pod, documents
 CHART = Path(__file__).parent
 CLIENT = CHART.parents[2] / "cluster/clients/python/src"
 CLUSTER = "cluster=00112233445566778899aabbccddeeff"
-# Kinds whose schemas others publish. Prometheus' own tool reads the rules.
+# Resource kinds with third-party schemas. promtool checks the rules.
 FOREIGN = {"PodMonitor", "PrometheusRule"}
 HOSTS = "*.fen-nodes.bank.svc,fen.bank.svc"
 GAP_SECONDS_MAX = 1.0
@@ -36,7 +38,7 @@ STORED = [
     *("--set", "backup.enabled=true,backup.claim=backups,backup.secret=key,certificates.backup=fen-backup"),
     *("--set", "backup.test.schedule=@weekly,archive.claim=archive,archive.everySeconds=1"),
 ]
-# Sections that the chart writes too, and one that it does not.
+# Configuration sections that the chart also writes, and one that it does not.
 CONFIG = """[limits]
 cache_mb = 32
 [ clients ] # of a branch
@@ -56,16 +58,16 @@ VALUES = [
 
 
 def rendered(values: list[str]) -> str:
-    """What `helm install` or `upgrade` would send."""
+    """Renders the manifests that `helm install` or `upgrade` would apply."""
     command = ["helm", "template", "fen", str(CHART), "--namespace", "bank", "--set", CLUSTER, *values]
-    told = subprocess.run(command, capture_output=True, text=True, check=False)
-    if told.returncode != 0:
-        raise SystemExit(f"{' '.join(command)}: {told.stderr}")
-    return told.stdout
+    output = subprocess.run(command, capture_output=True, text=True, check=False)
+    if output.returncode != 0:
+        raise SystemExit(f"{' '.join(command)}: {output.stderr}")
+    return output.stdout
 
 
-def hold_against_schemas(text: str) -> int:
-    """Every resource; how many."""
+def check_schemas(text: str) -> int:
+    """Validates every resource and returns their number."""
     import kubernetes_validate
     import yaml
 
@@ -76,19 +78,19 @@ def hold_against_schemas(text: str) -> int:
 
 
 def pod_template(text: str) -> RENDERED:
-    """That of the nodes."""
+    """Returns the pod template of the nodes."""
     template: RENDERED = documents(text, "StatefulSet")[0]["spec"]["template"]
     return template
 
 
 def expect(holds: bool, rule: str) -> None:
-    """Ends the check where a rule is broken."""
+    """Exits if a condition does not hold."""
     if not holds:
         raise SystemExit(f"the chart breaks a rule: {rule}")
 
 
-def hold_against_rules(texts: list[str]) -> None:
-    """What no schema knows; `texts` are rendered from VALUES."""
+def check_rules(texts: list[str]) -> None:
+    """Checks the rules that the schemas do not cover. `texts` are rendered from VALUES."""
     plain, replaced, added, _, full, _ = texts
     expect(pod_template(plain) == pod_template(replaced) == pod_template(added), "a change of nodes restarts no pod")
     mounts = pod_template(full)["spec"]["containers"][0]["volumeMounts"]
@@ -96,24 +98,24 @@ def hold_against_rules(texts: list[str]) -> None:
     keys = {below for volume, below in seen if volume == "certificates"}
     expect(keys == {"authority.pem", "$(POD).pem", "$(POD).key"}, "a pod sees no key but its own")
     expect(("archive", "fen") in seen, "the kubelet creates the archive's folder")
-    expect(ends_job(documents(replaced, "Job")[0]["spec"], 1), "a change that waits for its approval is not asked for again")
+    expect(ends_job(documents(replaced, "Job")[0]["spec"], 1), "a change that awaits approval is not requested again")
     found = documents(full, "Job")[0]["spec"]["template"]["spec"]["containers"][0]["args"]
-    expect("--replicas 5" in " ".join(found), "the cluster is founded with `replicas`")
+    expect("--replicas 5" in " ".join(found), "the cluster is initialised with `replicas`")
     expect('"secretName": "fen-backup"' in json.dumps(documents(full, "CronJob")), "backups use `certificates.backup`")
     expect(full.count("connections_max = 4096") == 5, "every node has the lines of `config`")
 
 
 def ends_job(job: RENDERED, code: int) -> bool:
-    """Whether Kubernetes starts no further pod after this exit code."""
+    """Returns whether Kubernetes stops retrying a job after this exit code."""
     rules = job.get("podFailurePolicy", {}).get("rules", [])
     return code == 0 or any(rule["action"] == "FailJob" and code in rule["onExitCodes"]["values"] for rule in rules)
 
 
 def check(fen: Path) -> None:
-    """All values, and each node's configuration."""
+    """Checks all sets of values, and each node's configuration."""
     texts = [rendered(values) for values in VALUES]
-    count = sum(hold_against_schemas(text) for text in texts)
-    hold_against_rules(texts)
+    count = sum(check_schemas(text) for text in texts)
+    check_rules(texts)
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "node.toml"
         for resources in texts:
@@ -121,26 +123,26 @@ def check(fen: Path) -> None:
                 for name, text in data.items():
                     file.write_text(text)
                     command = [str(fen), "cluster", "ready", "--config", str(file)]
-                    told = subprocess.run(command, capture_output=True, text=True, check=False)
-                    # Nobody answers here; 2 would be a configuration that cannot be used.
-                    if told.returncode != 3:
-                        raise SystemExit(f"{name}: {told.stderr}")
-    print(f"the chart: {count} resources are as Kubernetes wants them")
+                    output = subprocess.run(command, capture_output=True, text=True, check=False)
+                    # No node is running. Exit code 2 would mean an invalid configuration.
+                    if output.returncode != 3:
+                        raise SystemExit(f"{name}: {output.stderr}")
+    print(f"the chart: {count} resources match the Kubernetes schemas")
 
 
 class Payer:
-    """Pays one cent after the other, and keeps how long the slowest payment took."""
+    """Sends payments of one cent sequentially, and records the maximum latency."""
 
     def __init__(self, net: Net, addresses: str, certificates: Path) -> None:
         words = ["env", f"PYTHONPATH={CLIENT}", sys.executable, "-c", PAYER, addresses, str(certificates)]
-        shell = f"mount --bind {net.folder}/resolv.conf /etc/resolv.conf && exec \"$0\" \"$@\""
+        shell = f'mount --bind {net.folder}/resolv.conf /etc/resolv.conf && exec "$0" "$@"'
         command = [*net.inside(net.host(["payer"])), "unshare", "-m", "sh", "-c", shell, *words]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def end(self) -> tuple[int, float]:
-        """How many were paid, and the longest wait."""
-        told, _ = self.process.communicate("\n", timeout=60)
-        count, longest = told.split()
+        """Returns the number of payments and the maximum latency."""
+        output, _ = self.process.communicate("\n", timeout=60)
+        count, longest = output.split()
         return int(count), float(longest)
 
 
@@ -161,7 +163,7 @@ with Client(sys.argv[1], certificates=sys.argv[2]) as fen:
 
 
 class Release:
-    """The chart as it is installed."""
+    """An installation of the chart."""
 
     def __init__(self, fen: Path, folder: Path) -> None:
         self.fen, self.folder, self.net = fen, folder, Net(folder)
@@ -173,32 +175,32 @@ class Release:
         (folder / "pods").mkdir()
         shutil.copy(folder / "nodes/authority.pem", folder / "pods")
         for place in range(3):
-            self.give_certificate(place, place + 1)
+            self.install_certificate(place, place + 1)
         self.text = rendered(STORED)
         self.pods: dict[int, Pod] = {}
 
     def issue(self, *words: str) -> None:
-        """Certificates, as the chart's README says."""
+        """Issues certificates as the chart's README describes."""
         command = [str(self.fen), "cluster", "issue", "--authority", "authority", *words]
         subprocess.run(command, cwd=self.folder, check=True, capture_output=True)
 
-    def give_certificate(self, place: int, node: int) -> None:
-        """Puts a node's certificate into the secret, under its pod's name."""
+    def install_certificate(self, place: int, node: int) -> None:
+        """Stores a node's certificate in the secret, under its pod's name."""
         for kind in ("pem", "key"):
             shutil.copy(self.folder / f"nodes/node-{node}.{kind}", self.folder / f"pods/fen-{place}.{kind}")
 
     def files(self) -> Files:
-        """The secrets that the README has one make."""
+        """The secrets that the README tells the user to create."""
         return Files(self.text, self.secrets, self.folder / "claims")
 
     @property
     def template(self) -> RENDERED:
-        """The pods' template."""
+        """Returns the pod template."""
         template: RENDERED = pod_template(self.text)["spec"]
         return template
 
     def start(self, place: int) -> Pod:
-        """A pod on a host of its own."""
+        """Starts a pod on a new host."""
         name, data = f"fen-{place}", self.folder / f"data-{place}"
         data.mkdir(exist_ok=True)
         mounts = self.files().mounts(self.template, name, self.folder / f"volumes-{place}-{self.net.count}", data)
@@ -208,7 +210,7 @@ class Release:
         return pod
 
     def job(self, name: str) -> tuple[RENDERED, Pod]:
-        """A job or cron job of the chart, and a pod for it."""
+        """Returns a job or cron job of the chart, and a pod for it."""
         jobs = documents(self.text, "Job") + documents(self.text, "CronJob")
         spec = next(one for one in jobs if one["metadata"]["name"].rstrip("-0123456789") == name)["spec"]
         job = spec.get("jobTemplate", {"spec": spec})["spec"]
@@ -216,35 +218,35 @@ class Release:
         return job, Pod(self.net, self.fen, name, [name], mounts)
 
     def order(self, name: str, code: int = 0) -> None:
-        """A job, until Kubernetes would end it; that has to be with this exit code."""
+        """Runs a job until Kubernetes would stop it, and checks its exit code."""
         job, pod = self.job(name)
         for _ in range(min(job["backoffLimit"] + 1, 20)):
-            told = pod.run(job["template"]["spec"]["containers"][0]["args"])
-            if ends_job(job, told.returncode):
+            output = pod.run(job["template"]["spec"]["containers"][0]["args"])
+            if ends_job(job, output.returncode):
                 break
             time.sleep(0.5)
-        if told.returncode != code:
-            raise SystemExit(f"{name}: {told.stdout}{told.stderr}")
+        if output.returncode != code:
+            raise SystemExit(f"{name}: {output.stdout}{output.stderr}")
 
     def test_restore(self) -> None:
-        """The containers of that job one after the other; its sidecar goes on."""
+        """Runs the job's containers in order, while its sidecar keeps running."""
         job, pod = self.job("fen-backup-test")
         self.pods[-1] = pod
         for container in job["template"]["spec"]["initContainers"] + job["template"]["spec"]["containers"]:
             if container.get("restartPolicy") == "Always":
                 pod.start(container["args"])
                 pod.wait_for(container["startupProbe"])
-            elif (told := pod.run(container["args"])).returncode != 0:
-                raise SystemExit(f"fen-backup-test, {container['name']}: {told.stdout}{told.stderr}")
+            elif (output := pod.run(container["args"])).returncode != 0:
+                raise SystemExit(f"fen-backup-test, {container['name']}: {output.stdout}{output.stderr}")
 
     def ask(self, person: str, words: str) -> str:
-        """A person's command, by a port forwarded to the first pod."""
+        """Runs an operator's command through a port forwarded to the first pod."""
         reach = ["--endpoint", "127.0.0.1:7001", "--certificates", str(self.folder / person)]
         command = [*self.net.inside(self.pods[0].host), str(self.fen), *words.split(), *reach]
         return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=60).stdout
 
     def close_access(self) -> None:
-        """Puts grants in force, and gives the jobs certificates with names."""
+        """Enforces grants, and issues named certificates to the jobs."""
         roles = {"sun": "security-officer", "wu": "security-officer", "he": "operator"}
         for name, role in {**roles, "service/operator": "operator", "service/backup": "auditor"}.items():
             command = [str(self.fen), "access", "issue", name, "--authority", "authority", "--out", name]
@@ -254,21 +256,21 @@ class Release:
         self.secrets |= {"fen-operator": self.folder / "service/operator", "fen-backup": self.folder / "service/backup"}
 
     def lose(self, place: int, node: int, values: list[str]) -> None:
-        """A pod loses its volume, and starts as a new node."""
+        """Deletes a pod's volume and starts it as a new node."""
         self.pods[place].stop(60)
         shutil.rmtree(self.folder / f"data-{place}")
         self.issue("--nodes", str(node), "--host", HOSTS)
-        self.give_certificate(place, node)
+        self.install_certificate(place, node)
         self.text = rendered([*STORED, *values])
         self.start(place).wait_for(self.template["containers"][0]["startupProbe"])
 
     def restart(self, place: int) -> None:
-        """As a rolling update does it."""
+        """Restarts a pod as a rolling update does."""
         self.pods[place].stop(self.template["terminationGracePeriodSeconds"])
         self.start(place).wait_for(self.template["containers"][0]["readinessProbe"])
 
     def close(self) -> None:
-        """Stops all that runs, at once."""
+        """Stops all processes immediately."""
         for pod in self.pods.values():
             if pod.process is not None and pod.process.poll() is None:
                 pod.process.kill()
@@ -277,7 +279,7 @@ class Release:
 
 
 def with_grants(release: Release) -> None:
-    """The chart's jobs, where grants are in force."""
+    """Runs the chart's jobs with grants enforced."""
     release.close_access()
     release.lose(2, 5, ["--is-upgrade", "--set", "nodes={1,4,5},change.add=5,change.lost=3"])
     release.order("fen-replace-node", code=1)
@@ -286,14 +288,14 @@ def with_grants(release: Release) -> None:
     expect(release.ask("he", "proposals --all").count("change_members") == 1, "a change is proposed once")
     release.order("fen-backup")
     release.test_restore()
-    print("with grants in force: a node was replaced after its approval, a backup taken and restored for a test")
+    print("with grants enforced: a node was replaced after its approval, a backup taken and restored for a test")
 
 
 def live(fen: Path) -> None:
-    """Founded, restarted under new addresses, and a node replaced, while a client pays."""
+    """Initialises a cluster, restarts it with new addresses and replaces a node, while a client sends payments."""
     with tempfile.TemporaryDirectory(prefix="fen-pods-") as folder:
         release = Release(fen, Path(folder))
-        # Whatever hangs, it ends.
+        # Bound the run time in case a step hangs.
         watchdog = threading.Timer(300, release.close)
         watchdog.start()
         try:
@@ -314,7 +316,7 @@ def live(fen: Path) -> None:
             release.order("fen-replace-node")
             release.order("fen-replace-node")
             release.pods[1].wait_for(release.template["containers"][0]["readinessProbe"])
-            print("a node whose volume was lost was replaced; the order may be given again")
+            print("a node whose volume was lost was replaced; the command is idempotent")
             expect(any((Path(folder) / "claims/archive/fen").rglob("*.*")), "logs are archived on a fresh volume")
             with_grants(release)
         finally:
@@ -323,14 +325,14 @@ def live(fen: Path) -> None:
 
 
 def main() -> None:
-    """See the module."""
+    """Runs the checks."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("fen", type=Path)
     parser.add_argument("--pods", action="store_true")
-    asked = parser.parse_args()
-    fen = asked.fen.resolve()
+    options = parser.parse_args()
+    fen = options.fen.resolve()
     check(fen)
-    if asked.pods:
+    if options.pods:
         live(fen)
 
 

@@ -1,7 +1,7 @@
-"""Pods of the chart without Kubernetes: what the templates say, in network namespaces with a name server of their own.
+"""Runs the chart's pods without Kubernetes, in network namespaces with a private DNS server.
 
-A pod gets a new address each time it starts, as in Kubernetes; its name stays. All of it is on a bridge in a namespace of its
-own, and nothing else can be reached from there. Takes the rights of root, and Debian's package iproute2.
+As in Kubernetes, a pod keeps its name but gets a new address on each start. All pods share a bridge in an isolated
+namespace. Requires root and Debian's iproute2 package.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from typing import Any
 
 NAMESERVER = "10.88.0.1"
 RENDERED = dict[str, Any]
-# What is seen, where, and whether it is read-only.
+# A mount's source, its target, and whether it is read-only.
 Mount = tuple[Path, str, bool]
 
 
 def answer(query: bytes, names: dict[str, str]) -> bytes:
-    """A name server's answer: the address of a name that it knows; no such name otherwise."""
+    """Builds a DNS response: the address of a known name, otherwise NXDOMAIN."""
     labels, at = [], 12
     while query[at]:
         labels.append(query[at + 1 : at + 1 + query[at]].decode())
@@ -35,34 +35,34 @@ def answer(query: bytes, names: dict[str, str]) -> bytes:
     wants_ipv4 = question[-4:-2] == b"\0\1"
     count = int(address is not None and wants_ipv4)
     head = query[:2] + struct.pack("!HHHHH", 0x8580 if address else 0x8583, 1, count, 0, 0)
-    # The name of the question, class IN, kept for no time at all.
+    # The queried name, class IN, with a TTL of zero.
     record = b"\xc0\x0c" + struct.pack("!HHIH", 1, 1, 0, 4) + socket.inet_aton(address or "0.0.0.0")
     return head + question + record * count
 
 
-def serve_names(file: Path) -> None:
-    """Answers from a file that may change at any time."""
+def serve_dns(file: Path) -> None:
+    """Serves DNS queries from a file that may change at any time."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server:
         server.bind((NAMESERVER, 53))
         while True:
-            query, asker = server.recvfrom(512)
-            server.sendto(answer(query, json.loads(file.read_text())), asker)
+            query, sender = server.recvfrom(512)
+            server.sendto(answer(query, json.loads(file.read_text())), sender)
 
 
 def run(*command: str) -> None:
-    """A command that must succeed."""
+    """Runs a command that must succeed."""
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
 
 class Net:
-    """A bridge with a name server; hosts come and go."""
+    """A bridge with a DNS server, to which hosts can be added."""
 
     def __init__(self, folder: Path) -> None:
         self.folder, self.hosts, self.count = folder, list[str](), 0
         self.names: dict[str, str] = {}
         self.switch = f"fen-{os.getpid()}"
         run("ip", "netns", "add", self.switch)
-        # An address of its own: else it has that of one of its ports, and changes it when that one goes.
+        # Give the bridge a fixed MAC address. Otherwise it uses that of a port, and changes it when the port is removed.
         bridge = "link add br0 address 02:00:00:00:00:01 type bridge"
         for words in (bridge, f"addr add {NAMESERVER}/16 dev br0", "link set br0 up", "link set lo up"):
             run("ip", "-n", self.switch, *words.split())
@@ -70,17 +70,17 @@ class Net:
         self.server = subprocess.Popen([*self.inside(self.switch), sys.executable, __file__, str(self.folder / "names.json")])
 
     def inside(self, host: str) -> list[str]:
-        """What a command begins with that is to run on a host."""
+        """Returns the prefix that runs a command on a host."""
         return ["nsenter", f"--net=/run/netns/{host}"]
 
     def tell(self) -> None:
-        """The name server's file, replaced whole."""
+        """Replaces the DNS server's file atomically."""
         new = self.folder / "names.new"
         new.write_text(json.dumps(self.names))
         new.replace(self.folder / "names.json")
 
     def host(self, names: list[str]) -> str:
-        """A new host with an address that nobody had before."""
+        """Adds a host with a previously unused address."""
         self.count += 1
         host, address = f"{self.switch}-{self.count}", f"10.88.1.{self.count}"
         run("ip", "netns", "add", host)
@@ -94,12 +94,12 @@ class Net:
         return host
 
     def remove(self, host: str) -> None:
-        """A host that is gone; its name leads nowhere until another one has it."""
+        """Removes a host. Its name does not resolve until another host takes it."""
         run("ip", "netns", "del", host)
         self.hosts.remove(host)
 
     def close(self) -> None:
-        """Nothing is left."""
+        """Removes all hosts and the bridge."""
         self.server.kill()
         self.server.wait()
         for host in [*self.hosts, self.switch]:
@@ -107,21 +107,21 @@ class Net:
 
 
 def documents(text: str, kind: str) -> list[RENDERED]:
-    """What the chart has rendered, of one kind."""
+    """Returns the rendered resources of one kind."""
     import yaml
 
     return [one for one in yaml.safe_load_all(text) if one and one["kind"] == kind]
 
 
 class Files:
-    """The folders that a pod's containers see, as the volumes and mounts of its template say."""
+    """The directories that a pod's containers see, according to the volumes and mounts of its template."""
 
     def __init__(self, rendered: str, secrets: dict[str, Path], claims: Path) -> None:
         self.maps = {one["metadata"]["name"]: one["data"] for one in documents(rendered, "ConfigMap")}
         self.secrets, self.claims = secrets, claims
 
     def volume(self, volume: RENDERED, into: Path) -> Path:
-        """The files of a volume."""
+        """Creates the files of a volume."""
         if "persistentVolumeClaim" in volume:
             into = self.claims / volume["persistentVolumeClaim"]["claimName"]
         if "configMap" in volume:
@@ -139,14 +139,14 @@ class Files:
         return into
 
     def mounts(self, pod: RENDERED, name: str, scratch: Path, data: Path) -> list[Mount]:
-        """What is to be seen where."""
+        """Returns a container's mounts."""
         shutil.rmtree(scratch, ignore_errors=True)
         volumes = {one["name"]: self.volume(one, scratch / one["name"]) for one in pod.get("volumes", [])}
         found = []
         for mount in pod["containers"][0]["volumeMounts"]:
             source = volumes.get(mount["name"], data)
             source /= mount.get("subPath") or mount.get("subPathExpr", "").replace("$(POD)", name)
-            # As the kubelet does.
+            # The kubelet creates a missing subPath.
             if not source.exists():
                 source.mkdir()
             found.append((source, mount["mountPath"], mount.get("readOnly", False)))
@@ -154,7 +154,7 @@ class Files:
 
 
 class Pod:
-    """One container of the chart: its arguments, on a host of its own, with its own view of the files."""
+    """A container of the chart, with its own host and mount namespace."""
 
     def __init__(self, net: Net, fen: Path, name: str, names: list[str], mounts: list[Mount]) -> None:
         self.net, self.fen, self.name, self.mounts = net, fen, name, mounts
@@ -162,10 +162,10 @@ class Pod:
         self.process: subprocess.Popen[bytes] | None = None
 
     def command(self, words: list[str]) -> list[str]:
-        """A container's command, with `fen` for the image's program."""
+        """Returns a container's command, with `fen` in place of the image's program."""
         scratch = self.net.folder / "view" / self.host
         lines = ["set -e"]
-        # A root of its own, so that the machine's stays as it is: what is missing for a mount is made in a layer above it.
+        # Use an overlay root, so that creating missing mount points does not change the machine's file system.
         root, layer = scratch / "root", scratch / "layer"
         for folder in (root, layer):
             folder.mkdir(parents=True, exist_ok=True)
@@ -184,24 +184,24 @@ class Pod:
         return [*self.net.inside(self.host), "unshare", "-m", "sh", "-c", "\n".join(lines), *words]
 
     def start(self, arguments: list[str]) -> None:
-        """The container's own process, which goes on."""
+        """Starts the container's main process in the background."""
         log = (self.net.folder / f"{self.name}.log").open("ab")
         self.process = subprocess.Popen(self.command(arguments), stdout=log, stderr=log)
 
     def run(self, arguments: list[str]) -> subprocess.CompletedProcess[str]:
-        """A further process in it, as a probe is."""
+        """Runs another process in the container, such as a probe."""
         return subprocess.run(self.command(arguments), capture_output=True, text=True, timeout=90, check=False)
 
     def wait_for(self, probe: RENDERED, seconds: float = 60) -> None:
-        """Until a probe of the template succeeds."""
+        """Waits until a probe of the template succeeds."""
         until = time.monotonic() + seconds
-        while (told := self.run(probe["exec"]["command"])).returncode != 0:
+        while (output := self.run(probe["exec"]["command"])).returncode != 0:
             if time.monotonic() > until:
-                raise SystemExit(f"{self.name} is not ready after {seconds:.0f} s: {told.stdout}{told.stderr}")
+                raise SystemExit(f"{self.name} is not ready after {seconds:.0f} s: {output.stdout}{output.stderr}")
             time.sleep(0.1)
 
     def stop(self, grace: float) -> None:
-        """As the kubelet does it: told to stop, then killed."""
+        """Stops the container as the kubelet does: SIGTERM, then SIGKILL."""
         if self.process is not None:
             self.process.send_signal(signal.SIGTERM)
             try:
@@ -215,4 +215,4 @@ class Pod:
 
 
 if __name__ == "__main__":
-    serve_names(Path(sys.argv[1]))
+    serve_dns(Path(sys.argv[1]))

@@ -4,14 +4,13 @@
     python3 -m venv env && env/bin/pip install lightgbm
     env/bin/python train.py FOLDER --out berka
 
-FOLDER has `loan.asc`, `trans.asc` and `account.asc` of the PKDD'99 "Berka" data: the loans of a Czech bank from 1993 to 1998,
-with how they ended. Written to `--out`: `risk.txt`, the model; `features.csv`, what was known before each loan, and the score
-that LightGBM gives.
+FOLDER contains `loan.asc`, `trans.asc` and `account.asc` of the PKDD'99 "Berka" data set: the loans of a Czech bank from
+1993 to 1998, with their outcomes. `--out` receives the model, `risk.txt`, and `features.csv` with each loan's features and
+LightGBM score.
 
-Features come from the account's movements before the loan alone. The model learns from the earlier loans and is judged by the
-later ones. Where movements are only known for the first months, as in copies of `trans.asc` that were cut off, later loans have
-old features, and the report says so. Nobody should lend by a model of a few dozen bad loans: this one shows the way, not the
-risk.
+Features use only the account's transactions before the loan. The model is trained on the earlier loans and evaluated on
+the later ones. If `trans.asc` is truncated, later loans have stale features, and the report says so. A few dozen defaults
+are too few for real lending: this model only demonstrates the workflow.
 """
 
 from __future__ import annotations
@@ -27,9 +26,9 @@ from pathlib import Path
 import lightgbm
 import numpy as np
 
-# So many days before the last movement are looked at.
+# The length of the observation window before the last transaction, in days.
 WINDOW = timedelta(days=180)
-# The share of the loans, the earliest ones, that the model learns from.
+# The fraction of the loans, earliest first, that is used for training.
 LEARNED = 0.6
 ROUNDS = 25
 PARAMETERS = {
@@ -47,7 +46,7 @@ STATEMENTS = ["POPLATEK MESICNE", "POPLATEK TYDNE", "POPLATEK PO OBRATU"]
 
 @dataclass(frozen=True)
 class Movement:
-    """A line of an account, in crowns."""
+    """An account transaction, in crowns."""
 
     on: date
     amount: float
@@ -57,7 +56,7 @@ class Movement:
 
 @dataclass(frozen=True)
 class Case:
-    """What was known before a loan, and whether it went bad."""
+    """A loan's features at origination, and whether it defaulted."""
 
     on: date
     features: dict[str, float]
@@ -66,18 +65,18 @@ class Case:
 
 
 def day(text: str) -> date:
-    """A date of the files, as 930705."""
+    """Parses a date such as 930705."""
     return date(1900 + int(text[:2]), int(text[2:4]), int(text[4:]))
 
 
 def rows(path: Path) -> list[dict[str, str]]:
-    """The rows of a file."""
+    """Reads the rows of a file."""
     with path.open(encoding="ascii", newline="") as file:
         return list(csv.DictReader(file, delimiter=";"))
 
 
 def movements(folder: Path) -> dict[str, list[Movement]]:
-    """Each account's movements, by date."""
+    """Returns each account's transactions, ordered by date."""
     accounts: dict[str, list[Movement]] = defaultdict(list)
     for row in rows(folder / "trans.asc"):
         sign = 1 if row["type"] == "PRIJEM" else -1
@@ -87,7 +86,7 @@ def movements(folder: Path) -> dict[str, list[Movement]]:
 
 
 def features(loan: dict[str, str], statement: str, known: list[Movement]) -> dict[str, float]:
-    """What the bank could know. Months without a movement are gaps, not zeros."""
+    """Computes the features known at origination. Months without transactions are missing, not zero."""
     first, last = known[0].on, known[-1].on
     recent = [line for line in known if line.on > last - WINDOW]
     months = max((last - max(first, last - WINDOW)).days, 30) / 30
@@ -111,7 +110,7 @@ def features(loan: dict[str, str], statement: str, known: list[Movement]) -> dic
 
 
 def cases(folder: Path) -> list[Case]:
-    """Every loan whose account had a movement before it, by date."""
+    """Returns the loans whose account had an earlier transaction, ordered by date."""
     statements = {row["account_id"]: row["frequency"] for row in rows(folder / "account.asc")}
     lines = movements(folder)
     found = []
@@ -125,12 +124,12 @@ def cases(folder: Path) -> list[Case]:
 
 
 def table(some: list[Case]) -> np.ndarray:
-    """Features as LightGBM takes them."""
+    """Converts features to LightGBM's input."""
     return np.array([list(case.features.values()) for case in some])
 
 
 def ranked(scores: list[float], bad: list[bool]) -> float:
-    """How often a bad loan has a higher score than a good one (the area under the ROC curve); 0.5 is chance."""
+    """Returns the area under the ROC curve: how often a defaulted loan scores above a good one. 0.5 is chance."""
     pairs = [
         (a > b) + (a == b) / 2
         for a, is_a in zip(scores, bad, strict=True)
@@ -142,7 +141,7 @@ def ranked(scores: list[float], bad: list[bool]) -> float:
 
 
 def spread(scores: list[float], bad: list[bool]) -> tuple[float, float]:
-    """Where `ranked` lies in 95 of 100 samples drawn anew from these loans."""
+    """Returns the 95 % bootstrap confidence interval of `ranked`."""
     draws = random.Random(1)
     found: list[float] = []
     while len(found) < 1000:
@@ -155,11 +154,11 @@ def spread(scores: list[float], bad: list[bool]) -> tuple[float, float]:
 
 
 def report(learned: list[Case], later: list[Case], scores: list[float]) -> None:
-    """What the later loans say of the model, and what they cannot say."""
+    """Reports the model's performance on the later loans, and the limits of that evaluation."""
     bad = [case.is_bad for case in later]
     payments = [case.features["monthly_payment"] for case in later]
-    print(f"learned from {len(learned)} loans until {learned[-1].on}, {sum(case.is_bad for case in learned)} of them bad")
-    print(f"judged by {len(later)} later loans, {sum(bad)} of them bad")
+    print(f"trained on {len(learned)} loans until {learned[-1].on}, {sum(case.is_bad for case in learned)} of them bad")
+    print(f"evaluated on {len(later)} later loans, {sum(bad)} of them bad")
     for name, values in (("the model", scores), ("the monthly payment alone", payments)):
         low, high = spread(values, bad)
         print(
@@ -167,14 +166,18 @@ def report(learned: list[Case], later: list[Case], scores: list[float]) -> None:
         )
     old = sorted(case.days_without_news for case in later)[len(later) // 2]
     if old > 31:
-        print(f"  the movements end early: half of these loans were granted {old} days or more after the last one that is known")
-    print("50 % is chance. A range that holds it, or a dozen bad loans, proves nothing: do not lend by this model.")
+        print(
+            f"  the transactions end early: half of these loans were granted {old} days or more after the last one that is known"
+        )
+    print(
+        "50 % is chance. An interval that contains it, or a dozen bad loans, proves nothing: do not use this model for lending."
+    )
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("folder", type=Path, help="where loan.asc, trans.asc and account.asc are")
-    parser.add_argument("--out", type=Path, default=Path("berka"), help="where the model and the features go")
+    parser.add_argument("folder", type=Path, help="the directory with loan.asc, trans.asc and account.asc")
+    parser.add_argument("--out", type=Path, default=Path("berka"), help="the output directory")
     arguments = parser.parse_args()
 
     found = cases(arguments.folder)

@@ -156,7 +156,7 @@ class Broker:
         answers = {0: self.produce, 2: self.list_offsets, 3: self.metadata, 10: self.coordinator}
         answers |= {22: self.init_producer, 24: self.add_partitions, 26: self.end_transaction}
         if key not in answers:
-            raise ConnectionError(f"API {key} is not answered")
+            raise ConnectionError(f"API {key} is not supported")
         return answers[key](version, request)
 
     def metadata(self, version: int, request: Reader) -> bytes:

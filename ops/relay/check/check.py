@@ -77,9 +77,9 @@ class Receiver:
 
     def take(self, sent_id: str, event: dict) -> None:
         with self.lock:
-            assert sent_id == event["id"], "the header and the event have one id"
+            assert sent_id == event["id"], "the header and the event must have the same id"
             before = self.events.setdefault(sent_id, event)
-            assert before["data"] == event["data"], "a repeat is the same event"
+            assert before["data"] == event["data"], "a redelivery must be the same event"
             self.repeats += before is not event
 
 
@@ -140,7 +140,7 @@ def wait_until(what: str, is_so) -> None:
     until = time.monotonic() + PATIENCE_SECONDS
     while not is_so():
         if time.monotonic() > until:
-            sys.exit(f"waited for {PATIENCE_SECONDS} s, and not yet: {what}")
+            sys.exit(f"timed out after {PATIENCE_SECONDS} s waiting until {what}")
         time.sleep(0.2)
 
 
@@ -237,7 +237,7 @@ def judge(payments: int, kafka: Iterator[tuple[int, dict]], receiver: Receiver) 
     events = marks = 0
     for partition, event in kafka:
         kind, data = event["type"], event["data"]
-        assert last.get(partition, "") <= event["sequence"], "a partition is in order"
+        assert last.get(partition, "") <= event["sequence"], "a partition must be in order"
         last[partition] = event["sequence"]
         if events % 100 == 0 or kind != "fen.transfer.posted":
             VALIDATOR.validate(event)
@@ -248,19 +248,21 @@ def judge(payments: int, kafka: Iterator[tuple[int, dict]], receiver: Receiver) 
             paid.add(int(data["id"]))
         if kind == "fen.transfer.posted" and data["debit_account_id"] == str(WANTED):
             wanted.add(event["id"])
-    assert len(ids) == events, f"{events - len(ids)} events are twice in Kafka"
+    assert len(ids) == events, f"{events - len(ids)} events are duplicated in Kafka"
     missing = set(range(1, payments + 1)) - paid
     assert not missing, f"{len(missing)} payments are not in Kafka"
     got = {sent for sent, event in receiver.events.items() if event["type"] == "fen.transfer.posted"}
-    assert got == wanted, f"{len(wanted - got)} events were lost on the way to the endpoint, {len(got - wanted)} are not its"
+    assert got == wanted, f"{len(wanted - got)} events did not reach the endpoint, {len(got - wanted)} were unexpected"
     told = [event["data"]["balance"] for event in receiver.events.values() if event["type"] == "fen.balance.crossed"]
-    assert (marks, told) == (1, ["-1"]), f"a mark is told once, not {marks} times and {told}"
+    assert (marks, told) == (1, ["-1"]), f"a marker must be delivered once; counts: {marks} and {told}"
     return events
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--fen", type=Path, required=True, help="with fen-relay beside it, built with the feature kafka")
+    parser.add_argument(
+        "--fen", type=Path, required=True, help="the path of fen; fen-relay with the kafka feature must be next to it"
+    )
     parser.add_argument("--events", type=int, default=40_000, help="payments")
     parser.add_argument("--kills", type=int, default=8)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
@@ -285,8 +287,8 @@ def main() -> None:
             wait_until("all is paid", done.is_set)
             wait_until("all is delivered", relay.has_everything)
             events = judge(asked.events, read_kafka(broker), receiver)
-            print(f"{events} events are in Kafka once, {len(receiver.events)} at the endpoint; {receiver.repeats} came again")
-            print(f"{broker.commits} transactions, {broker.aborts} taken back; {asked.kills} times something was killed")
+            print(f"{events} events are in Kafka once, {len(receiver.events)} at the endpoint; {receiver.repeats} redelivered")
+            print(f"{broker.commits} transactions, {broker.aborts} aborted; {asked.kills} processes killed")
         except BaseException:
             print((work / "relay.log").read_text()[-6000:], file=sys.stderr)
             raise

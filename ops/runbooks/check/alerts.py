@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Fires every alert of `ops/alerts/fen.yml` by a real trouble, and ends it by its runbook: alerts.py FEN [--only NAME] [--show]
+"""Triggers every alert of `ops/alerts/fen.yml` and resolves it by its runbook: alerts.py FEN [--only NAME] [--show]
 
-A bank of three machines runs on loopback, with Prometheus, whose alerts wait shorter than at a bank (`watching.py`). For each
-alert something goes wrong; once Prometheus says that it fires, its page is followed, with its commands as they stand there;
-then no alert may be left. In the end every payment that was answered is in the books.
+A three-node cluster runs on loopback, with Prometheus and shortened alert durations (`watching.py`). For each alert, the
+script injects a real fault, waits until the alert fires, and runs the runbook's commands verbatim. All alerts must then
+clear. At the end, every acknowledged payment must be in the ledger.
 
-What no machine has at hand is stood in for by the nearest thing: a disk that is slow by `strace`, a clock that is wrong by
-`faketime`, and a command that fails an assertion by a build with planted failures, as `cargo build --workspace` makes it.
+A slow disk is simulated with `strace`, a wrong clock with `faketime`, and a command that fails an assertion with a build
+that has failure injection, as `cargo build --workspace` produces.
 
-Takes Debian's packages prometheus, strace, faketime and iproute2, and some 20 minutes. It ends by itself, and leaves nothing
-behind.
+Requires Debian's packages prometheus, strace, faketime and iproute2. It takes about 20 minutes, and cleans up after
+itself.
 """
 
 from __future__ import annotations
@@ -28,24 +28,24 @@ import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from bank import ANNA, Astray, Bank, Machine, enter, must, typed, until
+from bank import ANNA, Bank, CheckFailed, Machine, enter, must, run_shell, until
 from runbook import Page
 from watching import RULES
 
 FIRES_SECONDS, ENDS_SECONDS = 300.0, 300.0
 PLANTED = 0xFA11
-# Payments of a batch: as many as there may be.
+# The maximum number of payments in a batch.
 BATCH = 8_189
 
 Trial = Callable[["Bank", "Page"], Iterator[None]]
-TRIALS: dict[str, Trial] = {}
+SCENARIOS: dict[str, Trial] = {}
 
 
 def trial(alert: str) -> Callable[[Trial], Trial]:
-    """What goes wrong until an alert fires, and then what its page says."""
+    """Registers a scenario: it injects a fault, yields until the alert fires, and then follows the runbook."""
 
     def keep(function: Trial) -> Trial:
-        TRIALS[alert] = function
+        SCENARIOS[alert] = function
         return function
 
     return keep
@@ -53,14 +53,14 @@ def trial(alert: str) -> Callable[[Trial], Trial]:
 
 @trial("FenBackupOld")
 def no_backup(bank: Bank, page: Page) -> Iterator[None]:
-    """This bank has never taken one."""
+    """No backup has been taken yet."""
     yield
     page.do("fen cluster backup")
 
 
 @trial("FenNodeDown")
-def a_node_is_killed(bank: Bank, page: Page) -> Iterator[None]:
-    """And systemd has given up, or was never asked."""
+def node_is_killed(bank: Bank, page: Page) -> Iterator[None]:
+    """A node stops, and systemd does not restart it."""
     lost = bank.machines[2]
     lost.stop()
     yield
@@ -70,8 +70,8 @@ def a_node_is_killed(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenNoSpareVoter")
-def one_of_three_is_away(bank: Bank, page: Page) -> Iterator[None]:
-    """The next one would stop the bank."""
+def one_of_three_is_down(bank: Bank, page: Page) -> Iterator[None]:
+    """One more node failure would stop the cluster."""
     lost = bank.machines[3]
     lost.stop()
     yield
@@ -80,8 +80,8 @@ def one_of_three_is_away(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenNoLeader")
-def two_of_three_are_away(bank: Bank, page: Page) -> Iterator[None]:
-    """The one that leads, and another: the third alone leads nothing."""
+def two_of_three_are_down(bank: Bank, page: Page) -> Iterator[None]:
+    """The leader and another node stop, which leaves no quorum."""
     lost = [bank.follower(), bank.leader()]
     for machine in lost:
         machine.stop()
@@ -92,12 +92,12 @@ def two_of_three_are_away(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenMemberStopped")
-def a_member_fails_alone(bank: Bank, page: Page) -> Iterator[None]:
-    """Its memory is at fault: one machine fails at a payment that the others take."""
+def one_replica_fails(bank: Bank, page: Page) -> Iterator[None]:
+    """Faulty memory: one node fails on a payment that the others apply."""
     broken = bank.machines[3]
     broken.fault = {"FEN_PLANTED": str(PLANTED)}
     broken.order("systemctl restart fen")
-    until("it is back", bank.is_well)
+    until("it is back", bank.is_healthy)
     bank.customer.pay_as(PLANTED)
     yield
     page.do("fen cluster status", says="failed an assertion")
@@ -106,70 +106,70 @@ def a_member_fails_alone(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenCommandPassedOver")
-def all_members_fail_alike(bank: Bank, page: Page) -> Iterator[None]:
-    """A fault of Fen: a payment breaks one of its rules."""
+def all_replicas_fail(bank: Bank, page: Page) -> Iterator[None]:
+    """A bug in Fen: a payment violates an invariant."""
     for machine in bank.machines.values():
         machine.fault = {"FEN_PLANTED": str(PLANTED + 1)}
         machine.order("systemctl restart fen")
-        until("it is back", bank.is_well)
+        until("it is back", bank.is_healthy)
     reason = bank.customer.pay_as(PLANTED + 1)
     if "fails an assertion" not in reason:
-        raise Astray(f"the sender of a payment that fails hears: {reason}")
+        raise CheckFailed(f"the sender of the failing payment received: {reason}")
     yield
     page.do("fen verify", says="skipped: ")
 
 
 @trial("FenCannotCommit")
 def two_disks_are_full(bank: Bank, page: Page) -> Iterator[None]:
-    """A majority has no room."""
+    """The disks of a quorum are full."""
     full = [bank.machines[1], bank.machines[2]]
     for machine in full:
         machine.fill(1.0)
-    # Nodes have some room put aside: it is used up first.
+    # Nodes have a reserve of disk space, which must be used up first.
     paying = threading.Thread(target=bank.customer.pay, args=(16, BATCH))
     paying.start()
     yield
     page.do("fen cluster status", says="only 0 MiB of disk space is free")
     for machine in full:
         page.do("df -h", on=machine)
-        machine.make_room()
+        machine.restore_disk_size()
     paying.join()
 
 
 @trial("FenDiskFills")
-def a_disk_is_nearly_full(bank: Bank, page: Page) -> Iterator[None]:
-    """Something else lies on it, too."""
+def disk_is_nearly_full(bank: Bank, page: Page) -> Iterator[None]:
+    """Other files fill most of a node's disk."""
     machine = bank.machines[3]
     machine.fill(0.95)
     yield
     page.do("df -h", on=machine)
-    machine.make_room()
+    machine.restore_disk_size()
 
 
 @trial("FenMemberLags")
-def a_member_lacks_much(bank: Bank, page: Page) -> Iterator[None]:
-    """Others have taken ten thousand entries since it stood still."""
-    # What one lacks that led before is not known until the next leader hears it.
-    slow, is_mended = bank.follower(), threading.Event()
+def replica_lags(bank: Bank, page: Page) -> Iterator[None]:
+    """A paused replica falls ten thousand entries behind."""
+    # A former leader's lag is unknown until it has responded to the new leader.
+    slow, is_repaired = bank.follower(), threading.Event()
     slow.stop()
-    payers = [threading.Thread(target=bank.customer.pay, args=(10_000, 1, is_mended)) for _ in range(3)]
+    payers = [threading.Thread(target=bank.customer.pay, args=(10_000, 1, is_repaired)) for _ in range(3)]
     for payer in payers:
         payer.start()
     yield
     page.do("fen cluster status", says=f"{slow.name.replace('-', ' ')} lags by")
     page.do("systemctl start fen", on=slow)
-    is_mended.set()
+    is_repaired.set()
     for payer in payers:
         payer.join()
 
 
 @trial("FenElectionsOften")
 def machines_pause(bank: Bank, page: Page) -> Iterator[None]:
-    """As virtual machines do while a copy of them is made: always the one that leads, for longer than an election takes."""
-    is_mended = threading.Event()
+    """Repeatedly pauses the leader for longer than an election takes, as a VM snapshot does."""
+    is_repaired = threading.Event()
 
     def pause() -> None:
-        while not is_mended.is_set():
+        while not is_repaired.is_set():
             leader = bank.leader()
             leader.tell(signal.SIGSTOP)
             time.sleep(2.5)
@@ -179,12 +179,12 @@ def machines_pause(bank: Bank, page: Page) -> Iterator[None]:
     pausing.start()
     yield
     page.do("journalctl", on=bank.machines[1], says="group has a new leader")
-    is_mended.set()
+    is_repaired.set()
     pausing.join()
 
 
 @trial("FenLogWritesSlow")
-def a_disk_is_slow(bank: Bank, page: Page) -> Iterator[None]:
+def disk_is_slow(bank: Bank, page: Page) -> Iterator[None]:
     """Every write takes 80 ms longer."""
     slow = bank.machines[2]
     assert slow.process is not None
@@ -197,35 +197,35 @@ def a_disk_is_slow(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenStrangers")
-def a_program_has_a_foreign_certificate(bank: Bank, page: Page) -> Iterator[None]:
-    """It was issued by another authority, and the program goes on asking."""
+def client_has_foreign_certificate(bank: Bank, page: Page) -> Iterator[None]:
+    """A client keeps connecting with a certificate from another CA."""
     must("fen cluster issue --authority elsewhere --client payroll", bank.folder)
-    asks = f"fen account {ANNA} --endpoint {bank.machines[1].host}:7001 --certificates payroll"
+    requests = f"fen account {ANNA} --endpoint {bank.machines[1].host}:7001 --certificates payroll"
     is_served = threading.Event()
 
-    def knock() -> None:
-        while typed(asks, bank.folder)[0] != 0 and not bank.customer.is_over.is_set():
+    def connect_repeatedly() -> None:
+        while run_shell(requests, bank.folder)[0] != 0 and not bank.customer.is_over.is_set():
             pass
         is_served.set()
 
-    threading.Thread(target=knock).start()
+    threading.Thread(target=connect_repeatedly).start()
     yield
     page.do("journalctl", on=bank.machines[1], says="from=127.0.0.1")
     page.do("fen access issue", places={"NAME": "payroll"})
-    until("the program is served", is_served.is_set)
+    until("the client is served", is_served.is_set)
 
 
 @trial("FenCertificateEnds")
-def a_certificate_ends(bank: Bank, page: Page) -> Iterator[None]:
-    """In ten days."""
+def certificate_expires(bank: Bank, page: Page) -> Iterator[None]:
+    """A certificate expires in ten days."""
     must("fen cluster issue --days 10 --authority bank/authority bank/node-2/node.toml", bank.folder)
     yield
     page.do("fen cluster issue", places={"node-ID.toml": "bank/node-2/node.toml"})
 
 
 @trial("FenClockOff")
-def a_clock_is_wrong(bank: Bank, page: Page) -> Iterator[None]:
-    """By two seconds."""
+def clock_is_skewed(bank: Bank, page: Page) -> Iterator[None]:
+    """A node's clock is off by two seconds."""
     wrong = bank.machines[3]
     wrong.set_clock("+2")
     wrong.order("systemctl restart fen")
@@ -236,11 +236,11 @@ def a_clock_is_wrong(bank: Bank, page: Page) -> Iterator[None]:
 
 @trial("FenTimeAhead")
 def all_clocks_were_wrong(bank: Bank, page: Page) -> Iterator[None]:
-    """The time service was half a minute ahead; now it is right, and the books are not."""
+    """The time service was 30 s ahead and has been corrected, so the ledger's timestamps are ahead."""
     for machine in bank.machines.values():
         machine.set_clock("+0")
         machine.order("systemctl restart fen")
-        until("it is back", bank.is_well)
+        until("it is back", bank.is_healthy)
     for machine in bank.machines.values():
         machine.set_clock("+40")
     time.sleep(5)
@@ -251,8 +251,8 @@ def all_clocks_were_wrong(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenArchiveBehind")
-def the_archive_is_away(bank: Bank, page: Page) -> Iterator[None]:
-    """Its file system is not mounted."""
+def archive_is_unmounted(bank: Bank, page: Page) -> Iterator[None]:
+    """The archive's file system is not mounted."""
     must(f"umount -l {bank.archive}")
     yield
     page.do("fen cluster status")
@@ -261,14 +261,14 @@ def the_archive_is_away(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenArchiveGap")
-def the_archive_was_away_for_long(bank: Bank, page: Page) -> Iterator[None]:
-    """More was done meanwhile than nodes keep."""
-    until("the archive has begun", lambda: any(bank.store.glob("fen/*/1/*/*.log")))
+def archive_has_a_gap(bank: Bank, page: Page) -> Iterator[None]:
+    """More entries were written during the outage than the nodes retain."""
+    until("archiving has started", lambda: any(bank.store.glob("fen/*/1/*/*.log")))
     must(f"umount -l {bank.archive}")
-    # Twice what nodes keep for the archive; each of them has to cut that.
+    # Write twice as much as the nodes retain for the archive, so that each of them purges its log.
     bank.customer.pay(16, BATCH)
-    last = max(bank.figures("fen_group_last_index").values())
-    while min(bank.figures("fen_group_purged_index").values()) <= last:
+    last = max(bank.shard_metrics("fen_group_last_index").values())
+    while min(bank.shard_metrics("fen_group_purged_index").values()) <= last:
         bank.customer.pay(10, BATCH)
     bank.mount_archive()
     yield
@@ -277,21 +277,21 @@ def the_archive_was_away_for_long(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenBusy")
-def a_customer_sends_too_much(bank: Bank, page: Page) -> Iterator[None]:
-    """A program sends more large batches at a time than one address may; then one."""
-    is_mended = threading.Event()
-    sender = threading.Thread(target=bank.customer.pay_over_a_slow_line, args=(bank.leader().host, 70, BATCH, is_mended))
+def client_exceeds_limit(bank: Bank, page: Page) -> Iterator[None]:
+    """A client sends more concurrent large batches than one address is allowed, and then only one."""
+    is_repaired = threading.Event()
+    sender = threading.Thread(target=bank.customer.pay_over_a_slow_line, args=(bank.leader().host, 70, BATCH, is_repaired))
     sender.start()
     yield
     try:
         page.do("fen audit", says="busy")
     finally:
-        is_mended.set()
+        is_repaired.set()
         sender.join()
 
 
 class Endpoint(http.server.ThreadingHTTPServer):
-    """Takes events, or refuses them."""
+    """A webhook endpoint that accepts or rejects events."""
 
     def __init__(self, answer: int) -> None:
         super().__init__(("127.0.0.1", 8080), Receiver)
@@ -300,21 +300,21 @@ class Endpoint(http.server.ThreadingHTTPServer):
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):
-    """What it answers."""
+    """Returns the status with which the endpoint responds."""
 
     def do_POST(self) -> None:
-        """An event."""
+        """Handles an event."""
         self.rfile.read(int(self.headers["content-length"]))
         assert isinstance(self.server, Endpoint)
         self.send_response(self.server.answer)
         self.end_headers()
 
     def log_message(self, format: str, *words: object) -> None:
-        """Nothing."""
+        """Suppresses the request log."""
 
 
 def start_relay(bank: Bank, tries: int) -> subprocess.Popen[bytes]:
-    """As docs/events.md says; it tries in a hurry."""
+    """Starts a relay as docs/events.md describes, with short retry intervals."""
     must("fen access issue service/relay --authority bank/authority --out relay", bank.folder)
     must('echo "whsec_$(openssl rand -base64 32)" > shop.secret', bank.folder)
     nodes = json.dumps(bank.addresses.split(","))
@@ -328,15 +328,15 @@ def start_relay(bank: Bank, tries: int) -> subprocess.Popen[bytes]:
 
 
 def stop_relay(bank: Bank, relay: subprocess.Popen[bytes]) -> None:
-    """Nobody asks for it any more."""
+    """Stops the relay and stops monitoring it."""
     bank.prometheus.watch([], "fen-relay")
     relay.terminate()
     relay.wait(60)
 
 
 @trial("FenRelayBehind")
-def an_endpoint_is_dead(bank: Bank, page: Page) -> Iterator[None]:
-    """Nobody listens there."""
+def endpoint_is_down(bank: Bank, page: Page) -> Iterator[None]:
+    """The webhook endpoint is not listening."""
     relay = start_relay(bank, 1_000)
     yield
     page.do("fen relay status", says="error: ")
@@ -347,8 +347,8 @@ def an_endpoint_is_dead(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenRelaySetAside")
-def an_endpoint_refuses(bank: Bank, page: Page) -> Iterator[None]:
-    """It answers with an error until the relay gives up."""
+def endpoint_rejects_events(bank: Bank, page: Page) -> Iterator[None]:
+    """The endpoint returns errors until the relay dead-letters the event."""
     endpoint, relay = Endpoint(500), start_relay(bank, 2)
     yield
     endpoint.answer = 204
@@ -359,8 +359,8 @@ def an_endpoint_refuses(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenStandbyBehind")
-def a_standby_has_no_archive(bank: Bank, page: Page) -> Iterator[None]:
-    """What copies it has stopped."""
+def standby_has_no_archive(bank: Bank, page: Page) -> Iterator[None]:
+    """The process that copies the archive has stopped."""
     copy, north = bank.folder / "copy", bank.folder / "bank/node-9/node.toml"
     copy.mkdir(exist_ok=True)
     must(f"mount --bind {bank.store} {copy}")
@@ -372,13 +372,13 @@ def a_standby_has_no_archive(bank: Bank, page: Page) -> Iterator[None]:
     about = f'site = "north"\nbackup = "backup"\narchive = "{copy}/fen"\nnodes = ["bank/node-9/node.toml"]\n'
     (bank.folder / "north.toml").write_text(about)
     machine = Machine(bank.folder, "node-9", "127.0.1.1", north)
-    # Troubles before this one have left gaps in the archive.
+    # Earlier scenarios have left gaps in the archive.
     must(f"fen cluster backup backup {bank.reach}", bank.folder)
     must("fen cluster follow north.toml", bank.folder)
     machine.start()
     bank.watch("127.0.1.1:7201")
     status = "fen cluster status --endpoint 127.0.1.1:7001 --certificates bank/operator"
-    until("the standby follows", lambda: typed(status, bank.folder)[0] == 0)
+    until("the standby follows", lambda: run_shell(status, bank.folder)[0] == 0)
     must(f"umount -l {copy}")
     yield
     page.do("fen cluster status", says="cannot replicate", places={"NORTH": "127.0.1.1:7001"})
@@ -389,13 +389,13 @@ def a_standby_has_no_archive(bank: Bank, page: Page) -> Iterator[None]:
 
 
 @trial("FenPeerRefused")
-def an_image_is_restored(bank: Bank, page: Page) -> Iterator[None]:
-    """A machine comes back with the disk of a minute ago."""
+def stale_disk_is_restored(bank: Bank, page: Page) -> Iterator[None]:
+    """A node restarts from a disk image that is a minute old."""
     old = bank.machines[2]
     old.order("systemctl stop fen")
     must("cp -a fen image", old.disk)
     old.order("systemctl start fen")
-    until("it is back", bank.is_well)
+    until("it is back", bank.is_healthy)
     time.sleep(3)
     old.stop()
     must("rm -r fen && mv image fen", old.disk)
@@ -417,7 +417,7 @@ def an_image_is_restored(bank: Bank, page: Page) -> Iterator[None]:
 
 
 def ends(bank: Bank) -> None:
-    """Waits until no alert is left."""
+    """Waits until all alerts have cleared."""
     left: set[str] = set()
 
     def is_over() -> bool:
@@ -426,54 +426,54 @@ def ends(bank: Bank) -> None:
         return not left
 
     try:
-        until("no alert is left", is_over, ENDS_SECONDS)
-    except Astray as astray:
-        raise Astray(f"{astray}; {', '.join(sorted(left))}") from None
+        until("all alerts have cleared", is_over, ENDS_SECONDS)
+    except CheckFailed as astray:
+        raise CheckFailed(f"{astray}; {', '.join(sorted(left))}") from None
 
 
 def run(bank: Bank, page: Page) -> str:
-    """Fires an alert and ends it; in words, how that went."""
+    """Triggers an alert and resolves it. Returns a summary."""
     ends(bank)
-    trouble = TRIALS[page.name](bank, page)
-    next(trouble)
+    injection = SCENARIOS[page.name](bank, page)
+    next(injection)
     try:
         fired = until("it fires", lambda: page.name in bank.prometheus.fires(), FIRES_SECONDS)
     finally:
-        # Some troubles go on until they are ended.
-        begun = time.monotonic()
-        next(trouble, None)
+        # Some faults continue until the scenario ends them.
+        started = time.monotonic()
+        next(injection, None)
     ends(bank)
-    return f"fired after {fired:.0f} s, over {time.monotonic() - begun:.0f} s later"
+    return f"fired after {fired:.0f} s, over {time.monotonic() - started:.0f} s later"
 
 
 def main() -> None:
-    """See the module."""
+    """Runs the selected scenarios."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("fen", type=Path)
-    parser.add_argument("--only", metavar="NAME", action="append", help="this alert; may be given several times")
-    parser.add_argument("--show", action="store_true", help="show the commands of the pages, and what they print")
+    parser.add_argument("--only", metavar="NAME", action="append", help="test only this alert; can be repeated")
+    parser.add_argument("--show", action="store_true", help="print the runbooks' commands and their output")
     asked = parser.parse_args()
     named = re.findall(r"- alert: (\w+)", RULES.read_text())
-    if sorted(named) != sorted(TRIALS):
-        raise SystemExit(f"alerts without a trial, or trials without an alert: {set(named) ^ set(TRIALS)}")
+    if sorted(named) != sorted(SCENARIOS):
+        raise SystemExit(f"alerts without a scenario, or scenarios without an alert: {set(named) ^ set(SCENARIOS)}")
     if asked.only and not set(asked.only) <= set(named):
         raise SystemExit(f"there is no alert {set(asked.only) - set(named)}")
     os.environ["PATH"] = f"{asked.fen.resolve().parent}:{os.environ['PATH']}"
     folder, bank, failed = enter(), None, 0
-    for alert in [alert for alert in TRIALS if not asked.only or alert in asked.only]:
+    for alert in [alert for alert in SCENARIOS if not asked.only or alert in asked.only]:
         try:
             if bank is None:
-                folder_of_bank = folder / alert
-                folder_of_bank.mkdir()
-                bank = Bank(folder_of_bank, has_backup=alert != "FenBackupOld")
-            said = run(bank, Page(bank, alert, asked.show))
-        except Astray as astray:
+                bank_directory = folder / alert
+                bank_directory.mkdir()
+                bank = Bank(bank_directory, has_backup=alert != "FenBackupOld")
+            reported = run(bank, Page(bank, alert, asked.show))
+        except CheckFailed as astray:
             failed += 1
-            said = f"FAILED: {astray}"
+            reported = f"FAILED: {astray}"
             if bank is not None:
                 bank.close()
                 bank = None
-        print(f"{alert:22}{said}", flush=True)
+        print(f"{alert:22}{reported}", flush=True)
     if bank is not None:
         bank.check()
         bank.close()

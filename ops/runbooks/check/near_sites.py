@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Five members of a shard over three near sites, of which one is lost: near_sites.py FEN [--ms 2] [--seconds 20]
+"""Loses one of three nearby sites that hold five replicas of a shard: near_sites.py FEN [--ms 2] [--seconds 20]
 
-Sites are network namespaces, with lines between them (line.py) that take so many milliseconds there and back. Two sites have
-two nodes, the third has one. First three nodes at one site pay for comparison. Then a customer beside the fifth node makes one
-payment after another, and the site is killed that has the leader and one more node. What must hold: payments go on by
-themselves, every one that was answered is in the books, and all members have the same once the site is back.
+Sites are network namespaces, joined by links (line.py) with the given round-trip time. Two sites have two nodes and the
+third has one. A baseline is first measured with three nodes at one site. Then a client next to the fifth node sends
+payments sequentially, and the two-node site with the leader is killed. Payments must resume automatically, every
+acknowledged payment must be in the ledger, and all replicas must agree once the site is back.
 
-Takes the rights of root, Debian's package iproute2, and a minute. It ends by itself.
+Requires root and Debian's iproute2 package. It takes about a minute.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ GAP_SECONDS_MAX = 30.0
 
 
 def pay(address: str, certificates: str, seconds: float) -> None:
-    """One payment after another; prints when each was asked for and answered."""
+    """Sends payments sequentially, and prints the request and response time of each."""
     from fen_client import Account, Client, RequestError, Transfer, Unreachable, new_id
 
     with Client(address, certificates=certificates, timeout=30) as fen:
@@ -47,13 +47,13 @@ def pay(address: str, certificates: str, seconds: float) -> None:
                 except (RequestError, Unreachable):
                     pass
             print(asked, time.monotonic(), flush=True)
-    # All nodes may just be busy with what has come back.
+    # The nodes may still be busy with a recovered site.
     with Client(address, certificates=certificates, timeout=60) as fen:
         print(json.dumps(fen.lookup_accounts([CUSTOMER])[0].credits_posted - paid))
 
 
 class Sites:
-    """Nodes at sites, each in a namespace of its own."""
+    """Nodes at several sites, with one network namespace per site."""
 
     def __init__(self, fen: Path, folder: Path, places: list[int], milliseconds: float) -> None:
         self.fen, self.folder, self.places = fen, folder, places
@@ -71,7 +71,7 @@ class Sites:
             self.join(one, other, milliseconds)
 
     def join(self, one: int, other: int, milliseconds: float) -> None:
-        """A line between two sites."""
+        """Creates a link between two sites."""
         words = [self.nets[one], self.nets[other], self.folder / "cut", milliseconds, f"to{other}", f"to{one}"]
         line = subprocess.Popen([sys.executable, LINE, *(str(word) for word in words)], stdout=subprocess.PIPE)
         self.lines.append(line)
@@ -83,11 +83,11 @@ class Sites:
             run("ip", "-n", self.nets[here], *f"route add 10.89.{there}.0/24 dev to{there} src {source}".split())
 
     def inside(self, site: int, *command: str | Path) -> list[str]:
-        """A command at a site."""
+        """Returns a command that runs at a site."""
         return inside(self.nets[site], *command)
 
     def found(self) -> None:
-        """A cluster of all nodes, each of which holds the one shard."""
+        """Creates a cluster in which every node holds a replica of the only shard."""
         authority = self.folder / "authority"
         files = configured(self.fen, authority, self.folder, self.hosts)
         run(self.fen, "access", "issue", "desk", "--authority", authority, "--out", self.folder / "desk")
@@ -95,41 +95,42 @@ class Sites:
         replicas = "5" if len(files) == 5 else "3"
         init = self.inside(0, self.fen, "cluster", "init", "--replicas", replicas, *files)
         until(
-            "the cluster is founded", lambda: subprocess.run(init, capture_output=True, check=False, timeout=60).returncode == 0
+            "the cluster is initialised",
+            lambda: subprocess.run(init, capture_output=True, check=False, timeout=60).returncode == 0,
         )
 
     def start(self, site: int, file: Path) -> subprocess.Popen[bytes]:
-        """A node."""
+        """Starts a node."""
         log = file.with_suffix(".log").open("ab")
         return subprocess.Popen(self.inside(site, self.fen, "start", "--config", file), stdout=log, stderr=log)
 
     def ask(self, *words: str) -> bool:
-        """Whether a command of `fen` at the last site succeeds."""
+        """Returns whether a `fen` command at the last site succeeds."""
         reach: list[str | Path] = ["--endpoint", self.address, "--certificates", self.folder / "desk"]
         command = self.inside(len(self.nets) - 1, self.fen, *words, *reach)
         return subprocess.run(command, capture_output=True, check=False, timeout=120).returncode == 0
 
     def pay(self, seconds: float) -> subprocess.Popen[str]:
-        """A customer at the last site."""
+        """Starts a client at the last site."""
         command = [sys.executable, __file__, "--pay", self.address, str(self.folder / "desk"), str(seconds)]
         inside = self.inside(len(self.nets) - 1, "env", f"PYTHONPATH={CLIENT}", *command)
         return subprocess.Popen(inside, stdout=subprocess.PIPE, text=True)
 
     def lose(self, site: int) -> None:
-        """All nodes of a site at once."""
+        """Kills all nodes of a site at once."""
         for node, place in zip(self.nodes, self.places, strict=True):
             if place == site:
                 node.kill()
 
-    def come_back(self, site: int) -> None:
-        """They start again."""
+    def restart_lost_site(self, site: int) -> None:
+        """Restarts the nodes of a site."""
         for index, place in enumerate(self.places):
             if place == site:
                 self.nodes[index].wait()
                 self.nodes[index] = self.start(site, self.folder / f"node-{index + 1}" / "node.toml")
 
     def close(self) -> None:
-        """Nothing is left."""
+        """Stops all processes and removes the namespaces."""
         for process in [*self.nodes, *self.lines]:
             process.kill()
             process.wait()
@@ -138,24 +139,24 @@ class Sites:
 
 
 def times(payer: subprocess.Popen[str]) -> list[tuple[float, float]]:
-    """When payments were asked for and answered; each of them is in the books."""
-    told = payer.communicate(timeout=180)[0].splitlines()
+    """Returns the payments' request and response times, and checks that each payment is in the ledger."""
+    output = payer.communicate(timeout=180)[0].splitlines()
     if payer.returncode != 0:
-        raise SystemExit("a payment was refused")
-    found = [(float(asked), float(answered)) for asked, answered in (line.split() for line in told[:-1])]
-    if json.loads(told[-1]) != len(found):
-        raise SystemExit(f"{len(found)} payments were answered, {told[-1]} are in the books")
+        raise SystemExit("a payment was rejected")
+    found = [(float(asked), float(acknowledged)) for asked, acknowledged in (line.split() for line in output[:-1])]
+    if json.loads(output[-1]) != len(found):
+        raise SystemExit(f"{len(found)} payments were acknowledged, but the ledger has {output[-1]}")
     return found
 
 
 def latency(found: list[tuple[float, float]]) -> str:
-    """In milliseconds."""
-    took = [1_000 * (answered - asked) for asked, answered in found]
+    """Summarises the latencies, in milliseconds."""
+    took = [1_000 * (acknowledged - asked) for asked, acknowledged in found]
     return f"p50 {statistics.median(took):.1f} ms, p99 {statistics.quantiles(took, n=100)[98]:.1f} ms of {len(took)} payments"
 
 
 def main() -> None:
-    """See the module."""
+    """Runs the baseline and the failure test."""
     if sys.argv[1] == "--pay":
         return pay(sys.argv[2], sys.argv[3], float(sys.argv[4]))
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -176,18 +177,18 @@ def main() -> None:
 
 
 def lose_one(sites: Sites, seconds: float) -> None:
-    """The first site is killed, with the leader, while the customer pays."""
+    """Kills the first site, which has the leader, under load."""
     until("the first site leads", lambda: sites.ask("cluster", "transfer-leader", "--group", "1", "--to", "1"))
     payer = sites.pay(seconds)
     time.sleep(seconds / 2)
     sites.lose(0)
     found = times(payer)
-    gap = max(answered - asked for asked, answered in found)
-    sites.come_back(0)
-    until("all five members have the same books", lambda: sites.ask("verify"), 120)
-    print(f"the site with the leader was lost: the customer waited for {gap:.1f} s, and nothing was")
+    gap = max(acknowledged - asked for asked, acknowledged in found)
+    sites.restart_lost_site(0)
+    until("all five replicas are identical", lambda: sites.ask("verify"), 120)
+    print(f"the site with the leader was lost: the client waited for {gap:.1f} s, and no payment was lost")
     if gap > GAP_SECONDS_MAX:
-        raise SystemExit("that is too long")
+        raise SystemExit("the outage was too long")
 
 
 if __name__ == "__main__":

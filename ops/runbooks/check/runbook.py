@@ -1,17 +1,17 @@
-"""A page of `ops/runbooks`, and its commands, which are done as they stand there."""
+"""Reads a page of `ops/runbooks` and runs its commands verbatim."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
-from bank import Astray, Bank, Machine, typed
+from bank import Bank, CheckFailed, Machine, run_shell
 
 PAGES = Path(__file__).resolve().parents[1]
 
 
 class Page:
-    """A runbook. What its reader is to type is found there, or the page has failed."""
+    """A runbook. The check fails if it lacks a command that the operator needs."""
 
     def __init__(self, bank: Bank, alert: str, shows: bool) -> None:
         self.bank, self.name, self.shows = bank, alert, shows
@@ -19,11 +19,11 @@ class Page:
         self.commands = re.findall(r"`([^`]+)`", self.text)
 
     def do(self, begins: str, *, on: Machine | None = None, says: str = "", places: dict[str, object] | None = None) -> None:
-        """Does the command that begins so, on a machine if it is for there. Capitals stand for what each bank has of its own."""
-        # The page may name it once more, without its arguments.
+        """Runs the command with this prefix, optionally on a machine. Uppercase placeholders are replaced with values."""
+        # The page may also mention the command without its arguments.
         found = max((command for command in self.commands if command.startswith(begins)), key=len, default=None)
         if found is None:
-            raise Astray(f"{self.name}.md has no command that begins with `{begins}`")
+            raise CheckFailed(f"{self.name}.md has no command that begins with `{begins}`")
         own: dict[str, object] = {
             "ADDRESS,ADDRESS": self.bank.addresses,
             "certificates DIR": "certificates bank/operator",
@@ -35,19 +35,19 @@ class Page:
         for place, value in {**own, **(places or {})}.items():
             found = found.replace(place, str(value))
         if on is not None:
-            told = on.order(found)
+            output = on.order(found)
         else:
-            code, told = typed(found, self.bank.folder, 600)
-            # `fen cluster status` ends with 1 while there is something to look at.
+            code, output = run_shell(found, self.bank.folder, 600)
+            # Runs `fen cluster status`, which exits 1 while there is a problem.
             if code != 0 and not (code == 1 and begins == "fen cluster status"):
-                raise Astray(f"`{found}` ends with {code}: {told.strip()}")
+                raise CheckFailed(f"`{found}` ends with {code}: {output.strip()}")
         if self.shows:
-            print(f"    $ {found}\n" + "".join(f"      {line}\n" for line in told.splitlines()[-12:]), end="", flush=True)
-        if says not in told:
-            raise Astray(f"`{found}` does not say '{says}': {told.strip()[-2000:]}")
+            print(f"    $ {found}\n" + "".join(f"      {line}\n" for line in output.splitlines()[-12:]), end="", flush=True)
+        if says not in output:
+            raise CheckFailed(f"`{found}` did not print '{says}': {output.strip()[-2000:]}")
 
     def follow(self, page: str, section: str) -> Page:
-        """Another page, to which this one leads."""
+        """Returns a runbook to which this one links."""
         if f"({page}.md#{section})" not in self.text:
-            raise Astray(f"{self.name}.md does not lead to {page}.md#{section}")
+            raise CheckFailed(f"{self.name}.md does not link to {page}.md#{section}")
         return Page(self.bank, page, self.shows)

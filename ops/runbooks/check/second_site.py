@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""Loses a site under load, and goes home again, as `ops/runbooks/SecondSite.md` says: second_site.py FEN [--times N]
+"""Tests failover and failback under load, following `ops/runbooks/SecondSite.md`: second_site.py FEN [--times N]
 
-Two sites in network namespaces, with a line between them (line.py) that breaks off once. Customers pay from shard to shard. The
-first site is killed; two operators have the second one take over; the first one comes back and is refused; what was lost is
-listed; then it becomes the standby, and takes its place again by a planned change.
+Two sites run in network namespaces, joined by a link (line.py) that fails once. Clients send cross-shard payments. The
+first site is killed, and two operators promote the second. The first site restarts, is fenced, and lists its lost
+payments. It then becomes the standby, and takes over again in a planned switchover.
 
-What must hold: customers are served within 60 s, nothing is lost that was answered more than 5 s before, every lost payment is on
-the list, no payment is half there, and the planned change loses nothing.
+Clients must be served again within 60 s. No payment acknowledged more than 5 s before the failure may be lost, every lost
+payment must be listed, no payment may be partly applied, and the planned switchover must lose nothing.
 
-Takes the rights of root, Debian's packages iproute2 and rsync, and two to three minutes. It ends by itself.
+Requires root and Debian's packages iproute2 and rsync. It takes two to three minutes.
 """
 
 from __future__ import annotations
@@ -46,20 +46,20 @@ BOUND_SECONDS = 600.0
 
 
 def customer(number: int) -> int:
-    """An account; neighbours are on different shards as often as not."""
+    """Returns an account id. Consecutive accounts are on different shards about half of the time."""
     return number << 64 | 1
 
 
 def run(*command: str | Path) -> str:
-    """A command that must succeed; what it printed."""
-    told = subprocess.run([str(word) for word in command], capture_output=True, text=True, check=False, timeout=120)
-    if told.returncode != 0:
-        raise SystemExit(f"{' '.join(str(word) for word in command)}: {told.stdout}{told.stderr}")
-    return told.stdout
+    """Runs a command that must succeed, and returns its output."""
+    output = subprocess.run([str(word) for word in command], capture_output=True, text=True, check=False, timeout=120)
+    if output.returncode != 0:
+        raise SystemExit(f"{' '.join(str(word) for word in command)}: {output.stdout}{output.stderr}")
+    return output.stdout
 
 
 def until(what: str, is_so: Callable[[], bool], seconds: float = 60) -> None:
-    """Waits for something."""
+    """Waits for a condition."""
     end = time.monotonic() + seconds
     while not is_so():
         if time.monotonic() > end:
@@ -68,7 +68,7 @@ def until(what: str, is_so: Callable[[], bool], seconds: float = 60) -> None:
 
 
 def configured(fen: Path, authority: Path, folder: Path, hosts: list[str], more: str = "") -> list[Path]:
-    """Configurations and certificates of a cluster that never was before, with a node at each address."""
+    """Writes the configurations and certificates of a new cluster, with a node at each address."""
     cluster, files = uuid.uuid4().hex, []
     for node, host in enumerate(hosts, 1):
         own = folder / f"node-{node}"
@@ -85,31 +85,31 @@ def configured(fen: Path, authority: Path, folder: Path, hosts: list[str], more:
 
 
 def inside(net: str, *command: str | Path) -> list[str]:
-    """A command in a network namespace."""
+    """Returns a command that runs in a network namespace."""
     return ["nsenter", f"--net=/run/netns/{net}", *(str(word) for word in command)]
 
 
-# Customers: programs of their own, beside the second site.
+# The clients, which run as separate processes next to the second site.
 
 
 def pay(addresses: list[str], certificates: str, name: str, file: Path) -> None:
-    """Pays until standard input ends, at whichever site answers; writes down each payment, and when it was answered."""
+    """Sends payments to whichever site responds until standard input ends, and logs each with its response time."""
     from fen_client import Client, RequestError, Transfer, Unreachable, new_id
 
-    dice = random.Random(name)
+    rng = random.Random(name)
     sites = itertools.cycle(
         [(number, Client(site, certificates=certificates, timeout=2)) for number, site in enumerate(addresses, 1)]
     )
     number, site = next(sites)
     with file.open("a", buffering=1) as log:
         while not select.select([sys.stdin], [], [], 0.02)[0]:
-            pairs = [dice.sample(range(1, CUSTOMERS + 1), 2) for _ in range(BATCH)]
+            pairs = [rng.sample(range(1, CUSTOMERS + 1), 2) for _ in range(BATCH)]
             payments = [
                 Transfer(
                     id=new_id(),
                     debit_account_id=customer(one),
                     credit_account_id=customer(other),
-                    amount=dice.randint(1, 9),
+                    amount=rng.randint(1, 9),
                     ledger=156,
                     code=1,
                 )
@@ -142,25 +142,25 @@ class Site:
         run("ip", "netns", "add", self.net)
 
     def join(self, other: Site) -> None:
-        """Addresses on the line, and the way to the other site."""
+        """Configures the site's addresses and its route to the other site."""
         for host in self.hosts:
             run("ip", "-n", self.net, "addr", "add", f"{host}/32", "dev", "line")
         for words in ("link set lo up", "link set line up", f"route add 10.88.{other.number}.0/24 dev line src {self.hosts[0]}"):
             run("ip", "-n", self.net, *words.split())
 
     def inside(self, *command: str | Path) -> list[str]:
-        """A command on this site."""
+        """Returns a command that runs at this site."""
         return inside(self.net, *command)
 
     def configure(self) -> list[Path]:
-        """Configurations and certificates of a cluster that never was before."""
+        """Writes the configurations and certificates of a new cluster."""
         self.lives += 1
         archive = f'[archive]\ndirectory = "{self.archive}"\nevery_seconds = 1\n'
         folder = self.folder / f"life-{self.lives}"
         return configured(self.trial.fen, self.trial.folder / "authority", folder, self.hosts, archive)
 
     def start(self, files: list[Path]) -> None:
-        """The nodes, and the program that copies their archive to the other site every second."""
+        """Starts the nodes, and the process that copies their archive to the other site every second."""
         for file in files:
             log = file.with_suffix(".log").open("ab")
             command = self.inside(self.trial.fen, "start", "--config", file)
@@ -171,14 +171,14 @@ class Site:
         self.processes.append(subprocess.Popen(self.inside("sh", "-c", copying), stdout=log, stderr=log))
 
     def receive(self) -> None:
-        """Takes copies of the other site's archive, for as long as the site is there."""
+        """Starts the server that receives copies of the other site's archive."""
         file = self.folder / "rsyncd.conf"
         file.write_text(f"use chroot = no\nuid = root\ngid = root\n[copy]\npath = {self.copy}\nread only = no\n")
         words = ["rsync", "--daemon", "--no-detach", f"--address={self.hosts[0]}", "--port=8730", f"--config={file}"]
         self.trial.others.append(subprocess.Popen(self.inside(*words)))
 
     def kill(self) -> None:
-        """All of it at once, as when the power is gone."""
+        """Kills all processes at once, as a power failure would."""
         for process in self.processes:
             process.kill()
         for process in self.processes:
@@ -186,32 +186,32 @@ class Site:
         self.processes.clear()
 
     def order(self, *words: str | Path, by: str = "li") -> subprocess.CompletedProcess[str]:
-        """A command of `fen` about this site, given by an operator beside the second one."""
+        """Runs a `fen` command against this site, as an operator at the second site."""
         folder = self.trial.folder
         command = self.trial.north.inside(self.trial.fen, *words, "--endpoint", self.address, "--certificates", folder / by)
         return subprocess.run(command, capture_output=True, text=True, check=False, timeout=150, cwd=folder)
 
     def must(self, *words: str | Path, by: str = "li") -> str:
-        """The same, where it has to succeed."""
-        told = self.order(*words, by=by)
-        if told.returncode != 0:
-            raise SystemExit(f"{self.name}: {' '.join(str(word) for word in words)}: {told.stdout}{told.stderr}")
-        return told.stdout
+        """Runs a `fen` command that must succeed."""
+        output = self.order(*words, by=by)
+        if output.returncode != 0:
+            raise SystemExit(f"{self.name}: {' '.join(str(word) for word in words)}: {output.stdout}{output.stderr}")
+        return output.stdout
 
     def status(self) -> dict[str, Any]:
-        """How it stands."""
-        told = self.order("cluster", "status", "--json")
-        found: dict[str, Any] = json.loads(told.stdout) if told.stdout else {}
+        """Returns the cluster's status."""
+        output = self.order("cluster", "status", "--json")
+        found: dict[str, Any] = json.loads(output.stdout) if output.stdout else {}
         return found
 
     def behind(self) -> float:
-        """How many seconds, as a standby says it."""
+        """Returns the replication lag that the standby reports, in seconds."""
         standby = self.status().get("standby")
         return float(standby["seconds_behind"]) if standby else float("inf")
 
 
 class Trial:
-    """Both sites, the line, and the customers."""
+    """Both sites, the link and the clients."""
 
     def __init__(self, fen: Path, folder: Path) -> None:
         self.fen, self.folder, self.others = fen, folder, list[subprocess.Popen[bytes]]()
@@ -227,16 +227,16 @@ class Trial:
             site.receive()
 
     def other(self, site: Site) -> Site:
-        """The site at the other end."""
+        """Returns the other site."""
         return self.north if site is self.south else self.south
 
     def found(self) -> None:
-        """The first site: accounts with funds, people with roles, and grants in force."""
+        """Sets up the first site with funded accounts, users with roles, and enforced grants."""
         files = self.south.configure()
         for name in ("li", "wang", "sun", "wu", "desk", "night"):
             run(self.fen, "access", "issue", name, "--authority", self.folder / "authority", "--out", self.folder / name)
         self.south.start(files)
-        until("the first site is founded", lambda: self.init(files))
+        until("the first site is initialised", lambda: self.init(files))
         self.ask(self.south, "open")
         for name, role in (
             ("sun", "security-officer"),
@@ -250,22 +250,22 @@ class Trial:
         self.south.must("access", "close", by="sun")
 
     def init(self, files: list[Path]) -> bool:
-        """Whether the nodes are a cluster now."""
+        """Returns whether the cluster is initialised."""
         command = self.south.inside(self.fen, "cluster", "init", "--shards", str(SHARDS), *files)
         return subprocess.run(command, capture_output=True, check=False, timeout=60).returncode == 0
 
     def ask(self, site: Site, what: str, *words: str) -> str:
-        """This program, as a client of a site."""
+        """Runs this program as a client of a site."""
         command = [sys.executable, __file__, "--ask", what, site.address, str(self.folder / "desk"), *words]
-        told = subprocess.run(
+        output = subprocess.run(
             self.north.inside("env", f"PYTHONPATH={CLIENT}", *command), capture_output=True, text=True, check=False, timeout=120
         )
-        if told.returncode != 0:
-            raise SystemExit(f"{site.name}: {what}: {told.stdout}{told.stderr}")
-        return told.stdout
+        if output.returncode != 0:
+            raise SystemExit(f"{site.name}: {what}: {output.stdout}{output.stderr}")
+        return output.stdout
 
     def follow(self, site: Site) -> None:
-        """A site becomes the standby of the other one, from a backup on."""
+        """Makes a site the standby of the other one, starting from a backup."""
         first, backup = self.other(site), self.folder / f"backup-{site.name}"
         first.must("cluster", "backup", backup, by="night")
         files = site.configure()
@@ -277,7 +277,7 @@ class Trial:
         until(f"{site.name} follows", lambda: site.behind() < LOST_SECONDS_MAX, 120)
 
     def pay(self) -> list[subprocess.Popen[bytes]]:
-        """Customers who pay, until they are stopped."""
+        """Starts clients that pay until they are stopped."""
         words = [self.south.address, self.north.address, str(self.folder / "desk")]
         payers = []
         for number in range(PAYERS):
@@ -288,7 +288,7 @@ class Trial:
         return payers
 
     def payments(self) -> dict[int, tuple[int, int, int, float, int]]:
-        """All that were answered: payer, payee, amount, when, and by which site."""
+        """Returns all acknowledged payments: payer, payee, amount, time and site."""
         lines = [
             line.split() for number in range(PAYERS) for line in (self.folder / f"payments-{number}").read_text().splitlines()
         ]
@@ -296,18 +296,18 @@ class Trial:
         return {int(line[0]): (int(line[1]), int(line[2]), int(line[3]), float(line[4]), int(line[5])) for line in whole}
 
     def served_at(self, site: Site, since: float) -> float:
-        """When a site has answered a payment for the first time, from a moment on."""
+        """Returns when a site first acknowledged a payment after the given time."""
         times = (payment[3] for payment in self.payments().values() if payment[4] == site.number and payment[3] > since)
         return min(times, default=float("inf"))
 
     def missing(self, site: Site) -> set[int]:
-        """Answered payments that a site does not have. Each customer has what those that it has come to, to the cent."""
+        """Returns the acknowledged payments that a site lacks, and checks that the others sum exactly to its balances."""
         file = self.folder / "expected"
         file.write_text(json.dumps({str(id_): payment[:3] for id_, payment in self.payments().items()}))
         return set(json.loads(self.ask(site, "compare", str(file))))
 
     def promote(self, site: Site) -> None:
-        """Two operators agree on it."""
+        """Promotes a site, with the approval of two operators."""
         words = ["cluster", "promote", "--confirm", site.name]
         first = site.order(*words, by="li")
         if not self.other(site).processes and "--accept-data-loss" in first.stderr:
@@ -315,18 +315,20 @@ class Trial:
             words.append("--accept-data-loss")
             first = site.order(*words, by="li")
         if first.returncode == 0 or "second person" not in first.stderr:
-            raise SystemExit(f"one person alone: {first.stdout}{first.stderr}")
+            raise SystemExit(f"promotion by one operator: {first.stdout}{first.stderr}")
         site.must(*words, by="wang")
 
     def lost(self, site: Site) -> set[int]:
-        """What a site that is shut out says was lost with it."""
-        told = site.order("cluster", "fence", "--lost", "--successor", self.other(site).hosts[0] + ":7001", "--json", by="night")
-        if not told.stdout:
-            raise SystemExit(f"{site.name}: {told.stderr}")
-        return {int(payment["id"]) for payment in json.loads(told.stdout)["payments"]}
+        """Returns the payments that a fenced site lists as lost."""
+        output = site.order(
+            "cluster", "fence", "--lost", "--successor", self.other(site).hosts[0] + ":7001", "--json", by="night"
+        )
+        if not output.stdout:
+            raise SystemExit(f"{site.name}: {output.stderr}")
+        return {int(payment["id"]) for payment in json.loads(output.stdout)["payments"]}
 
     def close(self) -> None:
-        """Nothing is left."""
+        """Stops all processes and removes the namespaces."""
         for site in (self.south, self.north):
             site.kill()
         for process in self.others:
@@ -338,7 +340,7 @@ class Trial:
 
 
 def ask(what: str, address: str, certificates: str, words: list[str]) -> None:
-    """What `Trial.ask` has a client do."""
+    """Executes the client side of `Trial.ask`."""
     from fen_client import Account, AccountFlags, Client, Transfer, new_id
 
     customers = [customer(number) for number in range(1, CUSTOMERS + 1)]
@@ -369,19 +371,21 @@ def ask(what: str, address: str, certificates: str, words: list[str]) -> None:
         for account in fen.lookup_accounts(customers):
             has = account.credits_posted - account.debits_posted
             if has != expected[account.id] or account.credits_pending or account.debits_pending:
-                raise SystemExit(f"customer {account.id >> 64} has {has}, and {expected[account.id]} by what was answered")
+                raise SystemExit(
+                    f"customer {account.id >> 64} has {has}, and {expected[account.id]} according to the acknowledgements"
+                )
         print(json.dumps(missing))
 
 
 def lose_a_site(trial: Trial) -> None:
-    """The first site is killed under load."""
+    """Kills the first site under load."""
     trial.found()
     payers = trial.pay()
     trial.follow(trial.north)
     behind: list[float] = []
     end = time.monotonic() + LOAD_SECONDS
     while time.monotonic() < end:
-        # The line breaks off once, for three seconds.
+        # The link fails once, for three seconds.
         if trial.cut.exists() or len(behind) != 5:
             trial.cut.unlink(missing_ok=True)
         else:
@@ -401,44 +405,44 @@ def lose_a_site(trial: Trial) -> None:
     oldest = max((gone_at - payments[id_][3] for id_ in missing), default=0.0)
     trial.north.must("verify", by="night")
     median = statistics.median(behind)
-    print(f"{len(payments)} payments; the standby was {median:.1f} s behind, {max(behind):.1f} s when the line had broken off")
+    print(f"{len(payments)} payments; the standby was {median:.1f} s behind, {max(behind):.1f} s after the link failure")
     print(f"the first site was killed: customers were served again after {served:.1f} s")
-    print(f"{len(missing)} answered payments of the last {oldest:.1f} s were lost")
+    print(f"{len(missing)} acknowledged payments of the last {oldest:.1f} s were lost")
     if served > SERVED_WITHIN_SECONDS or oldest > LOST_SECONDS_MAX:
-        raise SystemExit("that is not what is promised")
-    come_back(trial, missing)
+        raise SystemExit("the recovery objectives were missed")
+    restart_lost_site(trial, missing)
 
 
 def stop(payers: list[subprocess.Popen[bytes]]) -> None:
-    """Each payment that was begun has its answer then."""
+    """By then, every payment in flight has a response."""
     for payer in payers:
         assert payer.stdin is not None
         payer.stdin.close()
     for payer in payers:
         if payer.wait(60) != 0:
-            raise SystemExit("a payment was refused")
+            raise SystemExit("a payment was rejected")
 
 
-def come_back(trial: Trial, missing: set[int]) -> None:
-    """The first site comes back, finds the fence, and lists what was lost with it."""
+def restart_lost_site(trial: Trial, missing: set[int]) -> None:
+    """Restarts the first site, which must find the fence and list its lost payments."""
     south, north = trial.south, trial.north
     trial.cut.unlink()
     fence = next(north.copy.glob("*/fence"))
     (south.archive / fence.parent.name / "fence").write_bytes(fence.read_bytes())
     south.start(sorted(south.folder.glob("life-1/*/node.toml")))
-    until("the first site is shut out", lambda: bool(south.status().get("fence")))
-    told = south.order("account", str(customer(1)), by="desk")
-    if told.returncode == 0 or "site north takes its place" not in told.stderr:
-        raise SystemExit(f"the first site serves customers: {told.stdout}{told.stderr}")
+    until("the first site is fenced", lambda: bool(south.status().get("fence")))
+    output = south.order("account", str(customer(1)), by="desk")
+    if output.returncode == 0 or "site north takes its place" not in output.stderr:
+        raise SystemExit(f"the first site serves customers: {output.stdout}{output.stderr}")
     listed = trial.lost(south)
-    print(f"it came back, and was refused; {len(listed)} payments are on the list of what was lost")
+    print(f"the first site restarted and was fenced; it lists {len(listed)} lost payments")
     if not missing <= listed:
         raise SystemExit(f"{len(missing - listed)} lost payments are not on the list")
     south.kill()
 
 
-def go_home(trial: Trial) -> None:
-    """The first site follows the second one, and takes its place again, under load."""
+def fail_back(trial: Trial) -> None:
+    """Makes the first site a standby of the second, and switches back to it under load."""
     south, north = trial.south, trial.north
     lost_before = trial.missing(north)
     payers = trial.pay()
@@ -453,13 +457,13 @@ def go_home(trial: Trial) -> None:
     gap = max(later - earlier for earlier, later in itertools.pairwise(times))
     lost, listed = trial.missing(south) - lost_before, trial.lost(north)
     south.must("verify", by="night")
-    print(f"the way home: customers waited for {gap:.1f} s; {len(lost)} payments were lost, {len(listed)} are on the list")
+    print(f"failback: customers waited for {gap:.1f} s; {len(lost)} payments were lost, {len(listed)} are on the list")
     if lost or listed:
-        raise SystemExit("a planned change loses nothing")
+        raise SystemExit("a planned switchover must lose nothing")
 
 
 def main() -> None:
-    """See the module."""
+    """Runs the test."""
     if sys.argv[1] == "--pay":
         south, north, certificates, name, file = sys.argv[2:]
         return pay([south, north], certificates, name, Path(file))
@@ -472,13 +476,13 @@ def main() -> None:
     for _ in range(asked.times):
         with tempfile.TemporaryDirectory(prefix="fen-sites-") as folder:
             trial = Trial(asked.fen.resolve(), Path(folder))
-            # Whatever hangs, it ends.
+            # Bound the run time in case a step hangs.
             watchdog = threading.Timer(BOUND_SECONDS, trial.close)
             watchdog.daemon = True
             watchdog.start()
             try:
                 lose_a_site(trial)
-                go_home(trial)
+                fail_back(trial)
             finally:
                 watchdog.cancel()
                 trial.close()

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Trains small models with LightGBM and writes down what it says of each row: the test data in `tests/models`.
+"""Generates the test data in `tests/models`: trains small LightGBM models and records their score for each row.
 
     python3 -m venv env && env/bin/pip install lightgbm pandas
     env/bin/python models.py ../tests/models
 
-Every installed release of LightGBM writes the files of its own format; 2.1.0, 2.3.1, 3.3.5 and 4.7.0 made those that are kept.
-The cases are made up, from a fixed seed.
+Each release of LightGBM writes its own format. The checked-in files come from 2.1.0, 2.3.1, 3.3.5 and 4.7.0. The cases are
+synthetic, from a fixed seed.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ REGION = FEATURES.index("region")
 
 
 def rows(random: np.random.Generator) -> np.ndarray:
-    """Cases with gaps, zeros, and numbers that decimals cannot tell exactly."""
+    """Generates cases with missing values, zeros, and numbers without an exact decimal form."""
     table = np.column_stack(
         [
             random.lognormal(9, 1, ROWS),
@@ -42,20 +42,20 @@ def rows(random: np.random.Generator) -> np.ndarray:
 
 
 def labels(table: np.ndarray, random: np.random.Generator) -> np.ndarray:
-    """Who does not pay: a rule with noise."""
+    """Generates the default labels from a rule with noise."""
     income, months, debt, region = table[:, 0], np.nan_to_num(table[:, 1]), np.nan_to_num(table[:, 2]), table[:, REGION]
     risk = debt * 2 - months / 40 + (region % 7 < 3) + np.isnan(income)
     return np.asarray(risk + random.normal(0, 0.5, ROWS) > 0.3, dtype=int)
 
 
 def lists(model: Path, name: str) -> list[str]:
-    """All entries of a list that every tree has."""
+    """Returns all entries of a per-tree list."""
     lines = model.read_text().splitlines()
     return [entry for line in lines if line.startswith(f"{name}=") for entry in line.split("=")[1].split()]
 
 
 def at_thresholds(model: Path, table: np.ndarray) -> np.ndarray:
-    """Rows that stand exactly on thresholds, and those with the oddest numbers there are."""
+    """Generates rows that lie exactly on thresholds, and rows with extreme values."""
     edges = table[:KEPT].copy()
     splits = zip(lists(model, "split_feature"), lists(model, "threshold"), strict=True)
     pairs = [(int(feature), float(threshold)) for feature, threshold in splits if int(feature) != REGION]
@@ -70,14 +70,14 @@ def at_thresholds(model: Path, table: np.ndarray) -> np.ndarray:
 
 
 def cell(value: Any) -> Any:
-    """A value as a CSV has it: nothing where it is missing, else the shortest text that is read as the same number."""
+    """Formats a value for CSV: empty if missing, otherwise the shortest text that round-trips."""
     if isinstance(value, float):
         return "" if value != value else repr(value)
     return value
 
 
 def write(path: Path, names: Sequence[str], rows: Iterable[Sequence[Any]], scores: Any) -> None:
-    """Rows, with the scores that LightGBM gives them."""
+    """Writes rows with their LightGBM scores."""
     with path.open("w", newline="") as file:
         out = csv.writer(file, lineterminator="\n")
         out.writerow([*names, "score"])
@@ -124,7 +124,7 @@ def main() -> None:
 
 
 def from_pandas(folder: Path, version: str, base: dict[str, Any]) -> None:
-    """A model whose categories have names, numbers and truth values of their own."""
+    """Trains a model with string, numeric and boolean categories."""
     import pandas
 
     random = np.random.default_rng(21)

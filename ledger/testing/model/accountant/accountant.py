@@ -1,21 +1,21 @@
 #!/usr/bin/env python3
-"""A second accountant for the bank's money: accountant.py FEN [--seconds N] [--seed S] [--life NAME] [--find]
+"""An independent model of the bank's accounting: accountant.py FEN [--seconds N] [--seed S] [--life NAME] [--find]
 
-Lives random lives of a small bank through `fen exec` and `fen gl`, and holds the books after each day against what the rules of
-the manual come to, reckoned here in exact fractions:
+Runs random scenarios of a small bank through `fen exec` and `fen gl`. After each day it compares the ledger with the rules
+of the manual, calculated here in exact fractions. `--life` selects a scenario:
 
-    deposits      savings and current accounts under any terms, and what the bank owes its customers meanwhile (reckoning.py)
-    value-days    payments that count from other days, told late, and payments that are taken back
-    certificates  money that is bound for a term, broken early or renewed
-    loans         schedules, lateness, charges, funders, subsidies, losses, sales (lending.py)
-    by-day        loans whose interest follows the balance, whose rate changes, of which more is drawn (by_day.py)
-    late          loans' payments that are told days after they count (told_late.py)
+    deposits      savings and current accounts under any terms, and accrued interest (reckoning.py)
+    value-days    backdated value dates and reversed payments
+    certificates  term deposits, withdrawn early or renewed
+    loans         schedules, arrears, charges, funders, subsidies, losses, sales (lending.py)
+    by-day        loans with daily interest, rate changes and further draws (by_day.py)
+    late          backdated loan payments (told_late.py)
     claims        receivables that the bank buys
-    limits        what customers may pay
-    ledger        statements, late entries, the year's close, foreign currencies
+    limits        customers' payment limits
+    ledger        financial statements, adjustments, year-end closing, foreign currencies
 
-Lives that failed once stand in seeds.txt and come first. A life that fails is printed; `--life NAME --seed S` repeats it, as
-long as the lives themselves do not change.
+The regression seeds in seeds.txt run first. A failing scenario is printed, and `--life NAME --seed S` reproduces it as
+long as the generators are unchanged.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ SEEDS = Path(__file__).with_name("seeds.txt")
 
 
 def spend(fen: str, seed: int) -> None:
-    """Customers who pay up to their limits."""
+    """Runs the scenario of customers' payment limits."""
     books = Books(fen)
     try:
         Spending(seed).live(books)
@@ -70,14 +70,14 @@ ROUNDS_A_LEDGER = 4
 
 
 def kept() -> Iterator[tuple[str, int]]:
-    """Lives that failed once."""
+    """Yields the regression seeds."""
     for line in SEEDS.read_text().splitlines():
         if words := line.partition("#")[0].split():
             yield words[0], int(words[1])
 
 
 def drawn() -> Iterator[tuple[str, int]]:
-    """New ones, without end."""
+    """Yields random scenarios indefinitely."""
     while True:
         for number in range(ROUNDS_A_LEDGER):
             for name in [*ROUND, *(["ledger"] if number == 0 else [])]:
@@ -85,15 +85,15 @@ def drawn() -> Iterator[tuple[str, int]]:
 
 
 def main() -> int:
-    """Exits 1 where the books tell a life otherwise."""
+    """Exits 1 if the ledger differs from the model."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("fen", type=os.path.abspath)
     parser.add_argument("--seconds", type=int, default=60)
     parser.add_argument("--seed", type=int)
-    parser.add_argument("--draw", type=int, help="draw the same new lives as every run with this number")
-    parser.add_argument("--lives", type=int, help="end after so many")
+    parser.add_argument("--draw", type=int, help="the seed from which new scenarios are drawn")
+    parser.add_argument("--lives", type=int, help="stop after this many scenarios")
     parser.add_argument("--life", choices=LIVES)
-    parser.add_argument("--find", action="store_true", help="go on after a life that fails")
+    parser.add_argument("--find", action="store_true", help="continue after a scenario fails")
     arguments = parser.parse_args()
     random.seed(arguments.draw)
     until, count, failed = time.monotonic() + arguments.seconds, 0, 0
@@ -112,7 +112,7 @@ def main() -> int:
         count += 1
         if time.monotonic() > until or count == arguments.lives:
             break
-    print(f"{count} lives, {'all right' if not failed else f'{failed} wrong'}")
+    print(f"{count} scenarios, {'all passed' if not failed else f'{failed} failed'}")
     return 1 if failed else 0
 
 

@@ -1,4 +1,4 @@
-"""Books that are asked line by line through `fen exec`; and what an accountant says who finds another sum in them."""
+"""A ledger driven line by line through `fen exec`, and the assertions that compare it with the model."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from statements import Statements, WrongStatement, ends_month
 
 
 class Wrong(Exception):
-    """The books say otherwise."""
+    """The ledger differs from the model."""
 
 
 class Books:
-    """One bank's: in memory, or in a folder."""
+    """One bank's ledger, in memory or in a directory."""
 
     def __init__(self, fen: str, folder: str | None = None) -> None:
         self.fen, self.folder = fen, folder
@@ -28,7 +28,7 @@ class Books:
 
     @classmethod
     def of_a_life(cls, fen: str, dice: random.Random, ledger: int) -> Books:
-        """Mostly in memory. Of a few lives there are statements of each month: they are in a folder."""
+        """Opens a ledger, usually in memory. A few scenarios use a directory, so that monthly statements can be checked."""
         if dice.random() < 0.94:
             return cls(fen)
         books = cls(fen, tempfile.mkdtemp(prefix="accountant-"))
@@ -36,16 +36,16 @@ class Books:
         return books
 
     def start(self) -> subprocess.Popen[str]:
-        """The program that has the books."""
+        """Starts the `fen exec` process."""
         command = [self.fen, "exec", *(["--data", self.folder] if self.folder else [])]
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def ask(self, op: str, **fields: Any) -> list[Any]:
-        """Carries out a command; its results."""
+        """Executes a command and returns its results."""
         return self.send(json.dumps({"op": op, **fields}))
 
     def send(self, line: str) -> list[Any]:
-        """The same of a line as it stands."""
+        """Executes a raw line and returns its results."""
         assert self.process.stdin is not None and self.process.stdout is not None
         self.said.append(line)
         self.process.stdin.write(line + "\n")
@@ -57,24 +57,24 @@ class Books:
         return results
 
     def does(self, op: str, **fields: Any) -> str:
-        """The status of the only event."""
+        """Executes one event and returns its status."""
         status: str = self.ask(op, **fields)[0]["status"]
         return status
 
     def must(self, op: str, **fields: Any) -> None:
-        """The same where nothing may refuse it."""
+        """Executes one event that must succeed."""
         if (status := self.does(op, **fields)) not in ("created", "exists"):
             raise Wrong(f"{self.said[-1]} is refused: {status}")
 
     def ends_day(self, day: date) -> None:
-        """Closes a day, and looks at the statements of a month that ends with it."""
+        """Closes a day, and checks the financial statements if a month ends with it."""
         self.must("day_end", through=str(day))
         if self.statements is not None and ends_month(day):
             accounts = self.ask("query_accounts", filter={"ledger": self.statements.ledger, "limit": 8000})
             self.beside(lambda folder, statements: statements.look(folder, day, accounts))
 
     def beside(self, look: Any) -> None:
-        """Lets go of the folder while the statements are looked at."""
+        """Releases the directory while the statements are checked."""
         assert self.folder is not None and self.statements is not None
         self.stop()
         try:
@@ -85,23 +85,22 @@ class Books:
             self.process = self.start()
 
     def sums(self, ledger: int) -> dict[int, int]:
-        """What the accounts of each code come to, credits above zero; debits are credits."""
+        """Returns the total balance of each account code, with credits positive. Debits must equal credits."""
         found: dict[int, int] = {}
         for account in self.ask("query_accounts", filter={"ledger": ledger, "limit": 8000}):
             net = int(account["credits_posted"]) - int(account["debits_posted"])
             found[account["code"]] = found.get(account["code"], 0) + net
         if sum(found.values()) != 0:
-            raise Wrong(f"debits are not credits: {found}")
+            raise Wrong(f"debits do not equal credits: {found}")
         return found
 
     def balances(self, ledger: int) -> dict[str, int]:
-        """Each account's."""
+        """Returns the balance of each account."""
         accounts = self.ask("query_accounts", filter={"ledger": ledger, "limit": 8000})
         return {one["id"]: int(one["credits_posted"]) - int(one["debits_posted"]) for one in accounts}
 
     def must_be_the_same_in_leaps(self, ledger: int) -> None:
-        """All that was done, done again with as many days closed at once as nobody does anything on, leaves the same balances and
-        the same statements of each month."""
+        """Replays all commands, closing consecutive idle days at once. Balances and monthly statements must not change."""
         others, day_end = Books(self.fen, tempfile.mkdtemp(prefix="accountant-") if self.statements else None), ""
         others.statements = self.statements
         try:
@@ -124,20 +123,20 @@ class Books:
             others.close()
 
     def stop(self) -> None:
-        """Ends the program."""
+        """Stops the process."""
         assert self.process.stdin is not None
         self.process.stdin.close()
         self.process.wait(120)
 
     def close(self) -> None:
-        """Lets go of them."""
+        """Closes the ledger."""
         self.stop()
         if self.statements is not None and self.folder is not None:
             shutil.rmtree(self.folder, ignore_errors=True)
 
 
 def same(about: str, told: dict[str, Any], right: dict[str, Any]) -> None:
-    """Both say the same, or the difference is named."""
-    differ = {key: f"{told.get(key)}, right is {right[key]}" for key in right if told.get(key) != right[key]}
+    """Raises an error that describes the difference, unless both values are equal."""
+    differ = {key: f"{told.get(key)}, expected {right[key]}" for key in right if told.get(key) != right[key]}
     if differ:
         raise Wrong(f"{about}: {differ}")

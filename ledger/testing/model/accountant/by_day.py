@@ -1,9 +1,9 @@
-"""Loans whose days differ from each other: interest follows the balance, the rate changes, or more is drawn.
+"""Loans whose daily interest varies: it follows the balance, the rate changes, or more is drawn.
 
-By docs/loans.md each day costs the day's rate on the principal that is owed at its end, and what is overdue costs the penalty
-rate instead, but no less while instalments still bill interest on the balance. However money is spread over instalments, all that
-was paid and all that would settle the loan must come to what was drawn and what the days have cost; and the bank has earned
-that. Each bill and each payment may round once.
+By docs/loans.md, each day accrues the daily rate on its closing principal. Overdue principal accrues the penalty rate
+instead, but no less than the regular rate while instalments still bill interest on the balance. However payments are
+allocated, the total paid plus the payoff amount must equal the draws plus the accrued cost, which is the bank's income.
+Each bill and each payment may round once.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ ACCOUNT, LOAN = 7 << 64, 5
 
 
 def random_terms(dice: random.Random) -> dict[str, Any]:
-    """The published product whose interest follows the balance, or another one."""
+    """Returns the published product with interest on the balance, or a random one."""
     if dice.random() < 0.2:
         return published_terms("technology")
     return {
@@ -45,13 +45,13 @@ def random_terms(dice: random.Random) -> dict[str, Any]:
 
 
 def due_days(loan: dict[str, Any]) -> list[str]:
-    """Of its instalments; where a prepayment has left none, of that."""
+    """Returns the due days of the instalments, or of the prepayment if it left none."""
     rows = loan["instalments"]
     return [row["due_on"] for row in rows if row["kind"] == "instalment"] or [rows[-1]["due_on"]]
 
 
 class ByDay:
-    """One loan."""
+    """The scenario of one loan."""
 
     def __init__(self, fen: str, seed: int) -> None:
         dice = self.dice = random.Random(seed)
@@ -62,24 +62,24 @@ class ByDay:
         self.story: list[str] = []
 
     def does(self, books: Books, op: str, **fields: Any) -> None:
-        """An event of today."""
+        """Sends a loan event dated today."""
         self.story.append(f"{self.day} {op} {fields}")
         books.must(op, id=1000 + len(self.story), loan_id=LOAN, effective_on=str(self.day), **fields)
 
     def draw(self, books: Books, **stated: str) -> None:
-        """Money is paid out."""
+        """Disburses a draw."""
         amount = int(self.terms.get("amount_min", 100_000)) * self.dice.randrange(100, 900) // 100
         self.does(books, "disburse", product_id=self.terms["id"], account_id=ACCOUNT, amount=str(amount), **stated)
         self.drawn += amount
 
     def pay(self, books: Books, op: str, amount: int) -> None:
-        """Money comes in."""
+        """Repays an amount."""
         if amount > 0:
             self.does(books, op, amount=str(amount))
             self.paid += amount
 
     def act(self, books: Books, loan: dict[str, Any]) -> None:
-        """What is due is mostly paid, on its day or later; now and then something else happens."""
+        """Usually pays what is due, on time or late, and occasionally makes another change."""
         dice, rows = self.dice, loan["instalments"]
         due = sum(sum(map(int, row["outstanding"].values())) for row in rows if row["due_on"] <= str(self.day))
         is_running = str(self.day) < due_days(loan)[-1]
@@ -91,7 +91,7 @@ class ByDay:
             self.change(books, loan)
 
     def change(self, books: Books, loan: dict[str, Any]) -> None:
-        """Something that was not planned. Where interest is as planned, nothing is paid in advance: it changes none."""
+        """Makes an unscheduled change. Loans with scheduled interest get no advance payments, which would not affect it."""
         dice, follows = self.dice, self.terms["interest_on"] == "balance"
         way = dice.choice(["repay", "prepay", "rate", "draw", "move", "spread"])
         if way == "rate":
@@ -109,7 +109,7 @@ class ByDay:
             self.pay(books, way, dice.randrange(int(loan["payoff"]) // dice.choice([2, 2, 2, 500]) + 1))
 
     def cost_of_today(self, loan: dict[str, Any]) -> tuple[Fraction, Fraction]:
-        """Of principal that is not due yet, and of what is overdue by the end of the day."""
+        """Accrues today's interest on principal that is not yet due, and on principal that is overdue at day-end."""
         rows, today = loan["instalments"], str(self.day)
         overdue = sum(int(row["outstanding"]["principal"]) for row in rows if row["due_on"] <= today)
         multiple = Fraction(self.terms["penalty_multiple"])
@@ -119,21 +119,21 @@ class ByDay:
         return (int(loan["balances"]["principal"]) - overdue) * a_day, overdue * multiple * a_day
 
     def compare(self, books: Books, loan: dict[str, Any]) -> None:
-        """As of the business date that begins."""
+        """Compares the loan with the model at the start of the business date."""
         sums = books.sums(YUAN)
         earned = sum(sums.get(CODES[name], 0) for name in ("interest income", "penalty income", "suspense"))
         today = self.cost_of_today(loan)[0] if self.terms.get("settlement_day_bears_interest") else 0
         found = {"owed": self.paid + int(loan["payoff"]) - self.drawn - today}
-        # Interest of a loan that is long overdue is not accrued.
+        # A long-overdue loan does not accrue interest.
         if loan["days_past_due"] < 89:
             found["earned"] = earned
         for name, figure in found.items():
             if abs(figure - self.cost) > len(self.story) + len(loan["instalments"]):
-                wrong = f"{self.day}: {float(figure):.2f} {name}, the days have cost {float(self.cost):.2f}"
+                wrong = f"{self.day}: {float(figure):.2f} {name}, the accrued cost is {float(self.cost):.2f}"
                 raise Wrong(f"{wrong}; {self.story}, {self.terms}")
 
     def run(self) -> None:
-        """Until the loan is settled, or long overdue."""
+        """Runs until the loan is settled or long overdue."""
         books = Books(self.fen)
 
         def told() -> dict[str, Any]:

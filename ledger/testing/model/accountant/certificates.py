@@ -1,5 +1,5 @@
-"""Certificates of deposit, by formula: what a term pays when it is kept or broken, and what a part that is taken out early
-pays. Each is lived day by day, and then in leaps.
+"""Certificates of deposit, calculated by formula: the interest at maturity, on early closure and on a partial early
+withdrawal. Each scenario runs day by day, and again with several days closed at once.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ PRODUCT, ACCOUNT = 203, 9 << 64
 
 @dataclass
 class Step:
-    """Something happens on a day: so much is taken out, or all of it where nothing is said."""
+    """A withdrawal on a day. Without an amount, it withdraws everything."""
 
     on: date
     amount: int | None
 
 
 class Certificate:
-    """One sum that is bound for some months."""
+    """The scenario of one term deposit."""
 
     def __init__(self, fen: str, seed: int) -> None:
         dice = random.Random(seed)
@@ -51,7 +51,7 @@ class Certificate:
         self.tax = self.penalty = self.interest = 0
 
     def random_terms(self, dice: random.Random) -> dict[str, Any]:
-        """Terms that a bank might publish."""
+        """Returns realistic random terms."""
         ways = [
             {"way": "other_rate", "annual_rate": "0.35"},
             {"way": "rate_cut", "less": "0.5"},
@@ -72,20 +72,20 @@ class Certificate:
         return terms
 
     def share(self, begins: date, ends: date) -> Fraction:
-        """What some days are of a year."""
+        """Returns the year fraction of an interval."""
         if self.terms["day_count"] == "months":
             return whole_months(begins, ends)
         return Fraction((ends - begins).days, int(self.terms["day_count"].split("/")[1]))
 
     def posts(self, interest: int) -> int:
-        """Interest, less its tax."""
+        """Posts interest, less tax."""
         withheld = self.terms.get("withholding")
         tax = rounded(interest * Fraction(withheld["percent"]) / 100, "down") if withheld else 0
         self.interest, self.tax = self.interest + interest, self.tax + tax
         return interest - tax
 
     def takes_out(self, amount: int, on: date) -> int:
-        """What is posted for a part that goes before its time."""
+        """Posts the interest on an amount that is withdrawn early."""
         early, rate = self.terms["early"], Fraction(self.terms["annual_rate"])
         if early["way"] == "other_rate":
             rate = Fraction(early["annual_rate"])
@@ -98,7 +98,7 @@ class Certificate:
         return posted
 
     def right(self, until: date) -> int:
-        """What lies on the account at the end of a day, if all of it stays that may."""
+        """Returns the balance at the end of a day, if nothing more is withdrawn."""
         balance, deposit, idle = self.amount, self.amount, 0
         self.tax = self.penalty = self.interest = 0
         for step in self.steps:
@@ -106,7 +106,7 @@ class Certificate:
                 break
             if step.amount is None:
                 return balance + self.takes_out(deposit, step.on)
-            # Interest that was paid before earns nothing, and is withdrawn first.
+            # Interest that was already paid earns nothing, and is withdrawn first.
             drawn = max(0, min(idle, step.amount))
             part = step.amount - drawn
             paid = self.takes_out(part, step.on)
@@ -117,7 +117,7 @@ class Certificate:
         return balance
 
     def run(self) -> None:
-        """Up to maturity, or until all is taken out."""
+        """Runs until maturity, or until everything is withdrawn."""
         books = Books(self.fen)
         try:
             books.must("create_accounts", events=[{"id": CASH, "ledger": YUAN, "code": 1001}])
@@ -144,12 +144,12 @@ class Certificate:
             books.close()
 
     def pay(self, books: Books, payer: int, payee: int, amount: int, number: int) -> None:
-        """A transfer."""
+        """Posts a transfer."""
         event = {"id": number, "debit_account_id": payer, "credit_account_id": payee, "amount": str(amount)}
         books.must("create_transfers", events=[{**event, "ledger": YUAN, "code": 1}])
 
     def compare(self, books: Books, day: date) -> None:
-        """The account, the tax, and what the bank owes and has spent."""
+        """Compares the balance, the tax, and the bank's interest payable and expense."""
         right = self.right(day)
         sums = books.sums(YUAN)
         told = {"balance": sums[2001], "tax": sums.get(TAX_PAYABLE, 0)}

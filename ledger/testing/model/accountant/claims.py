@@ -1,5 +1,5 @@
-"""Receivables that a bank buys, by the rules of docs/receivables.md: who holds them, who is paid what on the due day and
-after it, and the discount and penalty interest that the bank earns day by day.
+"""Receivables that a bank buys, by the rules of docs/receivables.md: their holders, the payments at and after maturity, and
+the bank's daily income from discounts and penalty interest.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ INCOME = 9056
 
 @dataclass
 class Part:
-    """What the bank bought: for how much less than it is worth, and when."""
+    """A purchase by the bank, with its discount and date."""
 
     discount: int
     bought_on: date
@@ -30,7 +30,7 @@ class Part:
 
 @dataclass
 class Claim:
-    """What a debtor owes on a day, and who has a right to it."""
+    """A receivable: its amount, due date and holders."""
 
     number: int
     due_on: date
@@ -40,11 +40,11 @@ class Claim:
 
     @property
     def owed(self) -> int:
-        """By all holders together."""
+        """Returns the total owed to all holders."""
         return sum(self.parts.values())
 
     def earned(self, day: date) -> Fraction:
-        """Of the discounts by the end of a day: evenly from the day of the purchase to the due day."""
+        """Returns the discount earned by the end of a day. It accrues evenly from the purchase to the due date."""
         total = Fraction(0)
         for part in self.bought:
             days, all_days = (min(day + DAY, self.due_on) - part.bought_on).days, (self.due_on - part.bought_on).days
@@ -53,7 +53,7 @@ class Claim:
 
 
 class Trade:
-    """One debtor, several claims, and a bank that buys some."""
+    """The scenario of one debtor, several receivables, and a bank that buys some."""
 
     def __init__(self, fen: str, seed: int) -> None:
         self.dice = random.Random(seed)
@@ -67,15 +67,15 @@ class Trade:
         self.id = 100
 
     def number(self) -> int:
-        """An id of its own."""
+        """Returns a new id."""
         self.id += 1
         return self.id
 
     def run(self) -> None:
-        """Some months; at the end the debtor has money for all."""
+        """Runs for some months. At the end the debtor has enough funds to pay everything."""
         books = Books.of_a_life(self.fen, self.dice, YUAN)
         try:
-            # Accounts that may go below zero without a limit are the bank's own.
+            # Accounts with an unlimited overdraft are the bank's own.
             flags = {account: ["debits_must_not_exceed_credits"] for account in (DEBTOR, SUPPLIER, FIRM)}
             for account in (CASH, *self.money):
                 code = {CASH: 1001, BANK: 1801}.get(account, 1)
@@ -94,14 +94,14 @@ class Trade:
             books.close()
 
     def pay_in(self, books: Books, amount: int) -> None:
-        """The debtor has sold something."""
+        """Credits the debtor with income."""
         event = {"id": self.number(), "debit_account_id": CASH, "credit_account_id": DEBTOR, "amount": str(amount)}
         if amount:
             books.must("create_transfers", events=[{**event, "ledger": YUAN, "code": 1}])
             self.money[DEBTOR] += amount
 
     def act(self, books: Books, step: int) -> None:
-        """A claim is confirmed, passed on or sold, or money comes in."""
+        """Confirms, assigns or sells a receivable, or credits the debtor."""
         way = self.dice.random()
         alive = [claim for claim in self.claims if claim.due_on >= self.day and claim.parts]
         if way < 0.08 or step == 0:
@@ -117,7 +117,7 @@ class Trade:
             self.pay_in(books, self.dice.randrange(1, 9_000_000))
 
     def hand_over(self, books: Books, claim: Claim) -> None:
-        """Its holder passes a part on, or sells it to the bank."""
+        """Assigns part of a receivable to another holder, or sells it to the bank."""
         holder = self.dice.choice([one for one in (SUPPLIER, FIRM) if claim.parts.get(one)] or [0])
         if not holder:
             return
@@ -136,7 +136,7 @@ class Trade:
         claim.parts[to] = claim.parts.get(to, 0) + amount
 
     def end_day(self, books: Books) -> None:
-        """What is due is paid as far as the money goes, and each account is compared."""
+        """Pays what is due as far as funds allow, and compares each account."""
         books.ends_day(self.day)
         told = books.ask("lookup_receivables", ids=[str(claim.number) for claim in self.claims])
         for claim, one in zip(self.claims, told, strict=True):
@@ -147,18 +147,18 @@ class Trade:
         income = books.sums(YUAN).get(INCOME, 0)
         earned = sum((claim.earned(self.day) for claim in self.claims), self.penalties)
         right = {**self.money, BANK: self.money[BANK] - earned}
-        # Each part of each payment, and each day of a discount, is rounded to the minor unit.
+        # Each part of each payment, and each day's discount, is rounded to the minor unit.
         slack = self.payments + sum(len(claim.bought) for claim in self.claims)
         about = f"{self.day}, {self.claims}"
         near(about, {**balances, INCOME: income}, {**right, INCOME: earned}, slack)
         if any(claim.owed and claim.due_on <= self.day for claim in self.claims) and balances[DEBTOR] > slack:
             raise Wrong(f"{about}: the debtor has {balances[DEBTOR]} and does not pay")
         if not any(claim.owed for claim in self.claims) and balances[BANK]:
-            raise Wrong(f"{about}: all is paid, and {balances[BANK]} is left standing on the account that bought")
+            raise Wrong(f"{about}: fully paid, but {balances[BANK]} remains on the buyer's account")
         self.day += DAY
 
     def collect(self, claim: Claim, told: dict[int, int]) -> None:
-        """Holders are paid in proportion, and penalty interest with the part of the claim that it is for."""
+        """Pays the holders pro rata. Penalty interest is paid with the principal on which it accrued."""
         owed, left = claim.owed, sum(told.values())
         late = Fraction(claim.penalty_rate * (self.day - claim.due_on).days, 100 * 360)
         for holder, part in claim.parts.items():
@@ -173,7 +173,7 @@ class Trade:
 
 
 def near(about: str, told: dict[int, int], right: dict[int, Fraction], slack: int) -> None:
-    """Both say the same, but for so many minor units."""
-    differ = {key: f"{told[key]}, right is {float(right[key])}" for key in right if abs(told[key] - right[key]) > slack}
+    """Asserts that two amounts are equal within a tolerance, in minor units."""
+    differ = {key: f"{told[key]}, expected {float(right[key])}" for key in right if abs(told[key] - right[key]) > slack}
     if differ:
         raise Wrong(f"{about}: {differ}")

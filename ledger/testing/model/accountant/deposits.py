@@ -1,6 +1,5 @@
-"""Lives of a bank's deposits, held against `reckoning.py` after each day: balances, interest, tax, charges, what is earned and
-not posted, and the bank's own accounts for all that. The same life with its days closed several at once must end with the
-same books.
+"""Deposit scenarios, compared with `reckoning.py` after each day: balances, interest, tax, charges, accruals, and the bank's
+own accounts for them. Closing several days at once must give the same ledger.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ EXAMPLES = Path(__file__).parents[4] / "ops/examples/deposits"
 
 
 def published_terms(name: str) -> dict[str, Any]:
-    """A product of `ops/examples`, with what is left out there as the manual says."""
+    """Returns a product from `ops/examples`, with the manual's defaults for omitted terms."""
     terms = tomllib.loads((EXAMPLES / f"{name}.toml").read_text())
     by_months = terms.get("balance") in ("lowest_from_10th", "half_months")
     terms = {"day_count": "30/360" if by_months else "act/365", **terms}
@@ -34,7 +33,7 @@ def published_terms(name: str) -> dict[str, Any]:
 
 
 def random_rates(dice: random.Random) -> dict[str, Any]:
-    """A rate, or three of them by balance."""
+    """Returns one rate, or three balance tiers."""
     if dice.random() < 0.5:
         return {"annual_rate": f"{dice.randrange(5, 900) / 100}"}
     rates = sorted(dice.sample(range(1, 400), 3))
@@ -44,7 +43,7 @@ def random_rates(dice: random.Random) -> dict[str, Any]:
 
 
 def random_terms(dice: random.Random) -> dict[str, Any]:
-    """Terms that a bank might publish."""
+    """Returns realistic random terms."""
     if dice.random() < 0.08:
         rates = random_rates(dice)
         rule = {"tier_rule": "by_parts"} if "tiers" in rates else {}
@@ -95,7 +94,7 @@ def random_terms(dice: random.Random) -> dict[str, Any]:
 
 @dataclass
 class Act:
-    """Money from one account to another, on a day; and the day from which it counts, if that is another one."""
+    """A payment between two accounts, with its booking date and an optional value date."""
 
     payer: int
     payee: int
@@ -106,7 +105,7 @@ class Act:
 
 @dataclass
 class Reserve:
-    """Money is kept for a payment."""
+    """A reservation of funds for a payment."""
 
     payer: int
     payee: int
@@ -117,7 +116,7 @@ class Reserve:
 
 @dataclass
 class EndReservation:
-    """It is paid, or a part of it, and the rest is free again."""
+    """Posts a reservation in full or in part, and releases the rest."""
 
     of: Reserve
     share: float
@@ -125,7 +124,7 @@ class EndReservation:
 
 @dataclass
 class TakeBack:
-    """The bank takes back a payment of this month or the last one."""
+    """The reversal of a payment from this month or the previous one."""
 
     chance: float
     """Which one, as a share of those that can be."""
@@ -133,21 +132,21 @@ class TakeBack:
 
 @dataclass
 class Close:
-    """An account earns no more."""
+    """Closes a deposit, which stops its interest."""
 
     account: int
 
 
 @dataclass
 class Reopen:
-    """It earns again, under the bank's other product."""
+    """Reopens a deposit under the bank's other product."""
 
     account: int
 
 
 @dataclass
 class NewRate:
-    """A product has another rate from this day on."""
+    """Changes a product's rate from this day on."""
 
     product: int
     rate: str
@@ -157,12 +156,12 @@ Anything = Act | Reserve | EndReservation | TakeBack | Close | Reopen | NewRate
 
 
 def account_id(number: int) -> int:
-    """Two accounts have one customer."""
+    """Returns the id of an account. Each customer has two."""
     return (number // 2 << 64) + number
 
 
 class Life:
-    """A bank with some customers, some months long."""
+    """The scenario of a bank with several customers, over some months."""
 
     def __init__(self, fen: str, seed: int) -> None:
         dice = self.dice = random.Random(seed)
@@ -184,7 +183,7 @@ class Life:
         """What customers have paid, and when, under which id."""
 
     def open(self, books: Books) -> None:
-        """The bank, its products and its customers."""
+        """Creates the bank's accounts, its products and its customers."""
         books.must("create_accounts", events=[{"id": CASH, "ledger": EURO, "code": 1001}])
         for product, terms in self.products.items():
             books.must("put_deposit_product", id=product, ledger=EURO, **terms)
@@ -201,7 +200,7 @@ class Life:
             books.must("set_sweep", account_id=account_id(1000), to=account_id(1001), **bounds)
 
     def sweeps(self, day: date) -> None:
-        """What is above the ceiling goes to savings, what is missing to the floor comes back as far as they go."""
+        """Sweeps the excess over the ceiling to savings, and refills up to the floor as far as savings allow."""
         current, savings = self.deposits[1000], self.deposits[1001]
         if self.sweep is None or current.is_closed or savings.is_closed:
             return
@@ -213,7 +212,7 @@ class Life:
         savings.movements.append((day, above - missing))
 
     def plan(self) -> list[list[Anything]]:
-        """What everybody does on each day; most days are quiet."""
+        """Plans each day's actions. Most days have none."""
         days: list[list[Anything]] = []
         for day in range(self.days):
             busy = day == 0 or self.dice.random() < 0.15
@@ -240,14 +239,14 @@ class Life:
         return days
 
     def act(self) -> Act:
-        """Money that comes in, goes out, or changes hands."""
+        """Returns a random deposit, withdrawal or transfer."""
         one, other = self.dice.sample(sorted(self.limits), 2)
         payer, payee = self.dice.choice([(CASH, one), (CASH, one), (one, CASH), (one, other)])
         counts = self.dice.choice([0, 0, 0, 1, 3, -1, -4]) if payer == CASH else 0
         return Act(payer, payee, self.dice.choice([1, 4999, 250000, self.dice.randrange(1, 9_000_000)]), counts)
 
     def send(self, books: Books, act: Act | Close | Reopen | NewRate, day: date) -> str:
-        """What the books say of an act."""
+        """Sends an action to the ledger and returns its status."""
         if isinstance(act, Close):
             return books.does("close_deposit", account_id=account_id(act.account))
         if isinstance(act, Reopen):
@@ -264,7 +263,7 @@ class Life:
         return status
 
     def create(self, books: Books, act: Act | Reserve, *flags: str, **fields: Any) -> str:
-        """What the books say of a transfer under the next id."""
+        """Sends a transfer with the next id and returns its status."""
         self.transfer += 1
         event = {
             "id": self.transfer,
@@ -279,17 +278,17 @@ class Life:
         return books.does("create_transfers", events=[event])
 
     def reserve(self, books: Books, act: Reserve, day: date) -> None:
-        """What is reserved earns on, and nobody else can have it."""
+        """Reserves funds, which keep earning interest but are unavailable to other payments."""
         payer = self.deposits[act.payer]
         status = self.create(books, act, "pending")
         if (status == "created") != payer.has_room(act.amount):
-            raise Wrong(f"{day}: {act} is answered {status}, with {payer.balance} on the account")
+            raise Wrong(f"{day}: {act} returned {status}, with {payer.balance} on the account")
         if status == "created":
             act.transfer = self.transfer
             payer.reserved += act.amount
 
     def end_reservation(self, books: Books, act: EndReservation, day: date) -> None:
-        """A payment counts when money moves."""
+        """Ends a reservation. It counts as a payment only when it is posted."""
         if not act.of.transfer:
             return
         paid = Act(act.of.payer, act.of.payee, int(act.of.amount * act.share))
@@ -301,9 +300,9 @@ class Life:
             self.moves(paid, day)
 
     def take_back(self, books: Books, act: TakeBack, day: date) -> None:
-        """As if the payment had never been made: it costs nothing either. Only money that is there can go back."""
+        """Reverses a payment as if it had never been made, including its charges. Only available funds can be returned."""
         begins = (day.replace(day=1) - DAY).replace(day=1)
-        # Accounts that were closed, or opened again, meanwhile are left out.
+        # Skip accounts that were closed or reopened in the meantime.
         is_as_before = {account: not one.is_closed and one.opened_on == self.first for account, one in self.deposits.items()}
         recent = [one for one in self.paid if one[0] >= begins and is_as_before[one[2].payer]]
         if not recent:
@@ -323,7 +322,7 @@ class Life:
         status, payee = books.does("create_transfers", events=[event]), self.deposits.get(payment.payee)
         is_allowed = payee is None or payee.has_room(payment.amount)
         if (status == "created") != is_allowed:
-            raise Wrong(f"{day}: {payment} of {on} is taken back: {status}, with {payee and payee.balance} on the account")
+            raise Wrong(f"{day}: reversing {payment} of {on} returned {status}, with {payee and payee.balance} on the account")
         if not is_allowed:
             return
         payer = self.deposits[payment.payer]
@@ -339,7 +338,7 @@ class Life:
             payee.movements.append((day, -payment.amount))
 
     def carry_out(self, books: Books, act: Anything, day: date) -> None:
-        """An act, and whether the books let through just what is allowed."""
+        """Executes an action, and checks that the ledger accepts it if and only if the model does."""
         if isinstance(act, TakeBack):
             return self.take_back(books, act, day)
         if isinstance(act, Reserve):
@@ -347,7 +346,7 @@ class Life:
         if isinstance(act, EndReservation):
             return self.end_reservation(books, act, day)
         if isinstance(act, Act) and act.counts < 0 and len(self.deposits[act.payee].lines) < -act.counts:
-            # Interest of those days is posted.
+            # The interest of those days is already posted.
             act.counts = 0
         status = self.send(books, act, day)
         if isinstance(act, Close):
@@ -362,7 +361,7 @@ class Life:
             if act.counts and status == "deposit_not_found" and self.deposits[act.payee].is_closed:
                 status = "created"
             if (status == "created") != is_allowed:
-                raise Wrong(f"{day}: {act} is answered {status}, with {payer and payer.balance} on the account")
+                raise Wrong(f"{day}: {act} returned {status}, with {payer and payer.balance} on the account")
             if is_allowed:
                 self.moves(act, day)
             return
@@ -370,8 +369,9 @@ class Life:
             raise Wrong(f"{day}: {act} is answered {status}")
 
     def reopen(self, account: int, day: date) -> None:
-        """A month costs once, whatever product asks for it. What lies on the account counts as paid in that day, as where savings
-        go from one French livret to another: its half month earns nothing."""
+        """Reopens a deposit. A month is charged only once, under whichever product. The balance counts as deposited that day,
+        as in a transfer between French livrets, so it earns nothing for that half month.
+        """
         before = self.deposits[account]
         self.former.append((self.product_of[account], before))
         product = self.product_of[account] = 201 - account % 2
@@ -382,7 +382,7 @@ class Life:
         self.deposits[account] = again
 
     def moves(self, act: Act, day: date) -> None:
-        """Money goes from one to the other."""
+        """Moves money between two accounts."""
         if (payer := self.deposits.get(act.payer)) is not None:
             payer.movements.append((day, -act.amount))
             self.paid.append((day, self.transfer, act))
@@ -397,7 +397,7 @@ class Life:
                 payee.counts_from(act.amount, day, day + act.counts * DAY)
 
     def compare(self, books: Books, day: date) -> None:
-        """Each account and deposit, and what the bank's own accounts come to."""
+        """Compares each account and deposit, and the totals of the bank's own accounts."""
         ids = [str(account_id(account)) for account in self.deposits]
         accounts, deposits = books.ask("lookup_accounts", ids=ids), books.ask("lookup_deposits", ids=ids)
         for (number, known), account, deposit in zip(self.deposits.items(), accounts, deposits, strict=True):
@@ -408,7 +408,7 @@ class Life:
         self.compare_own(books, day)
 
     def compare_own(self, books: Books, day: date) -> None:
-        """What the bank owes, has earned and has spent: what is earned counts on its day, rounded once for each product."""
+        """Compares the bank's payables, income and expense. Interest accrues daily and is rounded once per product."""
         sums = books.sums(EURO)
         own = [(self.product_of[account], deposit) for account, deposit in self.deposits.items()] + self.former
         all_of, payable, receivable = [deposit for _, deposit in own], 0, 0
@@ -428,7 +428,7 @@ class Life:
         same(f"{day}, the bank's accounts, products {self.products}", told, {str(code): sum_ for code, sum_ in right.items()})
 
     def run(self) -> None:
-        """Closes each day by itself and compares; then several at once."""
+        """Closes each day separately and compares, then repeats with several days closed at once."""
         books = Books.of_a_life(self.fen, self.dice, EURO)
         try:
             self.open(books)
@@ -447,13 +447,13 @@ class Life:
             books.close()
 
     def compare_calculation(self) -> None:
-        """`fen interest` must say the same of a whole life as the books, which reckon period by period."""
+        """Checks that `fen interest` over the whole scenario agrees with the ledger, which calculates period by period."""
         through = self.first + self.days * DAY
         for number, known in self.deposits.items():
             if known.is_closed or known.due or known.opened_on != self.first:
                 continue
             if (known.taken_back or known.has_waited) and known.terms.get("compounding") == "none":
-                # It is told nothing of payments that were taken back, nor of costs that were booked late.
+                # `fen interest` has no input for reversed payments or late-booked charges.
                 continue
             moved = [(on, amount) for on, amount in known.movements if amount and on < through]
             movements = [{"on": str(on), "amount": f"{amount / 100:.2f}"} for on, amount in moved]

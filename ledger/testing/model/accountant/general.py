@@ -1,5 +1,5 @@
-"""A bank's general ledger over two business years, held against a journal that is kept here: statements of any period, late
-entries, the year's close and what it takes to retained earnings, the year before beside this one, and foreign currencies.
+"""A general ledger over two business years, compared with the model's own journal: statements for any period, adjustments,
+year-end closing to retained earnings, prior-year comparatives, and foreign currencies.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ RESULT = {"4100", "5200", "4200"}
 
 @dataclass
 class Entry:
-    """One posting of the bank's journal; the day on which it counts may lie before the one on which it was booked."""
+    """One journal posting. Its effective date may precede its booking date."""
 
     counts_on: date
     ledger: int
@@ -39,7 +39,7 @@ class Entry:
 
 
 class GeneralLedger:
-    """Two years of a small bank, whose business year begins in any month."""
+    """The scenario of two years of a small bank, whose business year starts in any month."""
 
     def __init__(self, fen: str, seed: int) -> None:
         dice = self.dice = random.Random(seed)
@@ -53,19 +53,19 @@ class GeneralLedger:
         self.transfer = 0
 
     def tool(self, *words: str, refused: str = "") -> Any:
-        """An answer of `fen gl`; or what it refuses, where that is expected."""
+        """Runs `fen gl` and returns its output, or its rejection if one is expected."""
         command = [self.fen, "gl", *words, "--json", "--data", "books"]
         done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, check=False)
         if refused:
             if refused not in done.stderr:
-                raise Wrong(f"{self.day}: {' '.join(words)} is not refused: {done.stdout} {done.stderr}")
+                raise Wrong(f"{self.day}: {' '.join(words)} was not rejected: {done.stdout} {done.stderr}")
             return None
         if done.returncode:
             raise Wrong(f"{self.day}: {' '.join(words)}: {done.stderr or done.stdout}")
         return json.loads(done.stdout)
 
     def run(self) -> None:
-        """Lives it, then looks at every statement."""
+        """Runs the scenario, then checks every statement."""
         try:
             chart = CHART.read_text().replace("year_begins = 1", f"year_begins = {self.first.month}")
             (self.folder / "chart.toml").write_text(chart)
@@ -80,7 +80,7 @@ class GeneralLedger:
             shutil.rmtree(self.folder, ignore_errors=True)
 
     def open(self) -> None:
-        """Accounts in both currencies, and a first rate."""
+        """Creates accounts in both currencies, and the first exchange rate."""
         books = Books(self.fen, str(self.folder / "books"))
         events = [
             {"id": account + (5000 if ledger == DOLLAR else 0), "ledger": ledger, "code": code}
@@ -94,13 +94,13 @@ class GeneralLedger:
         self.set_rate()
 
     def set_rate(self) -> None:
-        """What a dollar costs from today on."""
+        """Sets the dollar's exchange rate from today on."""
         self.rates[self.day] = Fraction(self.dice.randrange(65_000, 75_000), 10_000)
         lines = [f"USD,{float(rate):.4f},{day}" for day, rate in self.rates.items()]
         (self.folder / "rates.csv").write_text("\n".join(["currency,rate,date", *lines, ""]))
 
     def pay(self, books: Books, ledger: int, debit: int, credit: int, amount: int) -> None:
-        """A transfer of today."""
+        """Posts a transfer dated today."""
         self.transfer += 1
         shift = 5000 if ledger == DOLLAR else 0
         sides = {"debit_account_id": debit + shift, "credit_account_id": credit + shift}
@@ -109,7 +109,7 @@ class GeneralLedger:
         self.entries.append(Entry(self.day, ledger, PLACES[debit], PLACES[credit], amount))
 
     def live_a_year(self) -> None:
-        """Some busy days in each month; the rate moves now and then."""
+        """Runs a year with a few active days each month and occasional rate changes."""
         for month in range(12):
             books = Books(self.fen, str(self.folder / "books"))
             begins = months_later(self.day, 1)
@@ -131,15 +131,15 @@ class GeneralLedger:
             self.day = begins
 
     def rate_on(self, day: date) -> Fraction:
-        """The last one up to a day."""
+        """Returns the latest exchange rate on or before a day."""
         return self.rates[max(known for known in self.rates if known <= day)]
 
     def revalue(self) -> None:
-        """What the bank owns in dollars less what it owes is worth something else than it cost."""
+        """Revalues the bank's net dollar position against its cost."""
         self.tool("revalue", "--rates", "rates.csv")
 
     def late_entries(self) -> None:
-        """What an auditor finds: it counts in the year that is over."""
+        """Books audit adjustments that count in the past year."""
         for _ in range(self.dice.randrange(3)):
             day = self.day - self.dice.randrange(1, 300) * DAY
             if day < self.first or any(day <= last for _, last in self.closed):
@@ -149,7 +149,7 @@ class GeneralLedger:
             self.entries.append(Entry(day, YUAN, PLACES[SALARIES], PLACES[DUE], amount))
 
     def moved(self, ledger: int, begins: date, ends: date) -> dict[str, int]:
-        """What each place of the chart came to in a period, credits above zero."""
+        """Returns the total of each chart account over a period, with credits positive."""
         sums: dict[str, int] = {}
         for entry in self.entries:
             if entry.ledger == ledger and begins <= entry.counts_on <= ends:
@@ -158,7 +158,7 @@ class GeneralLedger:
         return sums
 
     def income(self, begins: date, ends: date) -> dict[str, int]:
-        """The income statement of a period as it is told: by currency and place."""
+        """Returns the income statement that Fen reports for a period, by currency and chart account."""
         told = {}
         for statement in self.tool("income", str(begins), str(ends))["statements"]:
             for figure in statement["figures"]:
@@ -166,7 +166,7 @@ class GeneralLedger:
         return told
 
     def look(self, number: int) -> None:
-        """Statements of the year and of any period in it, and balance sheets of any day."""
+        """Compares income statements for the year and for random periods, and balance sheets for random days."""
         begins, ends = months_later(self.first, 12 * number), self.day - DAY
         periods = [(begins, ends)]
         one = begins + self.dice.randrange(1, 300) * DAY
@@ -181,7 +181,7 @@ class GeneralLedger:
         self.look_at_balance(self.dice.choice([ends, one]))
 
     def look_at_balance(self, day: date) -> None:
-        """Assets, liabilities and equity of both currencies at the end of a day."""
+        """Compares assets, liabilities and equity in both currencies at the end of a day."""
         told = self.tool("balance-sheet", str(day))
         if not told["balanced"]:
             raise Wrong(f"{day}: the balance sheet does not balance")
@@ -189,12 +189,12 @@ class GeneralLedger:
             found = {one["account"]: int(one["credits"]) - int(one["debits"]) for one in sheet["figures"]}
             sums = self.moved(sheet["ledger"], self.first, day)
             right = {place: sums.get(place, 0) for place in ("1000", "2000", "2800", "3000")}
-            # Who has overdrawn his account owes the bank: that is an asset.
+            # An overdrawn customer account is an asset of the bank.
             right |= {"1330": min(0, right["2000"]), "2000": max(0, right["2000"])}
             same(f"balance sheet of {day} in {sheet['currency']}", {**dict.fromkeys(right, 0), **found}, right)
 
     def close_year(self, number: int) -> None:
-        """The year's result goes to retained earnings; what was earned in dollars counts at the rate of its day."""
+        """Closes the year to retained earnings. Dollar income is converted at the rate of its day."""
         begins, ends = months_later(self.first, 12 * number), self.day - DAY
         before = self.retained()
         result = sum(self.income(begins, ends).get(f"CNY {place}", 0) for place in RESULT)
@@ -205,7 +205,7 @@ class GeneralLedger:
         self.tool("close", str(begins.year), "--rates", "rates.csv")
         self.closed.append((begins, ends))
         if abs(self.retained() - before - result) > len(self.entries):
-            raise Wrong(f"the year from {begins} leaves {self.retained() - before} to retained earnings, right is {result}")
+            raise Wrong(f"the year from {begins} leaves {self.retained() - before} to retained earnings, expected {result}")
         again = self.retained()
         self.tool("close", str(begins.year), "--rates", "rates.csv")
         same("the year is closed twice", {"retained": self.retained()}, {"retained": again})
@@ -214,13 +214,13 @@ class GeneralLedger:
         self.compare_previous(number)
 
     def retained(self) -> int:
-        """Retained earnings as of today."""
+        """Returns retained earnings as of today."""
         sheets = self.tool("balance-sheet", str(self.day))["sheets"]
         figures = [one for sheet in sheets if sheet["ledger"] == YUAN for one in sheet["figures"] if one["account"] == "3200"]
         return sum(int(one["credits"]) - int(one["debits"]) for one in figures)
 
     def compare_previous(self, number: int) -> None:
-        """The year before beside this one is what its own statement says."""
+        """Checks that the prior-year comparatives equal that year's own statement."""
         if number == 0:
             return
         begins, ends = months_later(self.first, 12), self.day - DAY

@@ -1,7 +1,7 @@
-"""What a loan comes to, day by day in exact fractions, by the rules of docs/loans.md and textbook formulas, and by nothing else.
+"""A loan model, calculated day by day in exact fractions from only docs/loans.md and textbook formulas.
 
-An instalment is a `Row`. Money pays the oldest row first, in it penalties, fees, interest, principal. `portfolio.py` holds the
-books against all this.
+An instalment is a `Row`. Payments go to the oldest row first, and within it to penalties, fees, interest and principal.
+`portfolio.py` compares the ledger with this model.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ YEAR = {"act/365": 365, "act/360": 360, "30/360": 360}
 
 
 def nothing() -> dict[str, int]:
-    """Of each part."""
+    """Returns a zero amount for each component."""
     return dict.fromkeys(PARTS, 0)
 
 
 @dataclass
 class Row:
-    """What falls due on a day, and what became of it."""
+    """An instalment: the amounts due on a day, and how they were settled."""
 
     begins: date
     due_on: date
@@ -50,19 +50,19 @@ class Row:
     """The parts that were in suspense at some event, and stay there until they are paid."""
 
     def open(self, part: str) -> int:
-        """What the borrower still owes of it."""
+        """Returns the amount that the borrower still owes."""
         borne = self.subsidised if part == "interest" else 0
         return self.due[part] - self.paid[part] - self.waived[part] - borne
 
     @property
     def is_settled(self) -> bool:
-        """Nothing is owed of it."""
+        """Returns whether nothing is owed."""
         return not any(self.open(part) for part in PARTS)
 
 
 @dataclass
 class Loan:
-    """One of a product with some terms, as `put_product` takes them, at a rate in per cent a year, or a day."""
+    """A loan under terms in the format of `put_product`, with an annual or daily rate in percent."""
 
     terms: dict[str, Any]
     number: int
@@ -94,11 +94,11 @@ class Loan:
 
     @property
     def is_daily(self) -> bool:
-        """Whether its rate is that of a day."""
+        """Returns whether the rate is a daily rate."""
         return bool(self.terms.get("rate_per") == "day")
 
     def share(self, begins: date, ends: date) -> Fraction:
-        """What of its rate some days bear; a whole month has a twelfth where interest is reckoned by the period."""
+        """Returns the fraction of the rate for an interval. With periodic interest, a full month is one twelfth."""
         if self.is_daily:
             return Fraction((ends - begins).days)
         if self.terms["interest_accrual"] == "per_period" and self.terms["period"]["unit"] == "month":
@@ -106,34 +106,34 @@ class Loan:
         return Fraction((ends - begins).days, YEAR[self.terms["day_count"]])
 
     def exact(self, row: Row, day: date) -> Fraction:
-        """Interest of a row's days before a day: within a period each has the same."""
+        """Returns a row's exact interest before a day. It accrues evenly within a period."""
         begins = row.period_begins or row.begins
         days = Fraction((min(day, row.due_on) - row.begins).days, (row.due_on - begins).days)
         return row.bears * self.rate / 100 * self.share(begins, row.due_on) * days
 
     def earned(self, row: Row, until: date) -> Fraction:
-        """The same, but what was paid back before it was due bears nothing from then on."""
+        """Like `exact`, but principal that was repaid early stops accruing."""
         days = [row.begins + number * DAY for number in range((min(until, row.due_on) - row.begins).days)]
         if self.terms["amortisation"] == "bullet":
-            # What it bears is fixed when it is paid out, and earned evenly.
+            # The interest is fixed at disbursement and earned evenly.
             return Fraction(row.due["interest"] * len(days), (row.due_on - row.begins).days)
         owed = [self.amount - sum(amount for since, amount in self.paid_back if since <= day) for day in days]
         bearing = sum(min(row.bears, rest) for rest in owed)
         return self.exact(row, until) * Fraction(bearing, max(1, row.bears * len(days)))
 
     def rounded(self, amount: Fraction) -> int:
-        """To the minor unit by its product's rule."""
+        """Rounds to the minor unit by the product's rule."""
         return rounded(amount, self.terms["rounding"]["mode"])
 
     def due_day(self, number: int) -> date:
-        """Of an instalment."""
+        """Returns the due date of an instalment."""
         period = self.terms["period"]
         if period["unit"] == "day":
             return self.begins + number * int(period["every"]) * DAY
         return months_later(self.begins, number * period["every"])
 
     def schedule(self) -> list[Row]:
-        """All instalments, and what is paid down on the first day."""
+        """Builds all instalments and the down payment."""
         rate, rows, left = self.rate / 100, [], self.amount
         if down := Fraction(self.terms.get("down_payment_percent", 0)):
             to = int(self.terms["rounding"].get("instalment_to", 1))
@@ -162,7 +162,7 @@ class Loan:
         return rows
 
     def subsidise(self) -> None:
-        """Some percentage points are borne by somebody else, within a share of the interest and a sum for each borrower."""
+        """Applies a subsidy of some percentage points, capped by a share of the interest and by an amount per borrower."""
         subsidy = self.terms.get("subsidy")
         if subsidy is None:
             return
@@ -173,7 +173,7 @@ class Loan:
             room -= row.subsidised
 
     def ages_to(self, day: date) -> None:
-        """The day before is over: principal that was overdue on it bears penalty interest."""
+        """Accrues penalty interest on the principal that was overdue on the previous day."""
         multiple = Fraction(self.terms.get("penalty_multiple", "1.5"))
         a_day = self.rate / 100 / (1 if self.is_daily else YEAR[self.terms["day_count"]])
         for row in self.rows if self.lost is None else []:
@@ -182,7 +182,7 @@ class Loan:
                 row.due["penalties"] = self.rounded(row.late) + row.charged
 
     def pays(self, amount: int, day: date) -> None:
-        """What is past due first, then what is due, then what comes next or, by some products, last."""
+        """Allocates a payment to past-due amounts, then due amounts, then the next or, for some products, the last rows."""
         later = [row for row in self.rows if row.due_on > day]
         if self.terms.get("in_advance") == "last_instalments":
             later.reverse()
@@ -196,7 +196,7 @@ class Loan:
         self.overpaid += amount
 
     def repays(self, amount: int, day: date) -> None:
-        """Who pays at least what ends the loan ends it, and pays no interest of days to come."""
+        """A payment of at least the payoff amount settles the loan, without future interest."""
         ended = copy.deepcopy(self)
         back = ended.ends(day)
         if amount + back >= ended.due_by(date.max):
@@ -204,15 +204,14 @@ class Loan:
         self.pays(amount, day)
 
     def settles(self, day: date) -> int:
-        """Pays what ends the loan early, and says how much that is."""
+        """Settles the loan early and returns the payoff amount."""
         back = self.ends(day)
         amount = self.due_by(date.max)
         self.pays(amount, day)
         return amount - back
 
     def ends(self, day: date) -> int:
-        """Interest of the period that runs is owed for its days so far, later interest never. What
-        was paid of that comes back: says how much."""
+        """Cancels all interest after today. Returns the amount of it that was already paid and is refunded."""
         until, back = day + DAY if self.terms.get("settlement_day_bears_interest") else day, 0
         for row in self.rows:
             if row.begins <= day < row.due_on:
@@ -227,8 +226,9 @@ class Loan:
         return back
 
     def takes_up(self, told: list[dict[str, Any]], amount: int, day: date) -> str:
-        """After a prepayment: its row has all interest of the period so far, and every later one that of what is left. Says what
-        is wrong with the instalments that the books tell."""
+        """Checks the ledger's instalments after a prepayment, and returns any discrepancy. The prepayment's row has the
+        period's interest so far, and later rows have interest on the remaining principal.
+        """
         rows, before, period_begins, left = [], self.begins, self.begins, self.amount
         for one in told:
             row = Row(before, date.fromisoformat(one["due_on"]), bears=left, period_begins=period_begins)
@@ -253,13 +253,13 @@ class Loan:
         return wrong
 
     def charge(self, part: str, amount: int, due_on: date) -> None:
-        """A fee or a penalty, with the next instalment that is not due before."""
+        """Adds a fee or a penalty to the next instalment that is not yet past due."""
         row = next(row for row in self.rows if row.is_instalment and row.due_on >= due_on)
         row.due[part] += amount
         row.charged += amount if part == "penalties" else 0
 
     def waive(self, part: str, amount: int) -> None:
-        """Forgives what is owed, the oldest first."""
+        """Waives owed amounts, oldest first."""
         for row in self.rows:
             forgiven = min(amount, row.open(part))
             row.waived[part] += forgiven
@@ -267,25 +267,25 @@ class Loan:
             amount -= forgiven
 
     def owed(self, part: str, by: date = date.max) -> int:
-        """Of rows that are due by a day."""
+        """Returns the amount owed on the rows that are due by a day."""
         return sum(row.open(part) for row in self.rows if row.due_on <= by)
 
     def due_by(self, day: date) -> int:
-        """All that is to be paid by a day."""
+        """Returns the total that is payable by a day."""
         return sum(self.owed(part, day) for part in PARTS)
 
     def days_past_due(self, day: date) -> int:
-        """Of the oldest row that is not settled."""
+        """Returns the days past due of the oldest unsettled row."""
         return next(((day - row.due_on).days for row in self.rows if row.due_on < day and not row.is_settled), 0)
 
     def class_of(self, day: date) -> int:
-        """0 is normal, 4 is a loss."""
+        """Returns the risk class, from 0 (normal) to 4 (loss)."""
         days = self.terms.get("classification", {})
         bounds = [days.get(name, usual) for name, usual in zip(CLASSES[1:], (0, 90, 270, 360), strict=True)]
         return sum(self.days_past_due(day) > bound for bound in bounds)
 
     def is_non_accrual(self, day: date) -> bool:
-        """Whether interest is no income before it is paid."""
+        """Returns whether interest is recognised as income only when it is paid."""
         return self.days_past_due(day) > int(self.terms.get("classification", {}).get("non_accrual", 89))
 
     def hold(self, day: date) -> None:
@@ -311,12 +311,12 @@ class Loan:
         self.interest_billed, self.given_up_on = self.recognised(day) - ahead, day
 
     def recognised(self, day: date) -> int:
-        """Interest that was billed by a day or paid before, with what others bear of it."""
+        """Returns the interest billed by a day or paid in advance, including its subsidised part."""
         billed = sum(row.due["interest"] for row in self.rows if row.due_on <= day)
         return billed + sum(row.paid["interest"] + row.waived["interest"] for row in self.rows if row.due_on > day)
 
     def accrued(self, day: date) -> tuple[int, Fraction, int]:
-        """What bears interest in the period of a day, what its days before that had of the rate, and interest paid ahead."""
+        """Returns the current period's interest-bearing principal, its rate accrued before the day, and prepaid interest."""
         if self.lost is not None or self.sold is not None or self.is_non_accrual(day) or not self.due_by(date.max):
             return 0, Fraction(0), 0
         row = next((row for row in self.rows if row.begins <= day < row.due_on), None)

@@ -1,7 +1,6 @@
-"""Lives of a few loans of one product, held against `lending.py` after each day: what is owed, how late it is, and all that the
-bank's own accounts have of it: principal, interest earned and billed, suspense, provisions, losses, and what funders, the
-treasury, guarantors and buyers owe or are owed. At the end everybody settles by money, and nothing is left standing but
-income and expense.
+"""Scenarios of a few loans of one product, compared with `lending.py` after each day: amounts owed, arrears, and the bank's
+own accounts for principal, accrued and billed interest, suspense, provisions, losses, and balances with funders, the
+treasury, guarantors and buyers. At the end all parties settle in cash, and only income and expense may remain.
 """
 
 from __future__ import annotations
@@ -48,12 +47,12 @@ PARTIES = {"sold", "funder", "subsidy", "compensation"}
 
 
 def published_terms(name: str) -> dict[str, Any]:
-    """A product of `ops/examples`."""
+    """Returns a product from `ops/examples`."""
     return tomllib.loads((EXAMPLES / f"{name}.toml").read_text())
 
 
 def random_terms(dice: random.Random) -> dict[str, Any]:
-    """Terms that a bank might publish."""
+    """Returns realistic random terms."""
     if dice.random() < 0.5:
         names = ["consumer-loan", "home-renovation", "microloan", "receivable", "start-up", "tuition"]
         return published_terms(dice.choice(names))
@@ -82,7 +81,7 @@ def random_terms(dice: random.Random) -> dict[str, Any]:
 
 @dataclass
 class Shares:
-    """What a funder has of totals, rounded down; the rest is the bank's."""
+    """Splits totals between a funder, whose share is rounded down, and the bank."""
 
     share: Fraction
 
@@ -96,7 +95,7 @@ class Shares:
 
 
 class Portfolio:
-    """A lender with a few borrowers, some of whom pay late, too much, or never."""
+    """The scenario of a lender with a few borrowers, some of whom pay late, overpay or default."""
 
     def __init__(self, fen: str, seed: int) -> None:
         dice = self.dice = random.Random(seed)
@@ -112,19 +111,19 @@ class Portfolio:
         self.transfer = 0
 
     def number(self) -> int:
-        """An id of its own for each event."""
+        """Returns a new event id."""
         self.event += 1
         return self.event
 
     def open(self, books: Books) -> None:
-        """The product, the bank's cash, the borrowers with some money, and their loans."""
+        """Creates the product, the bank's cash account, and funded borrowers with their loans."""
         books.must("put_product", **self.terms)
         books.must("create_accounts", events=[{"id": CASH, "ledger": YUAN, "code": 1001}])
         for number in range(self.dice.randrange(1, 4)):
             self.lend(books, number)
 
     def lend(self, books: Books, number: int) -> None:
-        """One loan within the product's limits."""
+        """Disburses one loan within the product's limits."""
         terms, dice = self.terms, self.dice
         account, low = 7 + number << 64, int(terms.get("amount_min", 10_000))
         high = min(int(terms.get("amount_max", 30_000_000)), low * 40)
@@ -149,7 +148,7 @@ class Portfolio:
         self.move(books, CASH, account, 1 if terms.get("auto_debit") else amount * 3)
 
     def move(self, books: Books, payer: int, payee: int, amount: int) -> None:
-        """A client's transfer."""
+        """Posts a client's transfer."""
         self.transfer += 1
         for account, sum_ in ((payer, -amount), (payee, amount)):
             self.purses[account] = self.purses.get(account, 0) + sum_
@@ -157,7 +156,7 @@ class Portfolio:
         books.must("create_transfers", events=[{**event, "ledger": YUAN, "code": 1}])
 
     def act(self, books: Books, loan: Loan, day: date) -> None:
-        """What a borrower, or the bank, does with a loan on a day."""
+        """Performs the day's action of the borrower or the bank on a loan."""
         before, spent = copy.deepcopy(loan), 0
         event = {"id": self.number(), "loan_id": loan.number, "effective_on": str(day)}
         due, all_owed = loan.due_by(day), loan.due_by(date.max)
@@ -231,11 +230,11 @@ class Portfolio:
         self.purses[loan.account] -= spent
 
     def follows_days(self) -> bool:
-        """Whether interest changes with a due day; bullets whose days differ are `by_day.py`'s."""
+        """Returns whether interest depends on the due date. `by_day.py` covers bullet loans with varying days."""
         return bool(self.terms["interest_accrual"] == "daily" and self.terms["amortisation"] != "bullet")
 
     def defer(self, books: Books, loan: Loan, day: date, event: dict[str, Any]) -> None:
-        """The next due day is moved; interest follows the days."""
+        """Moves the next due date. Interest follows the number of days."""
         due_on = next(row.due_on for row in loan.rows if row.due_on > day)
         books.must("reschedule", **event, **{"from": str(due_on), "to": str(due_on + self.dice.randrange(1, 10) * DAY)})
         (told,) = books.ask("lookup_loans", ids=[str(loan.number)])
@@ -243,12 +242,12 @@ class Portfolio:
             raise Wrong(f"{day}, loan {loan.number}, due on {due_on} and later: {wrong}; {self.terms}")
 
     def is_clean(self, loan: Loan, day: date) -> bool:
-        """Nothing is past due or paid ahead, and no instalment falls on the day."""
+        """Returns whether nothing is past due or prepaid, and no instalment is due on the day."""
         is_quiet = loan.due_by(day) == 0 and all(row.due_on != day for row in loan.rows)
         return is_quiet and day > self.first and not any(sum(row.paid.values()) for row in loan.rows if row.due_on > day)
 
     def sell(self, loan: Loan, day: date) -> None:
-        """The buyer owes what the borrower does, interest of the days before the sale among it."""
+        """Sells a loan. The buyer owes what the borrower does, including interest accrued before the sale."""
         bears, factor, ahead = loan.accrued(day)
         is_fixed = bears and self.terms["amortisation"] == "bullet"
         earned = loan.earned(loan.rows[-1], day) if is_fixed else bears * factor
@@ -256,7 +255,7 @@ class Portfolio:
         loan.sold = (loan.recognised(day) + rounded(earned - ahead, "half_even"), charged[0], charged[1])
 
     def ends_day(self, day: date) -> None:
-        """What a day-end does: it takes what is due where that was agreed on, and ages what is late."""
+        """Models day-end: collects due amounts by automatic debit, and ages arrears."""
         for loan in self.loans:
             if self.terms.get("auto_debit") and loan.lost is None:
                 amount = min(self.purses[loan.account], loan.due_by(day))
@@ -267,7 +266,7 @@ class Portfolio:
             loan.ages_to(day + DAY)
 
     def compare(self, books: Books, day: date) -> None:
-        """As of the business date that begins."""
+        """Compares the ledger with the model at the start of the business date."""
         told = books.ask("lookup_loans", ids=[str(loan.number) for loan in self.loans])
         for loan, one in zip(self.loans, told, strict=True):
             if loan.lost is not None:
@@ -279,14 +278,15 @@ class Portfolio:
             same(f"{day}, loan {loan.number} of {loan.amount} at {loan.rate} in {loan.periods}, {self.terms}", found, right)
         sums = books.sums(YUAN)
         found, right = {name: sums.get(code, 0) for name, code in CODES.items()}, self.position(day)
-        # Interest between two bills may be told from the rate or from the bill: that is a minor unit for each loan at most.
+        # Interest between two bills can be derived from the rate or from the bill, which differ by at most one minor unit per
+        # loan.
         if 0 < abs(off := found["accrued"] - right["accrued"]) <= len(self.loans):
             right["accrued"] += off
             right["interest income"] -= off
         same(f"{day}, {self.terms}", found, right)
 
     def position(self, day: date) -> dict[str, int]:
-        """What all accounts should have, credits above zero."""
+        """Returns the expected balance of every account, with credits positive."""
         total, exact = dict.fromkeys(CODES, 0), Fraction(0)
         for loan in self.loans:
             for name, amount in (self.given_up(loan) if loan.lost is not None else self.alive(loan, day)).items():
@@ -300,13 +300,13 @@ class Portfolio:
         return total
 
     def interest(self, loan: Loan, collected: int, unpaid: int) -> tuple[int, int, int]:
-        """The bank's part of interest that came in, was waived, and is unpaid: each is what the total up to it comes to."""
+        """Returns the bank's share of paid, waived and unpaid interest, each derived from the cumulative total."""
         waived = sum(row.waived["interest"] for row in loan.rows)
         own = [self.shares.own(sum_) for sum_ in (collected, collected + waived, collected + waived + unpaid)]
         return own[0], own[1] - own[0], own[2] - own[1]
 
     def alive(self, loan: Loan, day: date) -> dict[str, int]:
-        """A loan that is owed."""
+        """Returns the expected balances for an outstanding loan."""
         unpaid, principal = loan.owed("interest", day), loan.owed("principal")
         waived = sum(row.waived["interest"] for row in loan.rows)
         collected = loan.recognised(day) - waived - unpaid
@@ -350,7 +350,7 @@ class Portfolio:
         }
 
     def given_up(self, loan: Loan) -> dict[str, int]:
-        """One that was written off: who bears the loss, and who gets what comes back."""
+        """Returns the expected balances for a written-off loan: the shares of the loss and of recoveries."""
         assert loan.lost is not None
         shares, lost = self.shares, {part: loan.lost[part] - loan.cancelled[part] for part in PARTS}
         waived = sum(row.waived["interest"] for row in loan.rows)
@@ -377,7 +377,7 @@ class Portfolio:
         }
 
     def made_good(self, loss: int) -> int:
-        """What a guarantor pays of a loss."""
+        """Returns the part of a loss that a guarantor pays."""
         compensation = self.terms.get("compensation")
         if compensation is None:
             return 0
@@ -385,7 +385,7 @@ class Portfolio:
         return min(most, int(max(0, loss) * Fraction(compensation["share"]) / 100))
 
     def run(self) -> None:
-        """From the first day until all is paid or lost, and everybody has settled."""
+        """Runs until every loan is repaid or written off, and all parties have settled."""
         books = Books.of_a_life(self.fen, self.dice, YUAN)
         try:
             self.open(books)
@@ -405,7 +405,7 @@ class Portfolio:
             books.close()
 
     def settle(self, books: Books, day: date) -> None:
-        """Outside parties pay what they owe, and are paid what they are owed."""
+        """Settles the balances with all external parties."""
         for loan in self.loans:
             if loan.lost is None and (rest := loan.due_by(date.max)):
                 event = {"id": self.number(), "loan_id": loan.number, "effective_on": str(day)}
@@ -425,4 +425,4 @@ class Portfolio:
         standing = {code: sum_ for code, sum_ in books.sums(YUAN).items() if sum_ and code > 8999}
         left = {name: standing[code] for name, code in CODES.items() if code in standing and name not in RESULT}
         if left:
-            raise Wrong(f"{day}: all is paid, and {left} is left standing; {self.terms}")
+            raise Wrong(f"{day}: fully paid, but {left} remains; {self.terms}")

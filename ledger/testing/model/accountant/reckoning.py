@@ -1,7 +1,7 @@
-"""What a deposit earns and costs, day by day in exact fractions, by the rules of docs/deposit-terms.md and by nothing else.
+"""A deposit model, calculated day by day in exact fractions from only docs/deposit-terms.md.
 
-Slow and plain on purpose: each period keeps a line for each of its days, and is reckoned from them when it is asked for. No
-stretch of days is taken together, no formula is turned around. `deposits.py` holds the books against it.
+It is deliberately slow and simple: each period keeps one line per day and is recalculated from those lines on demand,
+without merging days or rearranging formulas. `deposits.py` compares the ledger with this model.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ COMPOUNDS = {"monthly": 1, "quarterly": 3, "half_yearly": 6, "yearly": 12}
 
 
 def rounded(amount: Fraction, mode: str = "half_up") -> int:
-    """A whole number of minor units; `mode` looks at the amount without its sign."""
+    """Rounds to minor units. `mode` applies to the absolute value."""
     size, sign = abs(amount), (-1 if amount < 0 else 1)
     below = size.numerator // size.denominator
     rest, half = size - below, Fraction(1, 2)
@@ -35,24 +35,24 @@ def rounded(amount: Fraction, mode: str = "half_up") -> int:
 
 
 def minor(amount: Any) -> int:
-    """Minor units of an amount such as "5.00"."""
+    """Converts an amount such as "5.00" to minor units."""
     return int(Fraction(str(amount)) * 100)
 
 
 def month_end(day: date) -> int:
-    """The last day of a date's month."""
+    """Returns the last day of a date's month."""
     return calendar.monthrange(day.year, day.month)[1]
 
 
 def months_later(day: date, months: int) -> date:
-    """The same day of a later month, or its last."""
+    """Returns the same day of a later month, clamped to its last day."""
     month = day.month - 1 + months
     year, month = day.year + month // 12, month % 12 + 1
     return date(year, month, min(day.day, calendar.monthrange(year, month)[1]))
 
 
 def day_share(day: date, rule: str) -> Fraction:
-    """What a day is of a year. Months of 30 days count by the figures of the dates, a 31st being the 30th."""
+    """Returns the year fraction of one day. With 30-day months, a 31st counts as the 30th."""
     if rule.startswith("30"):
 
         def figure(on: date) -> int:
@@ -64,7 +64,7 @@ def day_share(day: date, rule: str) -> Fraction:
 
 
 def whole_months(first: date, end: date) -> Fraction:
-    """The Chinese rule: whole months are twelfths of a year, the days left over 360ths."""
+    """Returns the year fraction by the Chinese rule: full months are twelfths, and remaining days are 360ths."""
     months = (end.year - first.year) * 12 + end.month - first.month
     if months_later(first, months) > end:
         months -= 1
@@ -72,7 +72,7 @@ def whole_months(first: date, end: date) -> Fraction:
 
 
 def ends_period(day: date, posting: dict[str, Any]) -> bool:
-    """Whether a period ends with this day: periods follow the calendar."""
+    """Returns whether a calendar period ends on this day."""
     every = posting["every"]
     if every in ("day", "week"):
         return every == "day" or day.weekday() == 6
@@ -81,7 +81,7 @@ def ends_period(day: date, posting: dict[str, Any]) -> bool:
 
 
 def parts(amount: Fraction, rates: dict[str, Any], rule: str | None) -> list[Fraction]:
-    """What of an amount lies in each tier: all of it in the one that it reaches, or each part in its own."""
+    """Splits an amount into tiers: either all in the highest tier reached, or each band in its own."""
     tiers = rates.get("tiers")
     if tiers is None:
         return [amount]
@@ -94,19 +94,19 @@ def parts(amount: Fraction, rates: dict[str, Any], rule: str | None) -> list[Fra
 
 
 def rate_of(rates: dict[str, Any], tier: int) -> Fraction:
-    """A tier's rate; where there are fewer tiers, that of the last one."""
+    """Returns a tier's rate, or the last tier's if there are fewer."""
     tiers = rates.get("tiers", [rates])
     return Fraction(tiers[min(tier, len(tiers) - 1)].get("annual_rate", "0")) / 100
 
 
 def bears(amount: Fraction, rates: dict[str, Any], rule: str | None) -> Fraction:
-    """What an amount bears in a year by a rate, or by tiers."""
+    """Returns the annual interest on an amount, at one rate or by tiers."""
     return sum((part * rate_of(rates, tier) for tier, part in enumerate(parts(amount, rates, rule))), Fraction(0))
 
 
 @dataclass
 class Line:
-    """A day at whose end so much stood on the account, of which `idle` is interest that earns nothing."""
+    """A day's closing balance, of which `idle` is posted interest that earns nothing."""
 
     day: date
     balance: int
@@ -115,7 +115,7 @@ class Line:
 
 @dataclass
 class ValueDay:
-    """What counts from a day: what came less what went, and interest that was booked on it and earns nothing."""
+    """The net movement with one value date, and the non-earning interest booked on that date."""
 
     moved: int = 0
     paid: int = 0
@@ -123,7 +123,7 @@ class ValueDay:
 
 @dataclass
 class Period:
-    """What is posted at one time: its days, and what stood before them."""
+    """An interest period: its days and its opening balance."""
 
     lines: list[Line]
     before: int
@@ -135,7 +135,7 @@ class Period:
 
 @dataclass
 class Deposit:
-    """An account that earns under some terms, as `put_deposit_product` takes them. Amounts are in minor units."""
+    """An interest-bearing account, under terms in the format of `put_deposit_product`. Amounts are in minor units."""
 
     terms: dict[str, Any]
     opened_on: date
@@ -179,23 +179,24 @@ class Deposit:
     """There was no room for what a period cost when it was due."""
 
     def has_room(self, amount: int) -> bool:
-        """Whether so much can be paid."""
+        """Returns whether the account can pay this amount."""
         return self.balance + self.limit - self.reserved >= amount
 
     def pays(self, amount: int, day: date) -> None:
-        """A payment to somebody else."""
+        """Makes a payment to a third party."""
         self.moves(-amount, day)
         month = (day.year, day.month)
         self.payments[month] = self.payments.get(month, 0) + 1
 
     def moves(self, amount: int, day: date) -> None:
-        """Money comes, or goes where it is below zero, and counts from a day."""
+        """Records a movement with its value date. A negative amount is a withdrawal."""
         self.balance += amount
         self.value_days[day].moved += amount
 
     def idle(self, until: date = date.max) -> int:
-        """What of the balance is posted interest that earns nothing. A day that takes more than it brings takes such interest
-        of earlier days first."""
+        """Returns the part of the balance that is non-earning posted interest. A day's net withdrawal uses up such interest
+        from earlier days first.
+        """
         moved = {day: known.moved for day, known in self.value_days.items() if day <= until}
         for paid, back, amount in self.taken_back:
             if max(paid, back) <= until:
@@ -208,7 +209,7 @@ class Deposit:
         return there
 
     def counts_from(self, amount: int, booked: date, day: date) -> None:
-        """Money that came today counts from another day: one of this period, or one to come."""
+        """Changes the value date of today's movement to another day of this period, or to a future day."""
         idle = [self.idle(line.day) for line in self.lines]
         self.value_days[booked].moved -= amount
         self.value_days[day].moved += amount
@@ -223,7 +224,7 @@ class Deposit:
         self.accrued, self.accrued_cost = self.accrued + more[0] - earned, self.accrued_cost + more[1] - cost
 
     def joins(self, lines: list[Line], amount: int) -> tuple[Fraction, Fraction]:
-        """So much more stood there at the end of days that are over. Says what that adds to what they accrued."""
+        """Adds an amount to the closing balances of past days, and returns the change in their accrued interest."""
         earned, cost = self.accrues_by_lines(lines)
         for line in lines:
             line.balance += amount
@@ -231,7 +232,7 @@ class Deposit:
         return more[0] - earned, more[1] - cost
 
     def earns_since_its_period(self, amount: int) -> None:
-        """Interest that earns interest does so since its period ended, whenever there was room for it."""
+        """Compounding interest earns from the end of its period, even if it could only be posted later."""
         for period in self.due:
             period.before += amount
             more = self.joins(period.lines, amount)
@@ -241,7 +242,7 @@ class Deposit:
         self.accrued, self.accrued_cost = self.accrued + more[0], self.accrued_cost + more[1]
 
     def rates_on(self, day: date) -> dict[str, Any]:
-        """The rate, or the tiers, that hold on a day."""
+        """Returns the rate or the tiers in effect on a day."""
         first = self.terms.get("introductory")
         if first is not None and day < months_later(self.opened_on, first["months"]):
             rates: dict[str, Any] = first
@@ -252,15 +253,15 @@ class Deposit:
         return held
 
     def earning(self, line: Line) -> int:
-        """What of a day's balance may earn."""
+        """Returns the part of a day's balance that can earn interest."""
         return max(0, line.balance - line.idle - self.not_good_yet(line))
 
     def not_good_yet(self, line: Line) -> int:
-        """Money that stands there on a day and counts from a later one."""
+        """Returns the amount that is booked by a day but has a later value date."""
         return sum(amount for booked, good, amount in self.good_later if booked <= line.day < good)
 
     def in_whole_units(self, amount: Fraction) -> Fraction:
-        """Some banks let only whole units earn, or their multiples."""
+        """Rounds a balance down, for products on which only whole units or their multiples earn."""
         whole = self.terms.get("whole_units")
         if not whole:
             return amount
@@ -268,12 +269,12 @@ class Deposit:
         return Fraction(amount // unit * unit)
 
     def suffices(self, amount: Fraction, by: str) -> bool:
-        """Whether a balance is not below the minimum that is judged so."""
+        """Returns whether a balance meets the minimum of this kind."""
         minimum = self.terms.get("minimum")
         return minimum is None or minimum["by"] != by or amount >= minor(minimum["amount"])
 
     def earned(self, period: Period) -> Fraction:
-        """What the days of a period have earned, by the way in which balances count."""
+        """Returns the interest of a period under the product's balance method."""
         way, lines = self.terms.get("balance", "end_of_day"), period.lines
         if not lines:
             return Fraction(0)
@@ -287,8 +288,9 @@ class Deposit:
         return self.by_days(lines, average if way == "average" else None)
 
     def by_days(self, lines: list[Line], average: Fraction | None) -> Fraction:
-        """Each day earns on what stood at its end or, where that is told, on the average. Interest that compounds before it is
-        posted bears what its tier does; it is not in the balance, and reaches no tier and no minimum."""
+        """Returns the interest on each day's closing balance or, if specified, on the average. Interest that compounds before
+        posting earns its tier's rate, but does not count towards tiers or minimums.
+        """
         earned = [Fraction(0)] * 4
         joined = earned
         last, each = lines[-1].day, self.terms.get("rounding", {})
@@ -313,7 +315,7 @@ class Deposit:
         return sum(earned, Fraction(0))
 
     def compounds_after(self, day: date) -> bool:
-        """Whether interest that is not posted yet earns interest itself from the next day on."""
+        """Returns whether unposted interest compounds from the next day on."""
         rule = self.terms.get("compounding", "when_posted")
         if rule == "daily":
             return True
@@ -322,7 +324,9 @@ class Deposit:
         return rule in COMPOUNDS and day.day == last and (day.month - shift) % COMPOUNDS[rule] == 0
 
     def by_months(self, lines: list[Line]) -> Fraction:
-        """The lowest balance of each month that is over, from its 10th day on. Days before the opening had nothing."""
+        """Returns the interest on each completed month's lowest balance from its 10th day on. Days before opening count as
+        zero.
+        """
         total = Fraction(0)
         for last in [line for line in lines if line.day.day == month_end(line.day)]:
             month = [line for line in lines if line.day.replace(day=1) == last.day.replace(day=1)]
@@ -331,7 +335,7 @@ class Deposit:
         return total
 
     def by_half_months(self, lines: list[Line], before: int) -> Fraction:
-        """What stood before a half month, less all that went in it, whatever came on other days."""
+        """Returns the interest on each half month's opening balance less its withdrawals, ignoring deposits on other days."""
         total, eve, went = Fraction(0), before, 0
         for line in lines:
             stood = line.balance - line.idle - self.not_good_yet(line)
@@ -345,7 +349,7 @@ class Deposit:
         return total
 
     def of_days(self, amount: int, first: date, last: date) -> Fraction:
-        """What an amount bears on some days, whatever stood there at their ends."""
+        """Returns the interest on a fixed amount over some days, regardless of their closing balances."""
         base, total = Fraction(amount), Fraction(0)
         if base <= 0 or not self.suffices(base, "day"):
             return total
@@ -356,7 +360,7 @@ class Deposit:
         return total
 
     def owed(self, lines: list[Line]) -> Fraction:
-        """What being overdrawn has cost on the days of a period."""
+        """Returns the overdraft interest of a period."""
         overdraft, total, joined = self.terms.get("overdraft"), Fraction(0), Fraction(0)
         if overdraft is None:
             return total
@@ -371,17 +375,17 @@ class Deposit:
         return total
 
     def accrues_by_lines(self, lines: list[Line]) -> tuple[Fraction, Fraction]:
-        """What some days add to what the bank owes its customers, and they the bank: simple interest of each."""
+        """Returns the simple interest that some days add to the bank's interest payable and receivable."""
         earned = sum((self.of_days(self.earning(line), line.day, line.day) for line in lines), Fraction(0))
         return earned, sum((self.owed([line]) for line in lines), Fraction(0))
 
     def accrue(self) -> None:
-        """The same of the day that ends."""
+        """Returns the same accruals for the day that ends."""
         earned, cost = self.accrues_by_lines(self.lines[-1:])
         self.accrued, self.accrued_cost = self.accrued + earned, self.accrued_cost + cost
 
     def ends_day(self, day: date) -> None:
-        """Closes a day: books what is due, lets the day earn, and ends its period."""
+        """Closes a day: posts what is due, accrues the day's interest, and ends its period if necessary."""
         if self.is_closed:
             return
         self.book(day)
@@ -395,7 +399,7 @@ class Deposit:
                 self.book(day)
 
     def end_period(self) -> None:
-        """What its days come to is due; the next one begins."""
+        """Makes the period's interest due, and starts the next period."""
         months = self.months if "charges" in self.terms else set()
         self.due.append(Period(self.lines, self.before, len(months), self.accrued, self.accrued_cost))
         self.charged, self.months = self.charged | months, self.months - months
@@ -405,7 +409,7 @@ class Deposit:
         self.lines = []
 
     def charge(self, period: Period) -> int:
-        """What the account costs by the months and the overdrawn days of a period."""
+        """Returns a period's monthly charges and its charges for overdrawn days."""
         charges = self.terms.get("charges")
         if charges is None:
             return 0
@@ -420,25 +424,25 @@ class Deposit:
         return minor(charges.get("monthly", "0")) * period.months + newly
 
     def charge_payments(self) -> int:
-        """Payments to others up to the day on which interest is booked."""
+        """Charges for the payments to third parties up to the posting date."""
         charges = self.terms.get("charges", {})
         beyond = sum(max(0, count - charges.get("free_payments", 0)) for count in self.payments.values())
         paid, self.charged_payments = beyond - self.charged_payments, beyond
         return minor(charges.get("payment", "0")) * paid
 
     def closes(self, day: date) -> None:
-        """Earns no more: what was earned by yesterday is posted, and the month of that day is charged."""
+        """Closes the deposit: posts the interest earned through yesterday, and charges for that day's month."""
         self.end_period()
         self.book(day)
         self.is_closed = True
 
     def accrues(self) -> tuple[Fraction, Fraction]:
-        """What the bank owes and is owed, and has not posted."""
+        """Returns the unposted interest payable and receivable."""
         earned = sum((period.accrued for period in self.due), self.accrued)
         return earned, sum((period.accrued_cost for period in self.due), self.accrued_cost)
 
     def book(self, day: date) -> None:
-        """Posts interest, tax and what being overdrawn cost, all or nothing; then the charges, which take what room there is."""
+        """Posts interest, tax and overdraft interest atomically, and then charges as far as funds allow."""
         while self.due:
             period = self.due[0]
             mode = self.terms.get("rounding", "half_up")
@@ -465,7 +469,7 @@ class Deposit:
             self.movements.append((charged, -taken))
             self.charges += taken
             self.moves(-taken, charged)
-            # Interest that pays for what is overdrawn by value date is there no more.
+            # Interest that covers an overdraft by value date is used up.
             good = self.balance + (0 if is_next_day else taken) - self.not_good_yet(Line(day, self.balance, 0))
             there = self.idle(day)
             self.value_days[day].paid += min(max(0, there), max(0, good)) - there

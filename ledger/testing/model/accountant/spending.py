@@ -1,7 +1,7 @@
-"""What customers may pay in a day and in a year, by the rules of docs/accounts.md ("Customers") and by nothing else.
+"""A model of customers' daily and annual payment limits, from only docs/accounts.md ("Customers").
 
-A limit looks at what leaves a customer's own hands, in the limit's currency. A reservation counts on the day on which it is made,
-until it is released; what is posted of it stays counted. Refused chains count nothing.
+A limit covers payments to third parties in the limit's currency. A reservation counts on the day on which it is made,
+until it is released; its posted part stays counted. Rejected chains do not count.
 """
 
 from __future__ import annotations
@@ -16,22 +16,22 @@ FIRST = date(2026, 12, 20)
 
 
 class Asked(Protocol):
-    """Books that carry out commands."""
+    """A ledger that executes commands."""
 
     def ask(self, op: str, **fields: Any) -> list[Any]:
-        """Results."""
+        """Executes a command and returns its results."""
 
     def must(self, op: str, **fields: Any) -> None:
-        """Done, or an exception."""
+        """Executes one event, and raises an exception unless it succeeds."""
 
 
 class WrongLimit(Exception):
-    """The books let through what is too much, or refuse what is not."""
+    """The ledger accepted a payment over a limit, or rejected one within it."""
 
 
 @dataclass
 class Customer:
-    """Two accounts in yuan and one in dollars, and what he has paid to others in yuan."""
+    """A customer with two yuan accounts and one dollar account, and their yuan payments to third parties."""
 
     number: int
     day_max: int
@@ -40,24 +40,24 @@ class Customer:
     this_year: int = 0
 
     def account(self, place: int) -> int:
-        """0 and 1 are in yuan, 2 is in dollars."""
+        """Returns an account id. Accounts 0 and 1 are in yuan, and 2 is in dollars."""
         return (self.number << 64) + place + 1
 
     def may_pay(self, amount: int) -> str:
-        """The status of a payment of so much to somebody else."""
+        """Returns the expected status of a payment to a third party."""
         if self.today + amount > self.day_max:
             return "exceeds_customer_day_max"
         return "exceeds_customer_year_max" if self.this_year + amount > self.year_max else "created"
 
     def pays(self, amount: int) -> None:
-        """Counts it; what is released counts below zero."""
+        """Counts an amount towards the limits. A release is negative."""
         self.today += amount
         self.this_year += amount
 
 
 @dataclass
 class Reservation:
-    """Money that is kept for somebody else."""
+    """A reservation in favour of a third party."""
 
     payer: Customer
     amount: int
@@ -67,7 +67,7 @@ class Reservation:
 
 @dataclass
 class Spending:
-    """Some weeks over a year's end."""
+    """The scenario of a few weeks around a year-end."""
 
     seed: int
     customers: list[Customer] = field(default_factory=list)
@@ -76,7 +76,7 @@ class Spending:
     transfer: int = 100
 
     def live(self, books: Asked) -> None:
-        """Days of payments; each status must be the right one."""
+        """Runs the days' payments and checks every status."""
         dice = random.Random(self.seed)
         books.must("create_accounts", events=[{"id": 1, "ledger": YUAN, "code": 1}])
         for number in (5, 6, 7):
@@ -98,26 +98,26 @@ class Spending:
                 customer.this_year = customer.this_year if before.year == self.day.year else 0
 
     def event(self, payer: int, payee: int, amount: int, ledger: int = YUAN, **more: Any) -> dict[str, Any]:
-        """A transfer with an id of its own."""
+        """Builds a transfer with a new id."""
         self.transfer += 1
         sides = {"debit_account_id": payer, "credit_account_id": payee, "amount": str(amount)}
         return {"id": self.transfer, **sides, "ledger": ledger, "code": 1, **more}
 
     def expect(self, books: Asked, events: list[dict[str, Any]], statuses: list[str]) -> None:
-        """Sends them together."""
+        """Sends the events in one command and checks their statuses."""
         told = [result["status"] for result in books.ask("create_transfers", events=events)]
         if told != statuses:
             spent = [(one.number, one.today, one.day_max, one.this_year, one.year_max) for one in self.customers]
-            raise WrongLimit(f"{self.day}: {events} is answered {told}, right is {statuses}; spent {spent}")
+            raise WrongLimit(f"{self.day}: {events} returned {told}, expected {statuses}; spent {spent}")
 
     def two(self, dice: random.Random) -> tuple[Customer, int, int]:
-        """Who pays, to which account of somebody else or of the bank, and how much."""
+        """Chooses a payer, a payee among other customers and the bank, and an amount."""
         payer, payee = dice.sample(self.customers, 2)
         amount = dice.choice([1, payer.day_max - payer.today, payer.day_max, dice.randrange(1, 3000)])
         return payer, dice.choice([1, payee.account(dice.randrange(2))]), max(1, amount)
 
     def pay(self, books: Asked, dice: random.Random) -> None:
-        """To somebody else, or from one's own account to the other."""
+        """Pays a third party, or moves money between the customer's own accounts."""
         payer, payee, amount = self.two(dice)
         if dice.random() < 0.3:
             self.expect(books, [self.event(payer.account(0), payer.account(1), amount)], ["created"])
@@ -127,13 +127,13 @@ class Spending:
         payer.pays(amount if status == "created" else 0)
 
     def pay_in_dollars(self, books: Asked, dice: random.Random) -> None:
-        """A limit in yuan does not look at dollars."""
+        """Pays in dollars, which a yuan limit ignores."""
         payer, payee = dice.sample(self.customers, 2)
         event = self.event(payer.account(2), payee.account(2), dice.randrange(1, 10**7), DOLLAR)
         self.expect(books, [event], ["created"])
 
     def pay_by_way(self, books: Asked, dice: random.Random) -> None:
-        """A chain: first to one's own other account, from there to somebody else."""
+        """Sends a chain: to the customer's other account, and from there to a third party."""
         payer, payee, amount = self.two(dice)
         first = self.event(payer.account(0), payer.account(1), amount, flags=["linked"])
         status = payer.may_pay(amount)
@@ -142,7 +142,7 @@ class Spending:
         payer.pays(amount if status == "created" else 0)
 
     def reserve(self, books: Asked, dice: random.Random) -> None:
-        """Counts as a payment does."""
+        """Reserves an amount, which counts like a payment."""
         payer, payee, amount = self.two(dice)
         event, status = self.event(payer.account(0), payee, amount, flags=["pending"]), payer.may_pay(amount)
         self.expect(books, [event], [status])

@@ -1,5 +1,5 @@
-"""The statements that `fen gl` prints of each month of a life: held against the accounts as they stood when the month ended,
-which the life holds against its own figures; and the same months told at the end by books whose days were closed several at once.
+"""Checks the monthly statements of `fen gl` against the month-end balances, which the scenario has compared with its model.
+Also compares them with the statements of a ledger that closed several days at once.
 """
 
 from __future__ import annotations
@@ -31,23 +31,23 @@ Figures = dict[str, int]
 
 
 class WrongStatement(Exception):
-    """A statement says something else than the accounts."""
+    """A statement differs from the account balances."""
 
 
 def told(figures: list[dict[str, str]]) -> Figures:
-    """What a statement says, credits above zero; what is nothing is left out."""
+    """Returns a statement's non-zero amounts, with credits positive."""
     nets = {one["account"]: int(one["credits"]) - int(one["debits"]) for one in figures}
     return {place: net for place, net in nets.items() if net}
 
 
 def by_places(nets: list[tuple[int, int]], places: dict[str, list[int]]) -> Figures:
-    """Accounts by code and balance, as the chart places them."""
+    """Maps accounts, by code and balance, to chart accounts."""
     found = {place: sum(net for code, net in nets if code in codes) for place, codes in places.items()}
     return {place: net for place, net in found.items() if net}
 
 
 def tool(fen: str, folder: str, *words: str) -> Any:
-    """An answer of `fen gl`."""
+    """Runs `fen gl` and returns its output."""
     command = [fen, "gl", *words, "--json", "--data", folder, "--chart", str(CHART)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
@@ -56,7 +56,7 @@ def tool(fen: str, folder: str, *words: str) -> Any:
 
 
 def month_of(fen: str, folder: str, last: date, ledger: int) -> tuple[Figures, Figures, int]:
-    """Income statement and balance sheet of a month, and the result that is not closed yet."""
+    """Returns a month's income statement and balance sheet, and the unclosed result."""
     income = tool(fen, folder, "income", str(last.replace(day=1)), str(last))["statements"]
     sheets = tool(fen, folder, "balance-sheet", str(last))
     if not sheets["balanced"]:
@@ -68,7 +68,7 @@ def month_of(fen: str, folder: str, last: date, ledger: int) -> tuple[Figures, F
 
 
 class Statements:
-    """Of all months so far."""
+    """The statements of all months so far."""
 
     def __init__(self, fen: str, ledger: int) -> None:
         self.fen, self.ledger = fen, ledger
@@ -77,26 +77,26 @@ class Statements:
         """What income and expense came to by the last month's end."""
 
     def look(self, folder: str, last: date, accounts: list[dict[str, Any]]) -> None:
-        """At the end of a month, whose accounts are given."""
+        """Checks the statements at the end of a month against the given accounts."""
         nets = [(one["code"], int(one["credits_posted"]) - int(one["debits_posted"])) for one in accounts]
         sheet, result = by_places(nets, PLACES), by_places(nets, RESULT)
-        # Who has overdrawn his account owes the bank: what he owes is not set off against what it owes others.
+        # An overdrawn account is a receivable, and is not netted against other customers' deposits.
         owed = sum(net for code, net in nets if code in PLACES[CUSTOMERS] and net < 0)
         sheet |= {CUSTOMERS: sheet.get(CUSTOMERS, 0) - owed, OVERDRAFTS: owed}
         earned = {place: result.get(place, 0) - self.result.get(place, 0) for place in RESULT}
         right = tuple({place: net for place, net in one.items() if net} for one in (earned, sheet))
         found = month_of(self.fen, folder, last, self.ledger)
         if found != (*right, sum(result.values())):
-            raise WrongStatement(f"{last}: the statements are {found}, right is {right} and {sum(result.values())}")
+            raise WrongStatement(f"{last}: the statements are {found}, expected {right} and {sum(result.values())}")
         self.months[last], self.result = found, result
 
     def must_be_the_same(self, folder: str, about: str) -> None:
-        """Of books that end later, and tell these months."""
+        """Compares the recorded statements with those that a later ledger reports for the same months."""
         for last, known in self.months.items():
             if (found := month_of(self.fen, folder, last, self.ledger)) != known:
                 raise WrongStatement(f"{about}, the statements of {last} are {found}, and were {known}")
 
 
 def ends_month(day: date) -> bool:
-    """Whether it is the last day of one."""
+    """Returns whether a day is the last of its month."""
     return (day + timedelta(days=1)).day == 1

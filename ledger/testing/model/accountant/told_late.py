@@ -1,7 +1,7 @@
-"""Loans whose borrowers' payments are told late: what counts from a day that is over leaves the loan, and all that the bank's own
-accounts have of it, as if it had been told on that day.
+"""Backdated loan payments: a payment that is reported late must leave the loan and the bank's own accounts as if it had been
+reported on its effective date.
 
-Both books are Fen's: this looks for no rule, but for acts that are right on their day and wrong behind it.
+Both ledgers are Fen's, so this checks no rule. It finds events that are handled correctly on time but not when backdated.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ ACCOUNT, LOAN = 7 << 64, 5
 
 @dataclass
 class Told:
-    """What is done with the loan, from which day it counts, and how many days later it is told."""
+    """A loan event, its effective date, and the number of days by which it is reported late."""
 
     counts_on: date
     after: int
@@ -31,13 +31,13 @@ class Told:
 
 
 class ToldLate:
-    """One loan, led twice."""
+    """The scenario of one loan, run on time and backdated."""
 
     def __init__(self, fen: str, seed: int) -> None:
         dice = self.dice = random.Random(seed)
         self.fen = fen
         self.terms = random_terms(dice)
-        # Nothing is collected by itself, so that only what is told happens.
+        # Automatic debit is off, so that only the reported events happen.
         self.terms = {key: value for key, value in self.terms.items() if key not in ("auto_debit", "limits")}
         self.first = date(2026, dice.randrange(1, 13), dice.randrange(1, 29))
         self.days = dice.randrange(60, 300)
@@ -45,14 +45,16 @@ class ToldLate:
         self.amount = dice.randrange(low, min(int(self.terms.get("amount_max", 30_000_000)), low * 40))
         self.stated = self.state_terms()
         self.acts = sorted((self.act(number) for number in range(dice.randrange(1, 9))), key=lambda act: act.counts_on)
-        # What counts from one day counts in the order in which it was told.
+        # Events with the same effective date apply in the order in which they were reported.
         for before, act in pairwise(self.acts):
             act.after = max(act.after, before.after) if act.counts_on == before.counts_on else act.after
         if self.terms.get("prepayment") == "full_settlement_only":
             self.settle_all_that_is_known()
 
     def settle_all_that_is_known(self) -> None:
-        """Such a loan takes in advance only what settles all of it: told before an earlier payment is, that is another amount."""
+        """Such a loan accepts an advance payment only if it settles the loan, and that amount depends on whether an earlier
+        payment has been reported.
+        """
         latest = self.first
         for act in self.acts:
             told = act.counts_on + act.after * DAY
@@ -62,7 +64,7 @@ class ToldLate:
             latest = max(latest, told)
 
     def state_terms(self) -> dict[str, Any]:
-        """What the product leaves to each loan."""
+        """Returns the terms that the product leaves to each loan."""
         terms, stated = self.terms, dict[str, Any]()
         if "annual_rate" not in terms:
             rate = Fraction(self.dice.randrange(400, 600), 20_000 if terms["rate_per"] == "day" else 100)
@@ -74,7 +76,7 @@ class ToldLate:
         return stated
 
     def act(self, number: int) -> Told:
-        """A repayment, mostly."""
+        """Returns a random event, usually a repayment."""
         dice, day = self.dice, self.first + self.dice.randrange(1, self.days) * DAY
         fields: dict[str, Any] = {"id": 2000 + number, "loan_id": LOAN, "effective_on": str(day)}
         op = dice.choice(["repay", "repay", "repay", "repay", "charge", "prepay"])
@@ -84,7 +86,7 @@ class ToldLate:
         return Told(day, dice.choice([0, 0, 1, 5, 20, 60]), op, fields)
 
     def lead(self, acts: list[Told], is_late: bool) -> tuple[list[Told], dict[str, Any], dict[int, int]]:
-        """Leads books until all is told: what was taken, the loan, and what the bank's accounts come to."""
+        """Runs a ledger until all events are reported. Returns the accepted events, the loan and the bank's balances."""
         books, taken = Books(self.fen), []
         try:
             books.must("put_product", **self.terms)
@@ -105,7 +107,7 @@ class ToldLate:
             books.close()
 
     def run(self) -> None:
-        """What is taken on its day is taken later, too, and comes to the same."""
+        """Checks that events accepted on time are also accepted late, with the same result."""
         taken, loan, sums = self.lead(self.acts, is_late=False)
         also, late_loan, late_sums = self.lead(taken, is_late=True)
         about = f"a loan of {self.amount} on {self.first}, {self.stated}, {taken}, {self.terms}"

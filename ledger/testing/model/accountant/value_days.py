@@ -1,9 +1,8 @@
-"""Savings whose interest earns nothing itself, and payments of which the bank says late from which day they count, or which it
-takes back: after each day the account holds what follows from its value days alone (docs/deposit-terms.md), and
-`fen deposit interest` tells the same.
+"""Savings with simple interest, whose payments are given value dates afterwards or are reversed. After each day the balance
+must follow from the value dates alone (docs/deposit-terms.md), and `fen deposit interest` must agree.
 
-Interest is reckoned anew from the first day whenever it is asked for, and nothing is kept in between: so there is no order of
-events in which it could go wrong.
+Interest is recalculated from the first day on every query, with no state in between, so the model cannot depend on the
+order of events.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ CASH, ACCOUNT, PRODUCT, YUAN = 1, 5 << 64, 301, 156
 
 @dataclass
 class Entry:
-    """Money that came, or went where it is below zero, and the day from which it counts."""
+    """A movement and its value date. A negative amount is a withdrawal."""
 
     number: int
     amount: int
@@ -38,7 +37,7 @@ class Entry:
 
 
 def by_day(entries: list[Entry]) -> dict[date, int]:
-    """What came, less what went, by the day from which it counts."""
+    """Returns the net movement for each value date."""
     moved: dict[date, int] = {}
     for entry in entries:
         moved[entry.counts] = moved.get(entry.counts, 0) + entry.amount
@@ -46,7 +45,7 @@ def by_day(entries: list[Entry]) -> dict[date, int]:
 
 
 def undone_since(entries: list[Entry]) -> dict[int, date]:
-    """Of payments that were taken back, and what did, by their numbers: the day by which both count."""
+    """Returns, for each reversed payment and its reversal by number, the day from which both count."""
     since: dict[int, date] = {}
     for back in entries:
         if back.takes_back is not None:
@@ -55,7 +54,7 @@ def undone_since(entries: list[Entry]) -> dict[int, date]:
 
 
 class ValueDays:
-    """One account, some months long."""
+    """The scenario of one account over some months."""
 
     def __init__(self, fen: str, seed: int) -> None:
         self.dice = dice = random.Random(seed)
@@ -70,9 +69,10 @@ class ValueDays:
         self.entries: list[Entry] = []
 
     def postings(self, entries: list[Entry], until: date) -> dict[date, int]:
-        """Interest by the day on which it is booked, up to a day."""
+        """Returns the interest by posting date, up to a day."""
         moved = by_day(entries)
-        # What was taken back never was, from the day on that both count: until then what is left of its interest is as it was.
+        # From the day on which both count, a reversed payment is treated as never made. Until then, its remaining interest is
+        # unchanged.
         undone = undone_since(entries)
         left = moved
         deposited, idle, exact, day = 0, 0, Fraction(0), self.first
@@ -82,7 +82,7 @@ class ValueDays:
                 left = by_day([entry for entry in entries if undone.get(entry.number, date.max) > day])
                 anew = self.idle_before(day, left, posted)
                 deposited, idle = deposited + idle - anew, anew
-            # Who has less at the end of a day has taken interest of days before it first.
+            # A lower closing balance uses up the interest of earlier days first.
             drawn = min(idle, max(0, -left.get(day, 0)))
             deposited, idle = deposited + moved.get(day, 0) + drawn, idle - drawn
             idle += posted.get(day, 0)
@@ -95,7 +95,7 @@ class ValueDays:
         return {on: amount for on, amount in posted.items() if on <= until}
 
     def idle_before(self, until: date, moved: dict[date, int], posted: dict[date, int]) -> int:
-        """What of the interest posted by then is still there, by what came and went."""
+        """Returns the part of the interest posted by a day that has not been withdrawn."""
         idle, day = 0, self.first
         while day < until:
             idle += posted.get(day, 0) - min(idle, max(0, -moved.get(day, 0)))
@@ -103,25 +103,25 @@ class ValueDays:
         return idle
 
     def total(self, until: date) -> int:
-        """All of it."""
+        """Returns the balance, including interest."""
         return sum(self.postings(self.entries, until).values())
 
     def pay(self, books: Books, day: date) -> None:
-        """Some money comes or goes; the first of it is always there."""
+        """Makes a random deposit or withdrawal. The first deposit is never withdrawn."""
         amount = self.dice.choice([1, -1, -1]) * self.dice.randrange(1, 300_000)
         if not self.entries:
             amount = 30_000_000
         self.book(books, Entry(len(self.entries) + 1, amount, day, day))
 
     def book(self, books: Books, entry: Entry, **fields: str) -> None:
-        """A transfer."""
+        """Posts a transfer."""
         payer, payee = (CASH, ACCOUNT) if entry.amount > 0 else (ACCOUNT, CASH)
         event = {"id": str(entry.number), "debit_account_id": payer, "credit_account_id": payee, "ledger": YUAN, "code": 1}
         books.must("create_transfers", events=[{**event, "amount": str(abs(entry.amount)), **fields}])
         self.entries.append(entry)
 
     def take_back(self, books: Books, day: date) -> None:
-        """A payment was a mistake. Mostly the bank has it count as if it had never been."""
+        """Reverses a payment, usually with the original's value date."""
         open_ones = [one for one in self.entries[1:] if not one.is_taken_back and one.number < 1 << 64]
         if not open_ones:
             return
@@ -133,7 +133,7 @@ class ValueDays:
             self.value(books, back, paid.counts, day)
 
     def value(self, books: Books, entry: Entry, counts: date, today: date) -> None:
-        """It counts from another day; what was posted lacks something then."""
+        """Changes a payment's value date, which requires an adjustment to posted interest."""
         if entry.counts == counts:
             return
         yesterday = today - DAY
@@ -144,7 +144,7 @@ class ValueDays:
         books.must("value_transfer", account_id=ACCOUNT, transfer_id=str(entry.number), value_on=str(counts), **stated)
 
     def act(self, books: Books, day: date) -> None:
-        """What the bank does with the account."""
+        """Performs the day's action on the account."""
         what = self.dice.random()
         if what < 0.6:
             self.pay(books, day)
@@ -155,7 +155,7 @@ class ValueDays:
             self.value(books, entry, self.first + self.dice.randrange((day - self.first).days + 1) * DAY, day)
 
     def run(self) -> None:
-        """Closes each day by itself and compares."""
+        """Closes each day separately and compares."""
         is_told = self.dice.random() < 0.15
         books = Books(self.fen, tempfile.mkdtemp(prefix="accountant-") if is_told else None)
         try:
@@ -180,13 +180,13 @@ class ValueDays:
                 shutil.rmtree(books.folder, ignore_errors=True)
 
     def compare(self, books: Books, day: date) -> None:
-        """The balance, to the cent."""
+        """Compares the balance exactly."""
         holds, right = books.balances(YUAN)[str(ACCOUNT)], sum(one.amount for one in self.entries) + self.total(day)
         if holds != right:
-            raise Wrong(f"{day}, {self}: holds {holds}, right is {right}: {self.entries}")
+            raise Wrong(f"{day}, {self}: holds {holds}, expected {right}: {self.entries}")
 
     def compare_told(self, folder: str) -> None:
-        """How the interest came about, as people are told."""
+        """Compares the interest breakdown that customers are shown."""
         last = self.first + (self.days - 1) * DAY
         dates = ["--from", str(self.first), "--to", str(last)]
         command = [self.fen, "deposit", "interest", str(ACCOUNT), *dates, "--json", "--data", folder]

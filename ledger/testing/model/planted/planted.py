@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Plants faults in the money code, one by one, and says which judge notices: planted.py [--seconds N] [--first] [NAME ...]
+"""Applies mutations to the money code and reports which tests detect each: planted.py [--seconds N] [--first] [NAME ...]
 
-All of `faults.toml` are written into one copy of the tree, `target/planted`, which is built once, with the tests. The
-variable FEN_PLANTED turns one of them on. Each judge then runs: the second accountant, for so many seconds at most; the
-golden scripts; the tables of the book's and the deposits' own tests. Exits 1 where a fault is noticed by nobody, or a judge
-complains of the tree as it is. With `--first` no further judge is asked once one has noticed.
+All mutations of `faults.toml` are written into one copy of the tree, `target/planted`, which is built once with its tests.
+FEN_PLANTED enables one of them. Then each detector runs: the independent accountant, for at most --seconds; the golden
+scripts; and the table tests of the book and of deposits. Exits 1 if a mutation survives, or if a detector fails without a
+mutation. `--first` stops at the first detector that fails.
 
-`--plant FOLDER` only writes them into a copy that is there already, and `--built FOLDER` takes one that is built.
-`--check` only looks whether each fault's place is still in the code.
+`--plant FOLDER` only writes the mutations into an existing copy, and `--built FOLDER` uses a copy that is already built.
+`--check` only verifies that each mutation's site still exists.
 """
 
 from __future__ import annotations
@@ -41,13 +41,13 @@ pub(crate) fn planted_fault<T>(name: &str, wrong: T, right: T) -> T {
 
 
 def faults() -> list[dict[str, Any]]:
-    """The list."""
+    """Reads the list of mutations."""
     listed: list[dict[str, Any]] = tomllib.loads(Path(__file__).with_name("faults.toml").read_text())["fault"]
     return listed
 
 
 def copy_tree() -> None:
-    """All files that git knows or would take."""
+    """Copies all files that git does not ignore."""
     listed = subprocess.run(["git", "ls-files", "-co", "--exclude-standard", "-z"], cwd=ROOT, capture_output=True, check=True)
     for name in filter(None, listed.stdout.decode().split("\0")):
         if (ROOT / name).is_file():
@@ -55,52 +55,52 @@ def copy_tree() -> None:
             shutil.copy2(ROOT / name, COPY / name)
 
 
-def place_of(fault: dict[str, Any], text: str) -> str:
-    """The code that a fault stands for; it must be in its file once."""
+def site_of(fault: dict[str, Any], text: str) -> str:
+    """Returns the code that a mutation replaces, which must occur exactly once in its file."""
     place: str = fault.get("before", "") + fault["right"] + fault.get("after", "")
     if text.count(place) != 1:
-        sys.exit(f"{fault['name']}: {fault['file']} has `{place}` {text.count(place)} times, and should once")
+        sys.exit(f"{fault['name']}: {fault['file']} has `{place}` {text.count(place)} times, expected once")
     return place
 
 
 def plant(folder: Path) -> None:
-    """Writes every fault beside what is right."""
+    """Writes every mutation next to the original expression."""
     switched = set()
     for fault in faults():
         path = folder / fault["file"]
         text, before, after = path.read_text(), fault.get("before", ""), fault.get("after", "")
         call = f'crate::planted_fault("{fault["name"]}", {fault["wrong"]}, {fault["right"]})'
-        path.write_text(text.replace(place_of(fault, text), before + call + after))
+        path.write_text(text.replace(site_of(fault, text), before + call + after))
         switched.add(folder / Path(*Path(fault["file"]).parts[:3]) / "src/lib.rs")
     for path in switched:
         path.write_text(path.read_text() + SWITCH)
 
 
 def build(folder: Path) -> None:
-    """The program, and the tests."""
+    """Builds the program and the tests."""
     subprocess.run(["cargo", "build", "--locked", "--package", "fen"], cwd=folder, check=True)
     for package, test, _ in TESTS.values():
         subprocess.run(["cargo", "test", "--locked", "--package", package, "--test", test, "--no-run"], cwd=folder, check=True)
 
 
 @dataclass
-class Judge:
-    """Something that should notice."""
+class Detector:
+    """A test suite that should detect mutations."""
 
     name: str
     command: list[str]
     folder: Path
 
-    def notices(self, fault: str) -> bool:
-        """Whether it fails while a fault is on."""
+    def detects(self, fault: str) -> bool:
+        """Returns whether the suite fails with a mutation enabled."""
         done = subprocess.run(
             self.command, cwd=self.folder, capture_output=True, check=False, env={**os.environ, "FEN_PLANTED": fault}
         )
         return done.returncode != 0
 
 
-def judges(folder: Path, seconds: int) -> list[Judge]:
-    """All of them, on what is built in a folder."""
+def detectors(folder: Path, seconds: int) -> list[Detector]:
+    """Returns all detectors for the build in a directory."""
     debug = folder / "target/debug"
     accountant = [
         sys.executable,
@@ -109,17 +109,17 @@ def judges(folder: Path, seconds: int) -> list[Judge]:
         "--seconds",
         str(seconds),
     ]
-    found = [Judge("accountant", accountant, folder)]
+    found = [Detector("accountant", accountant, folder)]
     for name, (package, test, directory) in TESTS.items():
-        asked = ["cargo", "test", "--locked", "--package", package, "--test", test, "--no-run", "--message-format=json"]
-        told = subprocess.run(asked, cwd=folder, capture_output=True, text=True, check=True).stdout.splitlines()
-        programs = [message["executable"] for message in map(json.loads, told) if message.get("executable")]
-        found.append(Judge(name, [programs[-1], "--quiet"], folder / directory))
+        options = ["cargo", "test", "--locked", "--package", package, "--test", test, "--no-run", "--message-format=json"]
+        output = subprocess.run(options, cwd=folder, capture_output=True, text=True, check=True).stdout.splitlines()
+        programs = [message["executable"] for message in map(json.loads, output) if message.get("executable")]
+        found.append(Detector(name, [programs[-1], "--quiet"], folder / directory))
     return found
 
 
 def main() -> int:
-    """Prints a line for each fault."""
+    """Prints one line for each mutation."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--seconds", type=int, default=60)
@@ -130,7 +130,7 @@ def main() -> int:
     arguments = parser.parse_args()
     if arguments.check:
         for fault in faults():
-            place_of(fault, (ROOT / fault["file"]).read_text())
+            site_of(fault, (ROOT / fault["file"]).read_text())
         return 0
     if arguments.plant:
         plant(arguments.plant)
@@ -140,12 +140,12 @@ def main() -> int:
         copy_tree()
         plant(folder)
         build(folder)
-    asked, missed = judges(folder, arguments.seconds), []
+    options, missed = detectors(folder, arguments.seconds), []
     for name in ["", *(arguments.names or [fault["name"] for fault in faults()])]:
-        noticing = (judge.name for judge in asked if judge.notices(name))
-        noticed = list(islice(noticing, 1 if arguments.first else None))
-        print(f"{name or 'nothing planted':<36} {', '.join(noticed) or 'noticed by nobody'}", flush=True)
-        if bool(noticed) != bool(name):
+        detecting = (detector.name for detector in options if detector.detects(name))
+        detected = list(islice(detecting, 1 if arguments.first else None))
+        print(f"{name or 'no mutation':<36} {', '.join(detected) or 'not detected'}", flush=True)
+        if bool(detected) != bool(name):
             missed.append(name)
     return 1 if missed else 0
 

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Signs facts about a customer, as a source that shares them with a lender does.
+"""Signs claims about a customer, as a data source does when it shares them with a lender.
 
     python3 -m venv env && env/bin/pip install cryptography
     env/bin/python sign.py claims.json --key source.pem
 
-Prints the record, a JSON Web Token under EdDSA, and on standard error the public key as the lender's policy names it. Where the
-file of the private key is not there, a new key is made. `cases.jsonl` has a record that was made so; its key was thrown away.
+Prints the record, a JSON Web Token signed with EdDSA, and on standard error the public key for the lender's policy. The
+private key is generated if its file does not exist. The record in `cases.jsonl` was made this way, and its key was
+discarded.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ CLAIMS = ["iss", "sub", "purpose", "consent", "exp", "facts"]
 
 
 def private_key(path: Path) -> Ed25519PrivateKey:
-    """The key in a file, which is made if it is not there."""
+    """Loads the key from a file, generating it if the file does not exist."""
     if not path.exists():
         path.touch(mode=0o600)
         new = Ed25519PrivateKey.generate()
@@ -41,7 +42,7 @@ def private_key(path: Path) -> Ed25519PrivateKey:
 
 
 def part(data: bytes) -> str:
-    """Bytes in base64url, without padding."""
+    """Encodes bytes as base64url, without padding."""
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode("ascii")
 
 
