@@ -7,26 +7,26 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// Kills, stops, cuts off and replaces the processes of a cluster under load, and adds everything up after each round.
+/// Kills, pauses, partitions and replaces the nodes of a cluster under load, and checks all balances after each round.
 #[derive(Parser, Debug)]
 #[command(after_help = "Examples:\n  fen-chaos --minutes 5\n  fen-chaos --rounds 7 --seed 3 --shards 1")]
 struct Options {
-    /// Rounds begin for so long.
+    /// No new round starts after this time.
     #[arg(long, default_value_t = 60)]
     minutes: u64,
-    /// No more rounds than this.
+    /// The maximum number of rounds.
     #[arg(long, default_value_t = u64::MAX, hide_default_value = true)]
     rounds: u64,
-    /// Of the troubles and the payments; drawn from the time of day where none is given.
+    /// The seed of the faults and the payments. Derived from the current time by default.
     #[arg(long)]
     seed: Option<u64>,
     /// How many shards.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=16))]
     shards: u32,
-    /// The `fen` to run; the one beside this program where none is named.
+    /// The `fen` binary. Defaults to the one next to this program.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
-    /// An empty folder for the data, which stays.
+    /// An empty directory for the data, which is kept afterwards.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
 }

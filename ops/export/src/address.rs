@@ -13,7 +13,7 @@ pub struct Address {
     /// Use a cluster: a node's client address, as host:port. Several, separated by commas, are tried in turn.
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', conflicts_with = "data")]
     pub endpoint: Vec<String>,
-    /// With --endpoint: the folder with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
+    /// With --endpoint: the directory with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
     #[arg(long, value_name = "DIR", requires = "endpoint")]
     pub certificates: Option<PathBuf>,
 }

@@ -35,7 +35,7 @@ fn run_fen(program: &Path, arguments: &[&str]) -> Result<Vec<u8>, PackageError> 
     let output = Command::new(program).args(arguments).output();
     let output = output.map_err(|error| format!("{}: {error}", program.display()))?;
     if !output.status.success() {
-        return Err(format!("fen {arguments:?} ended with {}", output.status).into());
+        return Err(format!("fen {arguments:?} exited with {}", output.status).into());
     }
     Ok(output.stdout)
 }

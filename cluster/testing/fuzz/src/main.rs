@@ -7,24 +7,24 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Hands changed inputs to every decoder, and keeps what brings one down.
+/// Feeds mutated inputs to every decoder, and saves those that crash one.
 ///
 /// Example: cargo xtask fuzz --seconds 60 file exec
 #[derive(Parser)]
 #[command(verbatim_doc_comment)]
 struct FuzzOptions {
-    /// Which decoders; all where none is named
+    /// The decoders to test [default: all]
     decoders: Vec<String>,
-    /// For each of them
+    /// The time to spend on each decoder
     #[arg(long, default_value_t = 10)]
     seconds: u64,
-    /// The same seed tries the same inputs; random by default
+    /// The seed of the mutations [default: random]
     #[arg(long)]
     seed: Option<u64>,
     /// The directory for inputs that crash a decoder
     #[arg(long, default_value = "target/fuzz")]
     keep: PathBuf,
-    /// Writes the known inputs into this folder and ends: what a search led by coverage begins from
+    /// Writes the seed corpus for a coverage-guided fuzzer into this directory, and exits
     #[arg(long)]
     seeds: Option<PathBuf>,
 }

@@ -61,7 +61,7 @@ struct SimOptions {
     #[cfg(feature = "planted")]
     #[arg(long, hide = true)]
     bug: Option<usize>,
-    /// Also what the nodes log.
+    /// Also prints the nodes' logs.
     #[arg(long)]
     log: bool,
 }

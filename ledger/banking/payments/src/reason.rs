@@ -9,7 +9,7 @@ named! {
     /// An interbank status reason. Its name is the four-character code from the external code list.
     Reason: u16, words {
         /// AC01
-        AccountIncorrect = 1, "AC01", "the account is unknown or no account";
+        AccountIncorrect = 1, "AC01", "the account is unknown or invalid";
         /// AC04
         AccountClosed = 2, "AC04", "the account is closed";
         /// AC06
