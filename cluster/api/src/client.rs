@@ -419,6 +419,14 @@ impl Client {
     /// Has every replica of every shard recalculate its totals and check every loan. Loans are checked in
     /// chunks, and `on_progress` receives the size of each.
     pub async fn verify(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<wire::VerifyReply, ClientError> {
+        Ok(self.verify_with_notes(on_progress).await?.0)
+    }
+
+    /// Like [`Self::verify`], and also returns one note for each loan that needs review.
+    pub async fn verify_with_notes(
+        &self,
+        on_progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<(wire::VerifyReply, Vec<String>), ClientError> {
         let call = |channel| async move {
             cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).verify(wire::VerifyRequest {}).await
         };
@@ -426,13 +434,20 @@ impl Client {
             self.call_with_timeouts(VERIFY_TIMEOUT, LONG_ATTEMPT_TIMEOUT, call).await?;
         let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
         let found = join_all(loan_checks).await;
+        let mut shard_notes = std::collections::BTreeMap::new();
         for (replica, found) in reply.members.iter_mut().zip(found) {
             match found {
-                Ok(errors) => replica.faults.extend(errors),
+                Ok(found) => {
+                    replica.faults.extend(found.faults);
+                    // The replicas of a shard have the same loans, but those of release 0.3.0 send no notes.
+                    if !found.notes.is_empty() {
+                        shard_notes.insert(replica.group, found.notes);
+                    }
+                }
                 Err(error) => replica.faults.push(format!("not all of its loans were checked: {error}")),
             }
         }
-        Ok(reply)
+        Ok((reply, shard_notes.into_values().flatten().collect()))
     }
 
     /// Checks all loans of a replica, one chunk per call.
@@ -440,8 +455,8 @@ impl Client {
         &self,
         replica: &wire::MemberAudit,
         on_progress: &(dyn Fn(u64) + Sync),
-    ) -> Result<Vec<String>, ClientError> {
-        let (mut errors, mut first) = (Vec::new(), 0);
+    ) -> Result<wire::VerifyLoansReply, ClientError> {
+        let (mut found, mut first) = (wire::VerifyLoansReply::default(), 0);
         while u64::from(first) < replica.loans {
             let message = wire::VerifyLoansRequest { group: replica.group, node: replica.node, first };
             let reply = call!(self.call, cluster.verify_loans(message)).await?;
@@ -451,10 +466,11 @@ impl Client {
                 ));
             }
             on_progress(u64::from(reply.next - first));
-            errors.extend(reply.faults);
+            found.faults.extend(reply.faults);
+            found.notes.extend(reply.notes);
             first = reply.next;
         }
-        Ok(errors)
+        Ok(found)
     }
 
     /// Has every replica of every shard move old journal segments to its archive. Use a long timeout.

@@ -419,7 +419,7 @@ async fn closing_a_day_is_idempotent() {
     assert_shows(&page, &["Business date none yet"]);
     let mut page =
         submit_and_follow(&mut manager, &page, "/console/day-end", &[("through", "2026-03-02")]).await;
-    while !page.visible_text().contains("Closed all days through 2026-03-02: 0 loans changed.") {
+    while !page.visible_text().contains("Closed all days through 2026-03-02: 0 loan updates.") {
         tokio::task::yield_now().await;
         page = manager.open("/console/day-end").await;
     }

@@ -14,7 +14,6 @@ use crate::print::{self, Column, count};
 use crate::proof::check_stored_digests;
 use clap::Args;
 use data_encoding::HEXLOWER;
-use fen_book::loan::findings::{LoanDifference, LoanFinding};
 use fen_ledger::{Audit, MalformedEntry, SkippedCommand, Total};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -60,8 +59,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     audit.faults.extend(check_stored_digests(&ledger, data)?);
     let digest = HEXLOWER.encode(&ledger.digest().map_err(|error| ledger_stopped(&error))?);
     let mut notes: Vec<String> = ledger.unreadable_entries().iter().map(describe_invalid_entry).collect();
-    notes
-        .extend(ledger.loan_findings().map_err(|error| ledger_stopped(&error))?.iter().map(describe_finding));
+    notes.extend(
+        ledger.loan_findings().map_err(|error| ledger_stopped(&error))?.iter().map(ToString::to_string),
+    );
     let seconds = started_at.elapsed().as_secs_f64();
     let skipped: Vec<SkippedCommandReport> = ledger.passed_over().into_iter().map(skipped_command).collect();
     let report = VerifyReport { audit: &audit, notes: &notes, skipped: &skipped, digest: &digest, seconds };
@@ -76,25 +76,6 @@ fn describe_invalid_entry(entry: &MalformedEntry) -> String {
         "log entry {index}, of kind {kind}, is not a valid command and was rejected: {reason}; \
          resubmit the operation"
     )
-}
-
-/// Describes a loan that needs review, with the difference in each amount.
-fn describe_finding(finding: &LoanFinding) -> String {
-    let money =
-        |amount: fen_book::loan::money::Money| fen_terms::shown::money(finding.ledger.get(), amount.get());
-    let describe = |difference: &LoanDifference| {
-        let LoanDifference { name, posted, correct, .. } = *difference;
-        format!(
-            "{name} is {}, should be {} (difference {})",
-            money(posted),
-            money(correct),
-            money(posted - correct)
-        )
-    };
-    let rejection =
-        finding.rejection.map(|status| format!("one of its events would now be rejected: {status}"));
-    let details: Vec<String> = finding.differences.iter().map(describe).chain(rejection).collect();
-    format!("loan {} needs review: {}", print::id(finding.loan_id), details.join("; "))
 }
 
 fn skipped_command(command: SkippedCommand) -> SkippedCommandReport {

@@ -138,9 +138,14 @@ fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
     }
 }
 
-/// Checks a range of loans against their events and reports those that differ.
+/// Checks a range of loans against their events. Reports those that differ and those that need review.
 pub(super) fn audit_loans(books: &ShardLedger, first: u32) -> wire::VerifyLoansReply {
     let shard = books.shard();
     let loans = u32::try_from(shard.book().loans().len()).unwrap_or(u32::MAX);
-    wire::VerifyLoansReply { next: first.saturating_add(LIVES).min(loans), faults: shard.audit_lives(first) }
+    let findings = shard.book().loans().findings(shard.book().accounts(), first, LIVES);
+    wire::VerifyLoansReply {
+        next: first.saturating_add(LIVES).min(loans),
+        faults: shard.audit_lives(first),
+        notes: findings.iter().map(ToString::to_string).collect(),
+    }
 }

@@ -3,7 +3,7 @@
 use super::loans::in_advance;
 use crate::fields::parse_each;
 use crate::line::{Field, events};
-use crate::terms::{Fields, PRODUCT_TERM_FIELDS, choices, day, days, percent, specified_terms};
+use crate::terms::{Fields, PRODUCT_TERM_FIELDS, choices, day, days, minor_money, percent, specified_terms};
 use crate::{FieldError, Json, Path, boolean, id, integer, text};
 use fen_book::LedgerCode;
 use fen_book::loan::allocation::{Allocation, Direction, TARGETS, Target};
@@ -66,14 +66,15 @@ pub fn products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, FieldErro
 fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
     let known: Vec<&str> = RULE_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect();
     let fields = Fields::of(json, path, &known)?;
-    let band = |min: &str, max: &str| {
-        Ok(Band { min: fields.optional(min, minor)?, max: fields.optional(max, minor)? })
-    };
     let ledger = fields.optional("ledger", integer)?.unwrap_or_default();
+    let currency = Currency::from_number(ledger);
+    let band = |min: &str, max: &str| {
+        Ok(Band { min: amount(&fields, min, currency)?, max: amount(&fields, max, currency)? })
+    };
     Ok(Product {
         id: fields.optional("id", id)?.unwrap_or_default(),
         ledger: LedgerCode::new(ledger),
-        terms: specified_terms(&fields, Currency::from_number(ledger))?,
+        terms: specified_terms(&fields, currency)?,
         amount: band("amount_min", "amount_max")?,
         periods: Band {
             min: fields.optional("periods_min", integer)?,
@@ -93,16 +94,16 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
         collects: fields.optional("auto_debit", boolean)?.unwrap_or_default(),
         collects_in_full: !fields.optional("partial_collection", boolean)?.unwrap_or(true),
         classes: classes(&fields)?,
-        limits: fields.optional("limits", limits)?.unwrap_or_default(),
+        limits: fields.optional("limits", |json, path| limits(json, path, currency))?.unwrap_or_default(),
         funders: fields.optional("funders", funders)?.unwrap_or_default(),
         is_stopped: fields.optional("stopped", boolean)?.unwrap_or_default(),
-        fees: fields.optional("fees", fees)?.unwrap_or_default(),
+        fees: fields.optional("fees", |json, path| fees(json, path, currency))?.unwrap_or_default(),
         holidays: fields.optional("holidays", holidays)?.map(Arc::new),
         draws_max: fields.optional("draws_max", integer)?,
         line: fields.optional("line", line_kind)?.unwrap_or_default(),
         write_off_days: fields.optional("write_off_after_days", integer)?,
-        subsidy: fields.optional("subsidy", subsidy)?,
-        compensation: fields.optional("compensation", compensation)?,
+        subsidy: fields.optional("subsidy", |json, path| subsidy(json, path, currency))?,
+        compensation: fields.optional("compensation", |json, path| compensation(json, path, currency))?,
         // An explicit default is normalised to `None`, so that a product returned term by term parses to the
         // same product.
         watch: fields.optional("watch", watch)?.filter(|watch| *watch != Watch::default()),
@@ -163,23 +164,24 @@ fn down_payment_from(json: &Json, path: &Path) -> Result<DownPaymentFrom, FieldE
 }
 
 /// Parses the automatic fees: at disbursement, with each instalment, and for a late instalment.
-fn fees(json: &Json, path: &Path) -> Result<Fees, FieldError> {
+fn fees(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Fees, FieldError> {
     let fields = Fields::of(json, path, &["disbursement", "instalment", "late"])?;
-    let simple_fee = |json: &Json, path: &Path| fee_rule(&Fields::of(json, path, &["amount", "percent"])?);
+    let simple_fee =
+        |json: &Json, path: &Path| fee_rule(&Fields::of(json, path, &["amount", "percent"])?, currency);
     Ok(Fees {
         disbursement: fields.optional("disbursement", simple_fee)?,
         instalment: fields.optional("instalment", simple_fee)?,
         late: fields.optional("late", |json, path| {
             let fields = Fields::of(json, path, &["amount", "percent", "after_days"])?;
             let after_days = fields.optional("after_days", integer)?.unwrap_or(1);
-            Ok(LateFee { rule: fee_rule(&fields)?, after_days })
+            Ok(LateFee { rule: fee_rule(&fields, currency)?, after_days })
         })?,
     })
 }
 
-fn fee_rule(fields: &Fields) -> Result<FeeRule, FieldError> {
+fn fee_rule(fields: &Fields, currency: Option<Currency>) -> Result<FeeRule, FieldError> {
     Ok(FeeRule {
-        amount: fields.optional("amount", minor)?.unwrap_or_default(),
+        amount: amount(fields, "amount", currency)?.unwrap_or_default(),
         percent: fields.optional("percent", percent)?.unwrap_or(Percent::ZERO),
     })
 }
@@ -207,31 +209,33 @@ fn line_kind(json: &Json, path: &Path) -> Result<LineKind, FieldError> {
 
 /// Parses an interest subsidy: the paying party, percentage points per year, the maximum share of the
 /// interest, and the cap per borrower.
-fn subsidy(json: &Json, path: &Path) -> Result<Subsidy, FieldError> {
+fn subsidy(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Subsidy, FieldError> {
     let fields = Fields::of(json, path, &["party", "points", "share_max", "per_borrower"])?;
     Ok(Subsidy {
         party: fields.required("party", id)?,
         points: fields.required("points", percent)?,
         share_max: fields.required("share_max", percent)?,
-        borrower_max: fields.optional("per_borrower", minor)?,
+        borrower_max: amount(&fields, "per_borrower", currency)?,
     })
 }
 
 /// Parses loss compensation: the paying party, its share of the loss, and the cap per loan.
-fn compensation(json: &Json, path: &Path) -> Result<Compensation, FieldError> {
+fn compensation(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Compensation, FieldError> {
     let fields = Fields::of(json, path, &["party", "share", "per_loan"])?;
     Ok(Compensation {
         party: fields.required("party", id)?,
         share: fields.required("share", percent)?,
-        loan_max: fields.optional("per_loan", minor)?,
+        loan_max: amount(&fields, "per_loan", currency)?,
     })
 }
 
-/// Parses an amount in minor units, up to the maximum for loans.
-fn minor(json: &Json, path: &Path) -> Result<Money, FieldError> {
-    let amount: u128 = integer(json, path)?;
-    let bounded = if amount > MONEY_MAX { None } else { i128::try_from(amount).ok() };
-    bounded.map(Money::new).ok_or_else(|| path.error(format!("exceeds the maximum of {MONEY_MAX}")))
+/// Parses an optional amount, up to the maximum for loans. It is in minor units unless it has a decimal point.
+fn amount(fields: &Fields, name: &str, currency: Option<Currency>) -> Result<Option<Money>, FieldError> {
+    fields.optional(name, |json, path| {
+        let amount = minor_money(json, path, currency)?.get();
+        let bounded = if amount > MONEY_MAX { None } else { i128::try_from(amount).ok() };
+        bounded.map(Money::new).ok_or_else(|| path.error(format!("exceeds the maximum of {MONEY_MAX}")))
+    })
 }
 
 fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
@@ -306,13 +310,13 @@ fn classes(fields: &Fields) -> Result<Classes, FieldError> {
     Ok(classes)
 }
 
-fn limits(json: &Json, path: &Path) -> Result<Limits, FieldError> {
+fn limits(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Limits, FieldError> {
     let fields =
         Fields::of(json, path, &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"])?;
     Ok(Limits {
         borrowers: fields.optional("borrowers", integer)?,
-        exposure: fields.optional("exposure", minor)?,
-        exposure_per_borrower: fields.optional("exposure_per_borrower", minor)?,
+        exposure: amount(&fields, "exposure", currency)?,
+        exposure_per_borrower: amount(&fields, "exposure_per_borrower", currency)?,
         regions: fields
             .optional("regions", |json, path| parse_each(json, path, integer))?
             .unwrap_or_default(),
@@ -390,6 +394,17 @@ mod tests {
             read(&text).unwrap().terms.rounding.unwrap().to.get()
         };
         assert_eq!((unit("1"), unit("0.01"), unit("100"), unit("1.00")), (1, 1, 100, 100));
+    }
+
+    #[test]
+    fn amounts_with_a_decimal_point_are_in_major_units() {
+        let product = |amount: &str| {
+            let text = r#"{"ledger":156,"amount_max":"X","fees":{"late":{"amount":"X"}},"limits":{"exposure":"X"},
+                "subsidy":{"party":"9","points":"1","share_max":"50","per_borrower":"X"},
+                "compensation":{"party":"8","share":"80","per_loan":"X"}}"#;
+            read(&text.replace('X', amount)).unwrap()
+        };
+        assert_eq!(product("5000.00"), product("500000"));
     }
 
     #[test]

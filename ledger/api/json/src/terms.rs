@@ -111,7 +111,7 @@ pub fn specified_terms(fields: &Fields, currency: Option<Currency>) -> Result<Sp
     })
 }
 
-fn minor_money(json: &Json, at: &Path, currency: Option<Currency>) -> Result<Money, FieldError> {
+pub(crate) fn minor_money(json: &Json, at: &Path, currency: Option<Currency>) -> Result<Money, FieldError> {
     match (json, currency) {
         (Json::Text(text), Some(currency)) if text.contains('.') => money(json, at, currency),
         (Json::Number(digits), Some(currency)) if digits.contains('.') => money(json, at, currency),

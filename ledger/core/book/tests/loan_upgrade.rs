@@ -40,6 +40,9 @@ fn earlier_write_off_keeps_its_result_and_is_reported_until_it_is_redone() {
         differences.collect::<Vec<_>>(),
         [("interest income", 45_100), ("penalty income", 71_850), ("write-off expense", 116_950)]
     );
+    let note = found[0].to_string();
+    assert!(note.contains(" needs review: interest income is "), "{note}");
+    assert!(note.contains("(difference 451.00"), "{note}");
 
     assert_eq!(world.apply_action("2026-07-22", LoanAction::Reverse { event_id }), LoanStatus::Created);
     assert_eq!(world.apply_action("2026-07-20", LoanAction::WriteOff), LoanStatus::Created);

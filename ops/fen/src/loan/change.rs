@@ -101,10 +101,10 @@ pub(crate) struct Reschedule {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = id)]
     loan: u128,
-    /// The due day that moves.
+    /// The due date to move. All later due dates move with it.
     #[arg(long, value_name = "DATE", value_parser = day, requires = "to")]
     due: Option<Day>,
-    /// The day to which it moves.
+    /// The new due date.
     #[arg(long, value_name = "DATE", value_parser = day, requires = "due")]
     to: Option<Day>,
     /// The new rate in per cent, by the year or by the day as the loan has it.

@@ -48,16 +48,17 @@ pub(super) fn run(
     let history = digests.map_or(Ok(Vec::new()), |digests| check_shard_digests(reach, digests))?;
     let bar = crate::progress::items("loans", 0);
     let on_progress = |loans| bar.inc(loans);
-    let reply =
-        block_on(async { reach.client_with_timeout(TIMEOUT)?.verify(&on_progress).await.map_err(failure) });
+    let reply = block_on(async {
+        reach.client_with_timeout(TIMEOUT)?.verify_with_notes(&on_progress).await.map_err(failure)
+    });
     bar.finish_and_clear();
-    let reply = reply?;
+    let (reply, notes) = reply?;
     let (mut audit, digest) = merge_audits(&reply)?;
     audit.faults.extend(history);
     let skipped: Vec<SkippedCommandReport> = reply.passed_over.iter().map(skipped_command).collect();
     let report = VerifyReport {
         audit: &audit,
-        notes: &[],
+        notes: &notes,
         skipped: &skipped,
         digest: &digest,
         seconds: started_at.elapsed().as_secs_f64(),

@@ -1141,7 +1141,7 @@ help-fen-loan-reschedule = 调整还款计划：移动到期日、更改利率�
         重新分摊欠款的贷款会列入观察：docs/loans.md。
         退出码：0 已调整，1 被拒绝。
     .arg-LOAN = { -loan }
-    .arg-due = 要移动的到期日
+    .arg-due = 要移动的到期日；以后各期的到期日随之移动
     .arg-to = 移动到哪一天
     .arg-rate = 新利率（%），与原贷款一样按年或按日
     .arg-periods = 新期数

@@ -16,7 +16,7 @@ use fen_terms::Day;
 
 /// Returns the borrower's dated cash flows: amounts received (negative) and paid. Empty without a draw,
 /// except that an undrawn credit line is treated as fully drawn on its opening date.
-pub(super) fn contractual_cash_flows(loan: &Loan) -> Vec<(Day, Money)> {
+pub(super) fn contractual_cash_flows(loan: &Loan, actual_rows: &[Row]) -> Vec<(Day, Money)> {
     let events = match loan.line {
         Some(amount) if loan.events.is_empty() => {
             let kind = EventKind::Disburse { amount };
@@ -26,12 +26,18 @@ pub(super) fn contractual_cash_flows(loan: &Loan) -> Vec<(Day, Money)> {
     };
     let lifecycle = paid_on_time(loan, &events);
     let disbursements = lifecycle.draws.iter().map(|draw| (draw.on, -from_terms(draw.amount)));
-    disbursements.chain(lifecycle.rows.iter().map(|row| (row.due_on, owed_by_borrower(row)))).collect()
+    let payments = lifecycle.rows.iter().map(|row| (row.due_on, owed_by_borrower(row, actual_rows)));
+    disbursements.chain(payments).collect()
 }
 
-/// Returns the amount that the borrower owes for a row, excluding penalties.
-fn owed_by_borrower(row: &Row) -> Money {
-    row.due.principal + row.due.interest + row.due.fees - row.subsidised
+/// Returns the amount that the borrower owes for a row, excluding penalties and waived fees.
+fn owed_by_borrower(row: &Row, actual_rows: &[Row]) -> Money {
+    let has_waiver = |actual: &&Row| {
+        actual.waived.fees.is_positive() && (actual.kind, actual.due_on) == (row.kind, row.due_on)
+    };
+    let remaining = actual_rows.iter().find(has_waiver).map(|actual| actual.due.fees - actual.waived.fees);
+    let fees = remaining.map_or(row.due.fees, |remaining| remaining.min(row.due.fees));
+    row.due.principal + row.due.interest + fees - row.subsidised
 }
 
 /// Returns the loan's state if every instalment had been paid on its due date.

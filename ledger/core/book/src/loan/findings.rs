@@ -20,6 +20,7 @@ use super::unbilled::{Accruals, Unbilled};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::quantity::LedgerCode;
+use core::fmt;
 use fen_terms::Day;
 
 /// An amount of a loan that differs from its correct value.
@@ -46,6 +47,26 @@ pub struct LoanFinding {
     pub differences: Vec<LoanDifference>,
     /// The status with which the current rules would reject one of the loan's events, if any.
     pub rejection: Option<LoanStatus>,
+}
+
+impl fmt::Display for LoanFinding {
+    /// Describes the loan and the difference in each amount.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let money = |amount: Money| fen_terms::shown::money(self.ledger.get(), amount.get());
+        let describe = |difference: &LoanDifference| {
+            let LoanDifference { name, posted, correct } = *difference;
+            let [posted, correct, excess] = [posted, correct, posted - correct].map(money);
+            format!("{name} is {posted}, should be {correct} (difference {excess})")
+        };
+        let rejection =
+            self.rejection.map(|status| format!("one of its events would now be rejected: {status}"));
+        let details: Vec<String> = self.differences.iter().map(describe).chain(rejection).collect();
+        match u64::try_from(self.loan_id) {
+            Ok(id) => write!(f, "loan {id}")?,
+            Err(_) => write!(f, "loan {}", uuid::Uuid::from_u128(self.loan_id))?,
+        }
+        write!(f, " needs review: {}", details.join("; "))
+    }
 }
 
 impl Loans {

@@ -200,7 +200,7 @@ impl Loans {
             accrued: folded.accrued(as_of),
             owed_today: folded.owed_today(as_of),
             rate: folded.rate_on(as_of),
-            payments_agreed: contractual_cash_flows(loan),
+            payments_agreed: contractual_cash_flows(loan, &folded.rows),
             given_up: write_off(loan, &folded),
             watched_until: watch_ends(&folded, self.product_of(loan)).filter(|end| as_of < *end),
             standing: reported_status(&folded, self.product_of(loan), as_of),

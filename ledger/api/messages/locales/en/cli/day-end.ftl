@@ -11,9 +11,9 @@ cli-day-end-is-after-today = { $through } is { $ahead } { COUNT($ahead) ->
        *[other] days
     } after today, { $today }. A closed day cannot be reopened. Close all days up to then?
 cli-day-end-closed-through-changed-business-date-is = Closed through { $through }: { $loans } { COUNT($loans) ->
-        [one] loan
-       *[other] loans
-    } changed. The business date is { $business_date }.
+        [one] loan update
+       *[other] loan updates
+    }. The business date is { $business_date }.
 cli-day-end-is-before-1970-01-02 = { $day } is before 1970-01-02, the earliest business date
 cli-day-end-check-year-if-it-is-correct-close = check the year; if it is correct, close the days in several steps
 cli-day-end-day-end = day-end
