@@ -217,12 +217,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         Action::Value { account, transfer, on, books } => {
             let connection = books.open()?;
-            let (account_id, transfer_id) = (AccountId::new(*account), TransferId::new(*transfer));
-            // The exact correction to posted interest can only be calculated from the account's history.
-            let correction =
-                fen_workflows::interest::correction(connection.as_ref(), account_id, transfer_id, *on).ok();
-            let action = AgreementAction::ValueTransfer { transfer_id, value_on: *on, correction };
-            let outcome = agree(connection.as_ref(), *account, action)?;
+            let outcome = set_value_date(connection.as_ref(), *account, TransferId::new(*transfer), *on)?;
             let message = translate!("cli-deposit-now-has-value-date", transfer = print::id(*transfer), on);
             print_outcome(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &message, json)
         }
@@ -248,6 +243,28 @@ fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Resul
         print_outcome(&outcome, &[], &translate!("cli-deposit-file-is-active", file = file.display()), json)?;
     }
     Ok(Exit::Done)
+}
+
+/// Changes a transfer's value date, with the correction to the interest that is already posted.
+fn set_value_date(
+    connection: &dyn Connection,
+    account: u128,
+    transfer_id: TransferId,
+    value_on: fen_terms::Day,
+) -> Result<CommandOutcome, Failure> {
+    let account_id = AccountId::new(account);
+    let action = |correction| AgreementAction::ValueTransfer { transfer_id, value_on, correction };
+    let deposit = connection.run_report(question::Deposits(vec![account_id]))?.pop().flatten();
+    if deposit.is_some_and(|deposit| deposit.product_version > 1) {
+        // Only the ledger knows the rates of earlier product versions.
+        let outcome = fen_workflows::order::agree(connection, account, None, action(None))?;
+        if outcome.status != "interest_is_posted" {
+            return require_success(outcome);
+        }
+    }
+    // If interest depends on the total balance, the correction needs the account's history.
+    let correction = fen_workflows::interest::correction(connection, account_id, transfer_id, value_on).ok();
+    agree(connection, account, action(correction))
 }
 
 fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {

@@ -63,4 +63,7 @@ rules! {
     applies_explicit_interest_corrections since FIFTH;
     /// A backdated transfer earns no interest on the part that only reduces an overdraft.
     excludes_overdrafts_from_backdated_interest since SIXTH;
+    /// A backdated transfer earns, in each period, the rate of the product version that the period was posted
+    /// under.
+    backdates_at_rates_of_each_period since SIXTH;
 }

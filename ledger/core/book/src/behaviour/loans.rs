@@ -96,6 +96,9 @@ rules! {
     rejects_term_changes_after_maturity since SIXTH;
     /// A further draw changes no instalment that is past, and accrues fixed interest only from its own date.
     keeps_past_days_when_drawing since SIXTH;
+    /// With interest on the balance, an instalment that has fallen due is never recalculated, and the last one
+    /// bills the interest that instalments paid in advance have left unbilled.
+    fixes_billed_instalments since SIXTH;
     /// No part of an advance payment is an overpayment while principal is owed: neither the rounding
     /// remainder of a spread payment, nor the part of the last instalment that exceeds its level.
     allocates_whole_advance_payment since SIXTH;

@@ -59,4 +59,6 @@ rules! {
     settles_sales_paid_after_failure since FIFTH;
     /// The payment for a sale that reverses another sale refers to the original payment.
     tracks_reversed_sales since FIFTH;
+    /// Reversing a sale to the bank cancels the discount of that sale, not that of the bank's oldest part.
+    cancels_discount_of_reversed_sale since SIXTH;
 }

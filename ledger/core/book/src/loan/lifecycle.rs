@@ -154,6 +154,9 @@ pub struct LoanLifecycle<'a> {
     pub(crate) posting_behaviour: Behaviour,
     /// The behaviour version of the event that is being applied.
     pub(super) event_behaviour: Behaviour,
+    /// With interest on the balance, the instalments due before this day are final. `None` until an event
+    /// follows that rule.
+    pub(super) billed_before: Option<Day>,
     /// The periods before and after each rescheduling, as they are charged.
     pub(super) changed_periods: Vec<Span>,
     /// The subsidies that later changes do not recalculate, by row key.
@@ -225,6 +228,7 @@ impl<'a> LoanLifecycle<'a> {
             watched: None,
             posting_behaviour: contract.behaviour,
             event_behaviour: contract.behaviour,
+            billed_before: None,
             changed_periods: Vec::new(),
             fixed_subsidies: BTreeMap::new(),
             subsidises_by_day: false,
@@ -245,6 +249,7 @@ impl<'a> LoanLifecycle<'a> {
         }
         self.accrue_late_charges_to(on);
         self.reprice_on_balance(on);
+        self.fix_instalments_before(on);
         self.mark_unpaid_rows(on);
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;

@@ -26,6 +26,7 @@ impl LoanLifecycle<'_> {
         self.cap_past_levels(on, starts_schedule);
         if starts_schedule && !is_first {
             self.begin_schedule();
+            self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
         }
         if starts_schedule {
             self.roll_due_dates(on)?;
@@ -294,7 +295,16 @@ impl LoanLifecycle<'_> {
         self.rows.iter().enumerate().filter(is_instalment).map(|(index, _)| index)
     }
 
-    /// Recalculates the instalments from index `first`. Each gets interest on the balance owed in its period,
+    /// Makes the instalments due before a day final. Only interest on the balance needs this, because it is
+    /// recalculated from the first instalment after every event.
+    pub(super) fn fix_instalments_before(&mut self, day: Day) {
+        if self.contract.interest_on == InterestOn::Balance && self.event_behaviour.fixes_billed_instalments()
+        {
+            self.billed_before = self.billed_before.max(Some(day));
+        }
+    }
+
+    /// Recalculates the instalments from index `first`, except those that are final. Each gets interest on the balance owed in its period,
     /// and principal up to the rest of its level, excluding principal already paid on later instalments. The
     /// last open instalment takes the remainder. With `as_of`, actual balances are used up to that day and
     /// overdue amounts count as paid on it; without, planned balances are used throughout.
@@ -309,7 +319,13 @@ impl LoanLifecycle<'_> {
             state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled_paid)
         };
         let mut paid_later: Money = indices.iter().skip(first).map(|index| paid(self, index)).sum();
-        let mut carried = Money::ZERO;
+        let is_final =
+            |index: &&usize| self.rows.get(**index).is_some_and(|row| Some(row.due_on) < self.billed_before);
+        let final_count = indices.iter().take_while(is_final).count();
+        // The interest that the final instalments left unbilled is final too.
+        let next = indices.get(final_count).and_then(|index| self.rows.get(*index));
+        let next = next.filter(|_| final_count > 0 && first <= final_count);
+        let mut carried = next.map_or(Money::ZERO, |row| row.interest_carried);
         let mut withheld = Exact::default();
         let mut owed = BalanceIndex::new(self, as_of);
         for (ordinal, index) in indices.iter().enumerate().skip(first) {
@@ -320,10 +336,16 @@ impl LoanLifecycle<'_> {
             let interest = if is_withheld { Money::ZERO } else { exact.round(self.contract) + carried };
             withheld = if is_withheld { exact } else { Exact::default() };
             paid_later -= paid(self, index);
+            if ordinal < final_count {
+                assigned += scheduled(self, index);
+                continue;
+            }
+            let bills_all = self.billed_before.is_some() && indices.last() == Some(index);
             let Some(row) = self.rows.get_mut(*index) else { continue };
             row.interest_carried = carried;
             let own_interest = (interest - carried).or_zero();
-            let principal = reprice_row(row, (own_interest, interest), total - assigned - paid_later);
+            let remaining = total - assigned - paid_later;
+            let principal = reprice_row(row, (own_interest, interest), remaining, bills_all);
             carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
             assigned += principal;
             owed.update(*index, row);
@@ -522,10 +544,19 @@ fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
 }
 
 /// Sets a row's interest and its principal, capped at the loan's remaining principal, and returns the
-/// principal. A level row absorbs carried-over interest only up to its level.
-fn reprice_row(row: &mut Row, (own_interest, interest): (Money, Money), remaining: Money) -> Money {
+/// principal. A level row absorbs carried-over interest only up to its level, unless it `bills_all`.
+fn reprice_row(
+    row: &mut Row,
+    (own_interest, interest): (Money, Money),
+    remaining: Money,
+    bills_all: bool,
+) -> Money {
     let paid = row.principal_scheduled_paid();
     let principal = match row.level {
+        Level::Total(total) if bills_all => {
+            row.due.interest = interest.max(row.paid.interest);
+            (total - row.due.interest).or_zero()
+        }
         Level::Total(total) => {
             let is_ahead = paid.is_positive() && paid > total - interest && row.credited.is_zero();
             let billed = interest.min(total.max(own_interest));

@@ -7,8 +7,8 @@
 use super::back_links::BackLinks;
 use super::discounts::EarnedDiscounts;
 use super::tables::{
-    Assignment, Assignments, BOUGHT_BY_BANK, Claim, Claims, FAILED, Guarantor, Guarantors, IN_FLIGHT, NEVER,
-    Part, Parts,
+    Assignment, Assignments, BOUGHT_BY_BANK, CANCELS_DISCOUNT, Claim, Claims, FAILED, Guarantor, Guarantors,
+    IN_FLIGHT, NEVER, Part, Parts,
 };
 use crate::codec::{Reader, Writer};
 use crate::pages::PageCopy;
@@ -203,6 +203,11 @@ impl Receivables {
     /// Marks a part as bought by the bank, so that the discount is income.
     pub(crate) fn mark_bought_by_bank(&mut self, index: u32) {
         self.assignments.get_mut(to_usize(index)).state |= BOUGHT_BY_BANK;
+    }
+
+    /// Marks an assignment as the reversal of a sale to the bank.
+    pub(crate) fn mark_cancels_discount(&mut self, index: u32) {
+        self.assignments.get_mut(to_usize(index)).state |= CANCELS_DISCOUNT;
     }
 
     /// Records that a cross-shard payment was delivered or rejected.

@@ -19,6 +19,8 @@ pub(crate) const FAILED: u16 = 4;
 pub(crate) const BOUGHT_BY_BANK: u16 = 8;
 /// The cross-shard payment carries the assignment's day as its value date.
 pub(crate) const VALUE_DATED: u16 = 16;
+/// The assignment reverses a sale to the bank, and cancels that sale's discount.
+pub(crate) const CANCELS_DISCOUNT: u16 = 32;
 
 named! {
     /// The way in which a part changed holders.
@@ -114,7 +116,7 @@ pub(crate) struct Assignment {
     pub(crate) next: u32,
     pub(crate) on: i32,
     pub(crate) kind: u16,
-    /// [`WITH_RECOURSE`], [`IN_FLIGHT`], [`FAILED`], [`BOUGHT_BY_BANK`], [`VALUE_DATED`].
+    /// [`WITH_RECOURSE`], [`IN_FLIGHT`], [`FAILED`], [`BOUGHT_BY_BANK`], [`VALUE_DATED`], [`CANCELS_DISCOUNT`].
     pub(crate) state: u16,
 }
 

@@ -32,7 +32,7 @@ use crate::reversal::returned_payment;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_deposits::{
     BalanceRule, Compounding, Deposit, DepositStatus, DepositTerms, InterestPosting, Movement, PostingKind,
-    interest_on_balance,
+    RateChange, interest_on_balance,
 };
 use fen_terms::Day;
 
@@ -185,11 +185,13 @@ impl Book {
         specified: Option<Correction>,
     ) -> Result<(Due, Vec<(Day, i128)>), Status> {
         let record = self.deposits.record(movement_change.deposit_index);
-        let (terms, from) = (&self.deposits.version(record.version).terms, day(record.from));
+        let (current, from) = (&self.deposits.version(record.version).terms, day(record.from));
         let (_, (first, _)) = movement_change.balance_delta();
-        if terms.term.is_some() || first >= from {
+        if current.term.is_some() || first >= from {
             return Ok((Due::default(), Vec::new()));
         }
+        let historical = self.terms_of_posted_periods(movement_change.deposit_index, first);
+        let terms = historical.as_ref().or(specified.and(Some(current))).ok_or(Status::InterestIsPosted)?;
         // A caller with the account's history can calculate the difference exactly.
         let specified = specified
             .filter(|_| self.behaviour().applies_explicit_interest_corrections() || !is_linear(terms));
@@ -226,6 +228,36 @@ impl Book {
         let last = self.running_deposit(terms, day(record.opened_on)).end_after(day_before(from));
         posted.push((last.map_or(from, |end| end.booked_on), due.net().saturating_sub(calculated_net)));
         Ok((due, posted))
+    }
+
+    /// Returns terms that give each posted period from a day on the rates of its product version. Returns
+    /// `None` if those versions differ in more than their rates.
+    fn terms_of_posted_periods(&self, index: u32, first: Day) -> Option<DepositTerms> {
+        let record = self.deposits.record(index);
+        let (current, end) = (&self.deposits.version(record.version).terms, day(record.from));
+        let mut terms = current.clone();
+        let (mut from, mut previous) = (first, None);
+        while from < end && self.behaviour().backdates_at_rates_of_each_period() {
+            let period = self.open_period(index, from, Some(end)).filter(|period| period.to > from)?;
+            let version = period.version.min(record.version);
+            let DepositTerms { tiers, changes, .. } = &self.deposits.version(version).terms;
+            let with_rates =
+                DepositTerms { tiers: tiers.clone(), changes: changes.clone(), ..current.clone() };
+            if with_rates != self.deposits.version(version).terms {
+                return None;
+            }
+            if previous.is_none() {
+                terms = with_rates;
+            } else if previous != Some(version) {
+                let tiers =
+                    changes.iter().rfind(|change| change.on <= from).map_or(tiers, |last| &last.tiers);
+                terms.changes.retain(|change| change.on < from);
+                terms.changes.push(RateChange { on: from, tiers: tiers.clone() });
+                terms.changes.extend(changes.iter().filter(|change| change.on > from).cloned());
+            }
+            (from, previous) = (period.to, Some(version));
+        }
+        Some(terms)
     }
 
     /// Calculates the correction per posting for a deposit whose value dates are recorded: the interest with

@@ -350,6 +350,13 @@ impl Book {
         if existing.kind() == Some(Hand::Sold) && is_bank[1] {
             self.receivables.mark_bought_by_bank(assignment);
         }
+        let may_cancel = is_bank[0] && self.behaviour().cancels_discount_of_reversed_sale();
+        if may_cancel
+            && existing.kind() == Some(Hand::Sold)
+            && self.receivables.reversed_sale(&existing).is_some()
+        {
+            self.receivables.mark_cancels_discount(assignment);
+        }
         self.receivables.update_discounts(assignment, is_bank);
     }
 

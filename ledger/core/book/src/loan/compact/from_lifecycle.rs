@@ -48,6 +48,8 @@ impl CompactState {
             watched,
             posting_behaviour: _,
             event_behaviour: _,
+            // Set only if interest follows the balance, which the compact state does not support.
+            billed_before: _,
             // The next three are set only by events that also change the terms or the rates.
             changed_periods: _,
             fixed_subsidies: _,

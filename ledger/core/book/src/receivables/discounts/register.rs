@@ -1,13 +1,16 @@
 //! The operations of the receivables register on discounts.
 
 use super::{DiscountLines, EarnedDiscounts, earned_by};
-use crate::quantity::AccountId;
+use crate::quantity::{AccountId, TransferId};
 use crate::receivables::register::Receivables;
-use crate::receivables::tables::{Assignment, BOUGHT_BY_BANK, FAILED, Hand, IN_FLIGHT};
+use crate::receivables::tables::{Assignment, BOUGHT_BY_BANK, CANCELS_DISCOUNT, FAILED, Hand, IN_FLIGHT};
+use crate::reversal::attempts_before;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A part of a claim held by one account.
 pub(super) struct BoughtPart {
+    /// The id of the assignment that brought it.
+    id: u128,
     from: i32,
     amount: u128,
     discount: u128,
@@ -26,6 +29,7 @@ impl Receivables {
                 continue;
             }
             if assignment.from == holder && assignment.kind() != Some(Hand::Confirmed) {
+                move_reversed_to_front(&mut held, &assignment);
                 remove_fifo(&mut held, assignment.amount);
             }
             if assignment.to == holder && assignment.kind() != Some(Hand::Paid) {
@@ -34,7 +38,12 @@ impl Receivables {
                 } else {
                     0
                 };
-                held.push_back(BoughtPart { from: assignment.on, amount: assignment.amount, discount });
+                held.push_back(BoughtPart {
+                    id: assignment.id,
+                    from: assignment.on,
+                    amount: assignment.amount,
+                    discount,
+                });
             }
         }
         let due_on = self.claim(claim).due_on;
@@ -134,6 +143,17 @@ impl Receivables {
             }
         }
         self.discounts.retain(|_, earned| !earned.is_empty());
+    }
+}
+
+/// If an assignment reverses a sale, makes the part of that sale the first to leave.
+fn move_reversed_to_front(held: &mut VecDeque<BoughtPart>, assignment: &Assignment) {
+    let is_reversed = |part: &BoughtPart| {
+        assignment.has(CANCELS_DISCOUNT)
+            && attempts_before(TransferId::new(assignment.id), TransferId::new(part.id)).is_some()
+    };
+    if let Some(part) = held.iter().rposition(is_reversed).and_then(|position| held.remove(position)) {
+        held.push_front(part);
     }
 }
 
