@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod account_invariants;
 mod loan_invariants;
 
 use fen_book::loan::command::{LoanCommand, LoanReply};

@@ -68,11 +68,10 @@ impl Transition<'_> {
     fn settlement_day_interest(&self) -> i128 {
         let is_charged = self.product.settlement_day == SettlementDay::BearsInterest;
         let of = |view: &LoanView| {
-            interest(
-                view,
-                if self.is_flat() || is_paid_ahead(view) { view.drawn } else { view.outstanding.principal },
-                2,
-            )
+            // Principal that was paid in advance still accrues if interest follows the schedule.
+            let future = view.rows.iter().filter(|row| row.due_on > view.as_of);
+            let scheduled = view.outstanding.principal + future.map(|row| row.paid.principal).sum();
+            interest(view, if self.is_flat() { view.drawn } else { scheduled }, 2)
         };
         if is_charged { of(&self.before.view).max(of(&self.after.view)) } else { 0 }
     }
@@ -224,22 +223,23 @@ fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
         return Ok(());
     }
     let rows = || view.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
-    // An early settlement ends the interest on the principal that was scheduled at the time.
-    if step.was_settled
-        || rows().any(|row| !row.interest_settled.is_zero() && row.paid.principal.is_positive())
-    {
-        return Ok(());
-    }
+    // An early settlement ends the interest on the principal that it paid, so only the rest must accrue.
+    let accruing = |row: &Row| {
+        row.principal_scheduled()
+            - if step.was_settled { row.principal_scheduled_paid() } else { Money::ZERO }
+    };
     let mut balance: Money = rows().map(Row::principal_scheduled).sum();
+    let mut balance_min: Money = rows().map(accruing).sum();
     for row in rows() {
         let days = row.from.max(view.as_of).days_until(row.due_on);
         let (expected, charged) = (interest(view, balance, days), row.due.interest.get());
         // Months have 28 to 31 days, and a holiday moves a due date without changing a whole period.
         let slack = if step.product.holidays.is_some() { interest(view, balance, 4) } else { 0 } + ROUNDING;
-        let is_enough = charged >= expected * 90 / 100 - slack;
+        let is_enough = charged >= interest(view, balance_min, days) * 90 / 100 - slack;
         let is_not_more = row.from <= view.as_of || charged <= expected * 110 / 100 + slack;
         require!(is_enough && is_not_more, "{}: {charged} for {days} days, not about {expected}", row.due_on);
         balance -= row.principal_scheduled();
+        balance_min -= accruing(row);
     }
     Ok(())
 }
@@ -251,10 +251,14 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let newly_paid = (after.view.paid.interest - before.view.paid.interest).or_zero().get();
     let gain = income(after) - income(before) - newly_paid;
     if step.is_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
-        let paid = after.view.paid - before.view.paid;
-        // An early settlement pays billed interest partly with the interest that it refunds.
-        let refunded = before.view.interest_paid_in_advance() - after.view.interest_paid_in_advance();
-        let paid = (paid.interest + refunded.or_zero()).or_zero().get() + paid.penalties.get();
+        // Only billed interest is in suspense. A settlement pays it partly with the interest that it refunds
+        // on future instalments, so the total paid is no measure of it.
+        let paid_on = |view: &LoanView| -> Money {
+            let billed =
+                view.rows.iter().filter(|row| row.due_on <= view.as_of || row.kind == RowKind::Arrears);
+            billed.map(|row| row.paid.interest).sum::<Money>() + view.paid.penalties
+        };
+        let paid = (paid_on(&after.view) - paid_on(&before.view)).get();
         require!(released <= paid + ROUNDING, "{released} left suspense, but {paid} was paid");
     } else if step.is_today(&["reschedule", "write_off", "waive", "disburse"])
         && before.view.overpaid.is_zero()

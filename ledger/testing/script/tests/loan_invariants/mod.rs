@@ -2,12 +2,12 @@
 //! kinds from each state. A failure is shrunk and printed as a golden script.
 //!
 //! `FEN_LOAN_SEEDS=FIRST..END` runs that range of random sequences. `FEN_LOAN_TRIPLES=N` runs every `N`th
-//! triple, so 1 runs all of them.
+//! triple, so 1 runs all of them. `FEN_LOAN_TRACE=1` prints the loan after each step.
 
 mod invariants;
 mod metamorphic;
 mod scenario;
-mod steps;
+pub(crate) mod steps;
 
 use fen_book::Behaviour;
 use fen_book::loan::status::LoanStatus;
@@ -94,6 +94,9 @@ impl CheckedLoan {
             latest_event_on,
             was_settled: self.was_settled,
         };
+        if std::env::var_os("FEN_LOAN_TRACE").is_some() {
+            eprintln!("{}\n{after}", self.scenario.script.lines().last().unwrap_or_default());
+        }
         for (invariant, result) in INVARIANTS.map(|(name, check)| (name, check(&transition))) {
             self.record(invariant, result);
         }
@@ -151,19 +154,27 @@ fn failure(setup: &Setup, steps: &[Step], versions: Versions) -> Option<String> 
             (violation, steps) = (found, fewer);
         }
     }
+    if std::env::var_os("FEN_LOAN_TRACE").is_some() {
+        eprintln!("# the shrunk sequence");
+        run(setup, &steps, versions);
+    }
     Some(format!("{}: {}\n{}", violation.invariant, violation.message, violation.script))
 }
 
-fn seeds() -> std::ops::Range<u64> {
-    let range = std::env::var("FEN_LOAN_SEEDS").unwrap_or_else(|_| "0..100".to_owned());
-    let (first, end) = range.split_once("..").expect("FEN_LOAN_SEEDS has the form FIRST..END");
+/// Returns the range of seeds in an environment variable.
+pub(crate) fn seed_range(variable: &str, default: &str) -> std::ops::Range<u64> {
+    let range = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
+    let (first, end) = range.split_once("..").expect("a range of seeds has the form FIRST..END");
     first.parse().unwrap()..end.parse().unwrap()
 }
 
-fn random_failure(seed: u64) -> Option<String> {
+fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     let rng = &mut Rng(seed);
-    let setup = random_setup(rng);
-    let steps: Vec<Step> = (0..10).map(|_| Step::random(rng)).collect();
+    (random_setup(rng), (0..10).map(|_| Step::random(rng)).collect())
+}
+
+fn random_failure(seed: u64) -> Option<String> {
+    let (setup, steps) = random_sequence(seed);
     // Every third loan exists before the corrected rules take effect, unless it could not be disbursed.
     let is_existing = seed.is_multiple_of(3) && CheckedLoan::disburse(&setup, Behaviour::FIFTH).is_ok();
     failure(&setup, &steps, if is_existing { (Behaviour::FIFTH, Behaviour::NEWEST) } else { NEWEST })
@@ -171,31 +182,24 @@ fn random_failure(seed: u64) -> Option<String> {
 
 #[test]
 fn invariants_hold_after_random_events() {
-    let failures: Vec<String> =
-        seeds().filter_map(|seed| Some(format!("seed {seed}: {}", random_failure(seed)?))).collect();
-    assert!(
-        failures.is_empty(),
-        "{} of the seeds {:?} failed:\n{}",
-        failures.len(),
-        seeds(),
-        failures.join("\n")
-    );
+    let seeds = seed_range("FEN_LOAN_SEEDS", "0..100");
+    let mut failures = 0;
+    for seed in seeds.clone() {
+        // A long search prints each failure at once, and continues after a panic.
+        let failure = std::panic::catch_unwind(|| random_failure(seed));
+        if let Some(text) = failure.unwrap_or_else(|_| Some("panicked".to_owned())) {
+            eprintln!("seed {seed}: {text}");
+            failures += 1;
+        }
+    }
+    assert_eq!(failures, 0, "failures among the seeds {seeds:?}");
 }
 
 /// Sequences that once failed.
 #[test]
 fn invariants_hold_for_regression_seeds() {
-    for seed in [141, 217, 233, 1029, 1197, 2548, 2710, 2800, 3300, 3677] {
+    for seed in [141, 217, 233, 358, 1029, 1197, 1841, 2367, 2514, 2548, 2710, 2800, 3300, 3677] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
-    }
-}
-
-/// The open defects that `docs/loans.md` lists. When one is fixed, move its seed to the regression seeds.
-#[test]
-fn invariants_detect_the_documented_defects() {
-    for (seed, invariant) in [(358, "L4"), (1841, "L3"), (2367, "L4"), (2514, "L2")] {
-        let failure = random_failure(seed).unwrap_or_default();
-        assert!(failure.starts_with(invariant), "seed {seed}: {failure}");
     }
 }
 
@@ -265,6 +269,21 @@ fn invariants_detect_the_defects_of_behaviour_version_5() {
         let steps = steps.unwrap_or_else(|| panic!("{invariant} does not detect that {defect}"));
         assert_eq!(failure(&setup, &steps, NEWEST), None, "{defect}");
     }
+}
+
+/// The random sequences find those defects without being told which events to try.
+#[test]
+fn random_sequences_violate_the_invariants_under_behaviour_version_5() {
+    let mut unviolated = vec!["L2", "L3", "L4", "L5", "L6", "L7", "L8"];
+    for seed in 0..200 {
+        let (setup, steps) = random_sequence(seed);
+        let violations = run(&setup, &steps, (Behaviour::FIFTH, Behaviour::FIFTH));
+        unviolated.retain(|name| violations.iter().all(|violation| violation.invariant != *name));
+        if unviolated.is_empty() {
+            return;
+        }
+    }
+    panic!("no sequence violates {unviolated:?}");
 }
 
 /// The view is not versioned, so this defect is put back by hand.

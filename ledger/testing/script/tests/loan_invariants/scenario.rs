@@ -3,7 +3,7 @@
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Position, Role, control_account};
-use fen_book::loan::money::Money;
+use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::portfolio::ProductPortfolio;
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
@@ -15,7 +15,7 @@ use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEvent;
 use fen_terms::Day;
 use serde_json::{Value, json};
-use std::fmt::Write;
+use std::fmt::{self, Write};
 use std::path::Path;
 
 const LOAN: u128 = 5;
@@ -55,6 +55,25 @@ pub(crate) struct Observation {
     pub(crate) view: LoanView,
     pub(crate) ledger: Position,
     pub(crate) portfolio: ProductPortfolio,
+}
+
+impl fmt::Display for Observation {
+    /// Writes the rows and the control accounts. Parts are principal, interest, fees and penalties.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parts =
+            |parts: Parts| [parts.principal, parts.interest, parts.fees, parts.penalties].map(Money::get);
+        for row in &self.view.rows {
+            let (due, paid) = (parts(row.due), parts(row.paid));
+            let [subsidy, carried, settled] =
+                [row.subsidised, row.interest_carried, row.interest_settled].map(Money::get);
+            write!(f, "  {} {}..{} due {due:?} paid {paid:?}", row.kind.name(), row.from, row.due_on)?;
+            writeln!(f, " subsidy {subsidy} carried {carried} settled {settled}")?;
+        }
+        let (payoff, overpaid) = (self.view.payoff.get(), self.view.overpaid.get());
+        write!(f, "  payoff {payoff} overpaid {overpaid} owed {:?};", parts(self.view.owed_today))?;
+        let mut posted = Role::ALL.iter().filter(|role| !self.ledger[**role].is_zero());
+        posted.try_for_each(|role| write!(f, " {role:?} {}", self.ledger[*role].get()))
+    }
 }
 
 pub(crate) struct Scenario {
