@@ -40,6 +40,7 @@ mod recovery;
 mod reports;
 mod resaved_files;
 mod rest;
+mod rest_schemas;
 mod rights;
 mod schedule;
 mod search;
