@@ -1,0 +1,182 @@
+//! Client calls for operators: the cluster's status, changes to its nodes and shards, verification and
+//! archiving.
+
+use super::retry::LONG_ATTEMPT_TIMEOUT;
+use super::{Client, ClientFuture, call};
+use crate::error::ClientError;
+use crate::services::cluster;
+use crate::token::AuthChannel;
+use crate::{MESSAGE_BYTES_MAX, wire};
+use fen_book::BusinessDate;
+use futures_util::future::join_all;
+use std::time::Duration;
+use tonic::{Response, Status};
+
+/// Timeout for verification. Replicas read their entire history, which takes a few minutes for a few hundred
+/// million transfers, regardless of retries.
+const VERIFY_TIMEOUT: Duration = Duration::from_hours(2);
+
+impl Client {
+    /// Returns the cluster status as seen by the first node that responds.
+    pub async fn status(&self) -> Result<wire::StatusReply, ClientError> {
+        call!(self.call, cluster.status(wire::StatusRequest {})).await
+    }
+
+    /// Returns whether each group can currently commit, as seen by the first node that responds.
+    pub async fn health(&self) -> Result<wire::HealthReply, ClientError> {
+        call!(self.call, cluster.health(wire::HealthRequest {})).await
+    }
+
+    /// Reports a backup to the first node that responds, for its metrics.
+    pub fn note_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
+        let message = wire::BackupTakenRequest { at_ms, is_checked };
+        call!(move self.admin_call, cluster.note_backup(message))
+    }
+
+    /// Initialises the cluster.
+    pub fn init(&self, nodes: Vec<wire::Node>, shards: u32) -> ClientFuture<'_, ()> {
+        self.init_with_replicas(nodes, shards, 0)
+    }
+
+    /// Initialises the cluster with 3 or 5 replicas per shard; 0 means 3. Five replicas tolerate the loss of
+    /// two.
+    pub fn init_with_replicas(
+        &self,
+        nodes: Vec<wire::Node>,
+        shards: u32,
+        replicas: u32,
+    ) -> ClientFuture<'_, ()> {
+        let message = wire::InitRequest { nodes, shards, replicas };
+        call!(move self.admin_call, cluster.init(message))
+    }
+
+    /// Transfers the leadership of a group.
+    pub fn transfer_leader(&self, group: u32, to: u64) -> ClientFuture<'_, ()> {
+        let message = wire::TransferLeaderRequest { group, to };
+        call!(move self.admin_call, cluster.transfer_leader(message))
+    }
+
+    /// Adds a node to the cluster.
+    pub fn add_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
+        call!(move self.admin_call, cluster.add_node(node))
+    }
+
+    /// Replaces a lost node with a new one.
+    pub fn replace_node(&self, lost: u64, node: wire::Node) -> ClientFuture<'_, ()> {
+        let message = wire::ReplaceNodeRequest { lost, node: Some(node) };
+        call!(move self.admin_call, cluster.replace_node(message))
+    }
+
+    /// Moves a running node's replicas to other nodes and removes it permanently.
+    pub fn remove_node(&self, node: u64) -> ClientFuture<'_, ()> {
+        let message = wire::RemoveNodeRequest { node };
+        call!(move self.admin_call, cluster.remove_node(message))
+    }
+
+    /// Changes a node's addresses.
+    pub fn move_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
+        call!(move self.admin_call, cluster.move_node(node))
+    }
+
+    /// Moves a group's replica to another node.
+    pub fn move_replica(&self, group: u32, from: u64, to: u64) -> ClientFuture<'_, ()> {
+        let message = wire::MoveReplicaRequest { group, from, to };
+        call!(move self.admin_call, cluster.move_replica(message))
+    }
+
+    /// Adds a shard with the next number on these nodes. It takes over half of the customers of `from` or, if
+    /// `from` is 0, of the shard with the most customers.
+    pub fn add_shard(&self, group: u32, nodes: Vec<u64>, from: u32) -> ClientFuture<'_, ()> {
+        let message = wire::AddShardRequest { group, nodes, from };
+        call!(move self.admin_call, cluster.add_shard(message))
+    }
+
+    /// Returns the steps that remain until the cluster reaches its desired state. Empty once it has.
+    pub async fn plan(&self) -> Result<Vec<String>, ClientError> {
+        Ok(call!(self.call, cluster.get_plan(wire::PlanRequest {})).await?.steps)
+    }
+
+    /// Returns the versions that each node supports.
+    pub async fn releases(&self) -> Result<Vec<wire::NodeRelease>, ClientError> {
+        Ok(call!(self.call, cluster.releases(wire::ReleasesRequest {})).await?.nodes)
+    }
+
+    /// Raises the cluster's behaviour version to the given one, or to the newest that its nodes support.
+    pub fn upgrade(&self, behaviour: Option<u16>) -> ClientFuture<'_, ()> {
+        let message = wire::UpgradeRequest { behaviour: behaviour.map_or(0, u32::from) };
+        call!(move self.admin_call, cluster.upgrade(message))
+    }
+
+    /// Has every replica of every shard recalculate its totals and check every loan. Loans are checked in
+    /// chunks, and `on_progress` receives the size of each.
+    pub async fn verify(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<wire::VerifyReply, ClientError> {
+        Ok(self.verify_with_notes(on_progress).await?.0)
+    }
+
+    /// Like [`Self::verify`], and also returns one note for each loan that needs review.
+    pub async fn verify_with_notes(
+        &self,
+        on_progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<(wire::VerifyReply, Vec<String>), ClientError> {
+        let call = |channel| async move {
+            cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).verify(wire::VerifyRequest {}).await
+        };
+        let mut reply: wire::VerifyReply =
+            self.call_with_timeouts(VERIFY_TIMEOUT, LONG_ATTEMPT_TIMEOUT, call).await?;
+        let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
+        let found = join_all(loan_checks).await;
+        let mut shard_notes = std::collections::BTreeMap::new();
+        for (replica, found) in reply.members.iter_mut().zip(found) {
+            match found {
+                Ok(found) => {
+                    replica.faults.extend(found.faults);
+                    // The replicas of a shard have the same loans, but those of release 0.3.0 send no notes.
+                    if !found.notes.is_empty() {
+                        shard_notes.insert(replica.group, found.notes);
+                    }
+                }
+                Err(error) => replica.faults.push(format!("not all of its loans were checked: {error}")),
+            }
+        }
+        Ok((reply, shard_notes.into_values().flatten().collect()))
+    }
+
+    /// Checks all loans of a replica, one chunk per call.
+    async fn verify_loans(
+        &self,
+        replica: &wire::MemberAudit,
+        on_progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<wire::VerifyLoansReply, ClientError> {
+        let (mut found, mut first) = (wire::VerifyLoansReply::default(), 0);
+        while u64::from(first) < replica.loans {
+            let message = wire::VerifyLoansRequest { group: replica.group, node: replica.node, first };
+            let reply = call!(self.call, cluster.verify_loans(message)).await?;
+            if reply.next <= first {
+                return Err(ClientError::Refused(
+                    "the replica has fewer loans than it first reported".to_owned(),
+                ));
+            }
+            on_progress(u64::from(reply.next - first));
+            found.faults.extend(reply.faults);
+            found.notes.extend(reply.notes);
+            first = reply.next;
+        }
+        Ok(found)
+    }
+
+    /// Has every replica of every shard move old journal segments to its archive. Use a long timeout.
+    pub async fn archive(&self, before: BusinessDate) -> Result<Vec<wire::MemberArchived>, ClientError> {
+        let message = wire::ArchiveRequest { before: before.get() };
+        Ok(call!(self.call_long, cluster.archive(message)).await?.members)
+    }
+
+    /// Sends an administrative command.
+    fn admin_call<'a, T, F, A>(&'a self, call: F) -> ClientFuture<'a, ()>
+    where
+        T: Send + 'a,
+        F: FnMut(AuthChannel) -> A + Send + 'a,
+        A: Future<Output = Result<Response<T>, Status>> + Send + 'a,
+    {
+        Box::pin(async move { self.call(call).await.map(|_| ()) })
+    }
+}

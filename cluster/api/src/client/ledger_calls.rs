@@ -1,0 +1,208 @@
+//! Client calls for accounts and transfers, and the sending of merged batches.
+
+use super::{Client, call};
+use crate::batching::{self, BatchSender, Batcher, MergedAttempt, Submitted};
+use crate::error::ClientError;
+use crate::records::{self, PackedResult};
+use crate::services::ledger;
+use crate::{MERGED_KEY, RETRIED_KEY, retried_chains, wire};
+use bytes::Bytes;
+use fen_book::{
+    Account, AccountFilter, AccountId, BalanceLine, CreateAccountStatus, CreateTransferStatus, OpenPending,
+    Outcome, Transfer, TransferId,
+};
+use std::time::Duration;
+use tokio::time::Instant;
+use tonic::Request;
+use tonic::metadata::MetadataValue;
+
+/// The timeout of a merged request if the cluster may have several shards, one of which could be down. At
+/// most a third of the client's timeout.
+const MERGED_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Client {
+    /// Opens accounts and returns one outcome for each.
+    pub async fn create_accounts(
+        &self,
+        accounts: &[Account],
+    ) -> Result<Vec<Outcome<CreateAccountStatus>>, ClientError> {
+        let packed = records::pack_accounts(accounts);
+        let submitted =
+            Box::pin(self.submit_since(Instant::now(), wire::RecordKind::Accounts, packed)).await?;
+        let mut outcomes = outcomes(submitted.results, accounts.len(), CreateAccountStatus::from_number)?;
+        if submitted.was_retried {
+            let look_up = |events: Vec<Account>| async move {
+                let ids: Vec<AccountId> = events.into_iter().map(|event| event.id).collect();
+                self.lookup_accounts(&ids).await
+            };
+            Box::pin(retried_chains::correct(accounts, &mut outcomes, look_up)).await;
+        }
+        Ok(outcomes)
+    }
+
+    /// Posts at most 8,189 transfers and returns one outcome for each. Concurrent small calls share a request
+    /// if that cannot change their results. Dropping the future cancels the call; transfers that were already
+    /// sent may still be posted.
+    pub async fn create_transfers(
+        &self,
+        transfers: &[Transfer],
+    ) -> Result<Vec<Outcome<CreateTransferStatus>>, ClientError> {
+        let submitted = batching::submit(self, transfers).await?;
+        let mut outcomes = outcomes(submitted.results, transfers.len(), CreateTransferStatus::from_number)?;
+        if submitted.was_retried {
+            let look_up = |events: Vec<Transfer>| async move {
+                let ids: Vec<TransferId> = events.into_iter().map(|event| event.id).collect();
+                self.lookup_transfers(&ids).await
+            };
+            Box::pin(retried_chains::correct(transfers, &mut outcomes, look_up)).await;
+        }
+        Ok(outcomes)
+    }
+
+    /// Sends packed records, at most 8,189.
+    pub async fn submit(
+        &self,
+        kind: wire::RecordKind,
+        records: Bytes,
+    ) -> Result<Vec<PackedResult>, ClientError> {
+        Ok(self.submit_since(Instant::now(), kind, records).await?.results)
+    }
+
+    /// Sends packed records within the timeout that began at `started`.
+    async fn submit_since(
+        &self,
+        started: Instant,
+        kind: wire::RecordKind,
+        records: Bytes,
+    ) -> Result<Submitted, ClientError> {
+        let message = wire::PackedBatch { kind: kind.into(), records };
+        let mut attempts = 0_u32;
+        let send = |connection| {
+            attempts += 1;
+            let (message, is_retry) = (message.clone(), attempts > 1);
+            async move {
+                let response = ledger(connection).submit(message).await?;
+                let was_retried = is_retry || response.metadata().contains_key(RETRIED_KEY);
+                Ok(response.map(|reply| (reply, was_retried)))
+            }
+        };
+        let options = &self.shared.options;
+        let timeout = options.patience.saturating_sub(started.elapsed());
+        let (reply, was_retried) = self.call_with_timeouts(timeout, options.attempt, send).await?;
+        let results = records::unpack_results(&reply.results)
+            .ok_or(ClientError::Garbled("results have an invalid length"))?;
+        Ok(Submitted { results, was_retried })
+    }
+
+    /// Returns the current state of the accounts.
+    pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
+        let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
+        let found = call!(self.call, ledger.lookup_accounts(message)).await?.found;
+        found
+            .iter()
+            .map(|found| found.account.as_ref().map(records::account).transpose())
+            .collect::<Result<_, _>>()
+            .map_err(|_| ClientError::Garbled("invalid account record"))
+    }
+
+    /// Returns the transfers with these ids.
+    pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientError> {
+        let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
+        transfers(&call!(self.call, ledger.lookup_transfers(message)).await?)
+    }
+
+    /// Returns an account's transfers.
+    pub async fn account_transfers(&self, filter: &AccountFilter) -> Result<Vec<Transfer>, ClientError> {
+        let message = records::account_filter_message(filter);
+        Ok(transfers(&call!(self.call, ledger.get_account_transfers(message)).await?)?
+            .into_iter()
+            .flatten()
+            .collect())
+    }
+
+    /// Returns an account's balances after each of its transfers.
+    pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientError> {
+        let message = records::account_filter_message(filter);
+        Ok(call!(self.call, ledger.get_account_balances(message))
+            .await?
+            .lines
+            .iter()
+            .map(records::balance_line)
+            .collect())
+    }
+
+    /// Returns an account and its open pending transfers, read atomically.
+    pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
+        let message = wire::PositionRequest { account_id: records::halves(id.get()) };
+        let position = call!(self.call, ledger.get_position(message)).await?;
+        let account = position.account.as_ref().map(records::account).transpose();
+        let account = account.map_err(|_| ClientError::Garbled("invalid account record"))?;
+        let pendings = position.pendings.iter().map(records::open_pending).collect();
+        Ok(account.map(|account| (account, pendings)))
+    }
+}
+
+impl BatchSender for Client {
+    fn batcher(&self) -> &Batcher {
+        &self.shared.batcher
+    }
+
+    async fn send_alone(&self, transfers: &[Transfer], started: Instant) -> Result<Submitted, ClientError> {
+        self.submit_since(started, wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
+    }
+
+    async fn send_merged(&self, transfers: &[Transfer]) -> MergedAttempt {
+        let (index, connection) = self.preferred_node();
+        // Without an identity there are no approval requests, so a node of any release will do.
+        let shared = &self.shared;
+        let is_anonymous =
+            shared.follows_leader && shared.token.is_none() && shared.options.security.is_none();
+        let (shards, is_responsive) =
+            self.nodes(|nodes| (nodes.announced_shards(index), nodes.is_responsive(index)));
+        if shards.is_none() && !(is_anonymous && is_responsive) {
+            return MergedAttempt::NotSent;
+        }
+        let (kind, records) = (wire::RecordKind::Transfers.into(), records::pack_transfers(transfers));
+        let timeout = if shards == Some(1) { shared.options.attempt } else { MERGED_TIMEOUT };
+        let timeout = timeout.min(shared.options.patience / 3);
+        let mut request = Request::new(wire::PackedBatch { kind, records });
+        request.metadata_mut().insert(MERGED_KEY, MetadataValue::from_static("true"));
+        request.set_timeout(timeout);
+        let mut service = ledger(connection);
+        let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
+            return MergedAttempt::Failed;
+        };
+        shared.first_response.record(Some(&Ok(())));
+        self.record_response(index, response.metadata());
+        let was_retried = response.metadata().contains_key(RETRIED_KEY);
+        records::unpack_results(&response.get_ref().results).map_or(MergedAttempt::Failed, |results| {
+            MergedAttempt::Succeeded(Submitted { results, was_retried })
+        })
+    }
+}
+
+pub(crate) fn id_message(id: u128) -> wire::Uint128 {
+    records::halves(id).unwrap_or_default()
+}
+
+pub(crate) fn transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientError> {
+    let decode = |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::transfer).transpose();
+    let transfers: Result<_, String> = message.found.iter().map(decode).collect();
+    transfers.map_err(|_| ClientError::Garbled("invalid transfer record"))
+}
+
+fn outcomes<S>(
+    results: Vec<PackedResult>,
+    count: usize,
+    status: impl Fn(u16) -> Option<S>,
+) -> Result<Vec<Outcome<S>>, ClientError> {
+    if results.len() != count {
+        return Err(ClientError::Garbled("expected one result per event"));
+    }
+    let outcome = |result: PackedResult| {
+        let status = status(result.status)?;
+        Some(Outcome { timestamp: result.timestamp, status })
+    };
+    let outcomes: Option<_> = results.into_iter().map(outcome).collect();
+    outcomes.ok_or(ClientError::Garbled("status not supported by this release"))
+}

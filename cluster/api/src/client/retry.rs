@@ -1,0 +1,228 @@
+//! The retry loop behind every call: it chooses a node, follows leader hints, backs off, and reports why a
+//! call timed out.
+
+use super::Client;
+use crate::error::{ClientError, ErrorCode, code_of};
+use crate::liveness::{PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, detect_hang, message, responds};
+use crate::nodes::Nodes;
+use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
+use crate::token::AuthChannel;
+use crate::{ACCEPTS_MERGED_KEY, AGE_KEY, LEADER_KEY, RETRY_KEY};
+use std::sync::PoisonError;
+use std::time::Duration;
+use tokio::time::Instant;
+use tonic::{Code, Response, Status};
+
+/// Attempt timeout for calls that total or copy an entire ledger. A node itself times out after one minute.
+pub(super) const LONG_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
+const LONG_TIMEOUT: Duration = Duration::from_mins(3);
+const BACKOFF_INITIAL: Duration = Duration::from_millis(5);
+const BACKOFF_MAX: Duration = Duration::from_millis(200);
+
+impl Client {
+    /// Like [`Client::call`], with longer timeouts for slow calls, where a retry would only double the
+    /// duration.
+    pub(crate) async fn call_long<T, F, A>(&self, call: F) -> Result<T, ClientError>
+    where
+        F: FnMut(AuthChannel) -> A,
+        A: Future<Output = Result<Response<T>, Status>>,
+    {
+        let options = &self.shared.options;
+        self.call_with_timeouts(
+            options.patience.max(LONG_TIMEOUT),
+            options.attempt.max(LONG_ATTEMPT_TIMEOUT),
+            call,
+        )
+        .await
+    }
+
+    /// Sends a request until a node responds, starting with the last node that succeeded and then trying the
+    /// others in turn.
+    pub(crate) async fn call<T, F, A>(&self, call: F) -> Result<T, ClientError>
+    where
+        F: FnMut(AuthChannel) -> A,
+        A: Future<Output = Result<Response<T>, Status>>,
+    {
+        let options = &self.shared.options;
+        self.call_with_timeouts(options.patience, options.attempt, call).await
+    }
+
+    pub(super) async fn call_with_timeouts<T, F, A>(
+        &self,
+        timeout: Duration,
+        mut attempt_timeout: Duration,
+        mut call: F,
+    ) -> Result<T, ClientError>
+    where
+        F: FnMut(AuthChannel) -> A,
+        A: Future<Output = Result<Response<T>, Status>>,
+    {
+        let started = Instant::now();
+        let deadline = started + timeout;
+        let (mut backoff, mut probe_timeout) = (BACKOFF_INITIAL, PROBE_TIMEOUT);
+        let mut unavailable_shard = None;
+        loop {
+            let (index, mut connection) = self.preferred_node();
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            connection.node_timeout = node_timeout(remaining);
+            // Boxed, because callers embed this function's future in their own.
+            let attempt_future = Box::pin(async {
+                // A repeated request may get a different response, so first probe a node that has not
+                // responded yet.
+                if !self.nodes(|nodes| nodes.is_responsive(index))
+                    && !responds(connection.clone(), probe_timeout).await
+                {
+                    return None;
+                }
+                self.nodes(|nodes| nodes.mark_responsive(index));
+                let other = AuthChannel {
+                    channel: self.nodes(|nodes| nodes.channel_after(index)),
+                    ..connection.clone()
+                };
+                let has_other = self.nodes(|nodes| nodes.addresses().len() > 1);
+                tokio::select! {
+                    result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
+                    () = detect_hang(connection.clone(), other), if has_other => None,
+                }
+            });
+            let result = tokio::select! {
+                biased;
+                result = attempt_future => result,
+                () = self.shared.first_response.wait_for_timeout(&connection, started) => None,
+            };
+            self.shared.first_response.record(result.as_ref());
+            let (code, last_error) = match result {
+                Some(Ok(response)) => {
+                    self.record_response(index, response.metadata());
+                    self.report_staleness(response.metadata());
+                    return Ok(response.into_inner());
+                }
+                Some(Err(status)) => {
+                    if status.code() == Code::FailedPrecondition {
+                        return Err(ClientError::NoRoom(status.message().to_owned()));
+                    }
+                    if !is_retryable(status.code()) {
+                        return Err(ClientError::from_rejection(&status));
+                    }
+                    let hint = self.apply_hints(status.metadata());
+                    if status.code() == Code::ResourceExhausted {
+                        backoff = hint.unwrap_or(backoff);
+                    } else {
+                        // Only a transport error has a source; any other status came from the node.
+                        if std::error::Error::source(&status).is_some() {
+                            self.nodes(|nodes| nodes.mark_unreachable(index));
+                        }
+                        self.nodes(|nodes| nodes.mark_failed(index));
+                    }
+                    let error = (code_of(&status), message(&status));
+                    unavailable_shard = error.0.shard().map(|_| error.clone());
+                    error
+                }
+                None => {
+                    self.nodes(|nodes| nodes.mark_unreachable(index));
+                    self.nodes(|nodes| nodes.mark_failed(index));
+                    (attempt_timeout, probe_timeout) =
+                        (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
+                    // The deadline usually cuts the last attempt short, which must not hide the known cause.
+                    unavailable_shard
+                        .clone()
+                        .unwrap_or_else(|| (ErrorCode::Unavailable, "timed out".to_owned()))
+                }
+            };
+            if Instant::now() + backoff >= deadline || self.shared.first_response.is_timed_out(started) {
+                let last_error = Box::pin(self.diagnose_rejection()).await.unwrap_or(last_error);
+                let endpoints = self.nodes(|nodes| nodes.addresses().join(", "));
+                let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
+                return Err(
+                    ClientError::Unreachable { endpoints, seconds, last: last_error }.recorded_as(code)
+                );
+            }
+            tokio::time::sleep(backoff).await;
+            backoff = (backoff * 2).min(BACKOFF_MAX);
+        }
+    }
+
+    /// Returns why a node rejects this client, if the cause is a certificate problem.
+    async fn diagnose_rejection(&self) -> Option<String> {
+        if !self.shared.follows_leader {
+            return None;
+        }
+        let address = self.nodes(|nodes| nodes.preferred_address())?;
+        match &self.shared.options.security {
+            Some(security) => diagnose_tls(&address, security).await,
+            None => detect_tls_required(&address).await,
+        }
+    }
+
+    pub(super) fn nodes<T>(&self, action: impl FnOnce(&mut Nodes) -> T) -> T {
+        action(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(super) fn preferred_node(&self) -> (usize, AuthChannel) {
+        let (index, channel) = self.nodes(Nodes::choose);
+        (
+            index,
+            AuthChannel {
+                channel,
+                token: self.shared.token.clone(),
+                reason: self.shared.reason.clone(),
+                reads_snapshots: self.shared.reads_snapshots,
+                node_timeout: None,
+            },
+        )
+    }
+
+    pub(super) fn record_response(&self, index: usize, metadata: &tonic::metadata::MetadataMap) {
+        let shards = metadata.get(ACCEPTS_MERGED_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
+        self.nodes(|nodes| nodes.record_response(index, shards));
+        self.apply_hints(metadata);
+    }
+
+    fn report_staleness(&self, metadata: &tonic::metadata::MetadataMap) {
+        if let Some(on_stale_response) = self.shared.on_stale_response
+            && let Some(age_ms) = metadata.get(AGE_KEY).and_then(|value| value.to_str().ok()?.parse().ok())
+        {
+            on_stale_response(Duration::from_millis(age_ms));
+        }
+    }
+
+    /// Directs the next attempt to the leader if the node named one. Returns the retry delay that the node
+    /// requested.
+    fn apply_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
+        let leader = metadata.get(LEADER_KEY).filter(|_| self.shared.follows_leader);
+        if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
+            self.nodes(|nodes| nodes.prefer(leader, self.shared.options.security.as_ref()));
+        }
+        let retry_delay = metadata.get(RETRY_KEY).and_then(|value| value.to_str().ok());
+        retry_delay.and_then(|retry_delay| retry_delay.parse().ok()).map(Duration::from_millis)
+    }
+}
+
+/// Returns the timeout for the node: slightly less than the client has left, so that the node's error, which
+/// names the cause, arrives in time. The last moments of a call are not shortened further.
+fn node_timeout(remaining: Duration) -> Option<Duration> {
+    (remaining >= Duration::from_secs(1)).then(|| remaining.mul_f64(0.95))
+}
+
+/// Returns whether a retry, on another node or later on the same one, may give a different result.
+pub(crate) fn is_retryable(code: Code) -> bool {
+    match code {
+        Code::Unavailable
+        | Code::DeadlineExceeded
+        | Code::ResourceExhausted
+        | Code::Aborted
+        | Code::Cancelled
+        | Code::Unknown
+        | Code::Internal => true,
+        Code::Ok
+        | Code::InvalidArgument
+        | Code::NotFound
+        | Code::AlreadyExists
+        | Code::PermissionDenied
+        | Code::FailedPrecondition
+        | Code::OutOfRange
+        | Code::Unimplemented
+        | Code::DataLoss
+        | Code::Unauthenticated => false,
+    }
+}
