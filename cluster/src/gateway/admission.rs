@@ -129,10 +129,18 @@ pub(crate) fn authenticate(
     }
 }
 
-/// Returns the reason that the caller gave for the request, if any.
+/// Returns the reason that the caller gave for the request, if any. Some HTTP libraries send only ASCII, so
+/// it may be percent-encoded as in RFC 8187.
 fn reason_header(headers: &HeaderMap) -> String {
     let reason = headers.get(REASON_KEY).and_then(|reason| std::str::from_utf8(reason.as_bytes()).ok());
-    reason.unwrap_or_default().trim().to_owned()
+    let reason = reason.unwrap_or_default().trim();
+    match reason.strip_prefix("UTF-8''") {
+        Some(encoded) => {
+            let decoded = percent_encoding::percent_decode_str(encoded).decode_utf8_lossy();
+            decoded.replace(char::is_control, " ").trim().to_owned()
+        }
+        None => reason.to_owned(),
+    }
 }
 
 /// The HTTP authentication challenge sent to an unauthenticated caller.
@@ -205,4 +213,18 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
         context.router.recent().record(EventKind::Refusal, rejection);
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reason_is_plain_or_percent_encoded() {
+        for (header, reason) in [("100%25 paid", "100%25 paid"), ("UTF-8''%E5%88%86%0A100%25", "分 100%")] {
+            let mut headers = HeaderMap::new();
+            headers.insert(REASON_KEY, HeaderValue::from_static(header));
+            assert_eq!(reason_header(&headers), reason);
+        }
+    }
 }

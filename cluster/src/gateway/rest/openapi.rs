@@ -13,7 +13,6 @@ use super::{error, json, operations};
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
-use fen_access::proposal::REASON_MAX;
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::loans::LOAN_OPS;
 use fen_json::may_exceed_f64;
@@ -137,8 +136,9 @@ fn header_parameters() -> Value {
                  stale, state; the response carries Fen-Age-Ms. By default the leader serves the \
                  read, which reflects every earlier acknowledged write. `snapshot`: `lookup_accounts` \
                  shows all accounts at one point in time, across shards"},
-        "Reason": {"name": "Fen-Reason", "in": "header", "schema": {"type": "string", "maxLength": REASON_MAX},
-            "description": "The justification that the approver reads if the request needs approval, in UTF-8"},
+        "Reason": {"name": "Fen-Reason", "in": "header", "schema": String::schema(),
+            "description": "The justification that the approver reads if the request needs approval: at most \
+                500 bytes of UTF-8, which may be percent-encoded after the prefix `UTF-8''` (RFC 8187)"},
     })
 }
 

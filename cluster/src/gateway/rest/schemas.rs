@@ -229,6 +229,7 @@ pub(super) fn field_type(text: &str) -> Value {
         "u64" => u64::schema(),
         "uint128" => json!({"type": "string", "format": "id", "pattern": "^[0-9]+$"}),
         "signed_money" => Minor::<i128>::schema(),
+        "sum" => Minor::<fen_ledger::Total>::schema(),
         "time" => json!({"type": "string", "format": "date-time"}),
         "hash" => json!({"type": "string", "pattern": "^[0-9a-fA-F]{64}$"}),
         other => string_schema(other),

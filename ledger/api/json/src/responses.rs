@@ -170,7 +170,7 @@ impl_schema! {
     Date => {"type": "string", "format": "date"},
     Minor<i128> => {"type": "string", "format": "minor-units", "pattern": "^-?[0-9]+$"},
     Minor<u128> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$"},
-    Minor<Total> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$"},
+    Minor<Total> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$", "x-fen-wide": true},
 }
 
 impl<T: HasSchema> HasSchema for Option<T> {
