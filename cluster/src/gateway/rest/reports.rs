@@ -141,7 +141,7 @@ async fn submitters(
 }
 
 pub(super) fn account_statement(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, id: account, query } = page;
+    let PageRequest { gateway, call, id: account, query, .. } = page;
     Box::pin(async move {
         let request = wire::StatementRequest {
             account_id: records::halves(parse_id(account)?),
@@ -161,7 +161,7 @@ pub(super) fn account_statement(page: PageRequest<'_>) -> PageResponse<'_> {
 }
 
 pub(super) fn loan_statement(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, id: loan, query } = page;
+    let PageRequest { gateway, call, id: loan, query, .. } = page;
     Box::pin(async move {
         let loan = parse_id(loan)?;
         let request = wire::LoanStatementRequest {
