@@ -15,7 +15,7 @@ use fen_book::{AccountId, CreateTransferStatus, LimitChange};
 use fen_ledger::Change;
 use fen_net::{CertificateAuthority, NODES_NAME};
 use std::time::Duration;
-use test_cluster::{BANK, TestCluster, customer, pay, post};
+use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post};
 
 fn parse_principal(name: &str) -> Principal {
     name.parse().unwrap()
@@ -40,11 +40,7 @@ fn client_of(addresses: &[String], ca: &CertificateAuthority, name: &str) -> Cli
         key,
         server_name: NODES_NAME.to_owned(),
     };
-    let options = ClientOptions {
-        patience: Duration::from_mins(1),
-        security: Some(security),
-        ..ClientOptions::default()
-    };
+    let options = ClientOptions { security: Some(security), ..CLIENT_OPTIONS };
     Client::new(addresses, options).unwrap()
 }
 

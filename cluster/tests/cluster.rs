@@ -17,7 +17,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use test_cluster::{BANK, TestCluster, customer, pay, post, post_all};
+use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post, post_all};
 use tonic::transport::Endpoint;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -322,7 +322,7 @@ async fn node_with_full_disk_forwards_to_other_nodes() {
         test_cluster.client.create_transfers(&transfers).await.unwrap();
     }
     let address = test_cluster.configs[full].client_address.to_string();
-    let client = Client::new(&[address], ClientOptions::default()).unwrap();
+    let client = Client::new(&[address], CLIENT_OPTIONS).unwrap();
     let health = tokio::time::timeout(TIMEOUT, client.health()).await.unwrap().unwrap();
     assert!(health.groups.iter().all(|group| group.fault.is_empty()), "{health:?}");
     let found = client.lookup_accounts(&[anna]).await.unwrap().remove(0).unwrap();

@@ -5,7 +5,7 @@
 use crate::test_cluster;
 
 use fen_api::wire::FeedRequest;
-use fen_api::{Client, ClientError, ClientOptions, Feed};
+use fen_api::{Client, ClientError, Feed};
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::home::{Home, SLOTS, home};
 use fen_book::reversal::reversal_id;
@@ -23,7 +23,9 @@ use fen_proof::TreeHash;
 use fen_proof::tree::{TreeHead, check_consistency, check_inclusion};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use test_cluster::{BANK, CNY, TestCluster, customer, pay, pay_until_stopped, post, post_all};
+use test_cluster::{
+    BANK, CLIENT_OPTIONS, CNY, TestCluster, customer, pay, pay_until_stopped, post, post_all,
+};
 
 const SHARDS: u32 = 3;
 const CUSTOMERS: u64 = 24;
@@ -183,8 +185,7 @@ async fn snapshot_reads_and_trial_balances_show_one_point_in_time() {
         .map(|number| tokio::spawn(pay_until_stopped(client.clone(), (number, CUSTOMERS), stopped.clone())));
     let reserver = tokio::spawn(reserve_and_post_until_stopped(client.clone(), stopped));
     let addresses = [test_cluster.configs[1].client_address.to_string()];
-    let options = ClientOptions { patience: Duration::from_mins(2), ..ClientOptions::default() };
-    let reader = Client::new(&addresses, options).unwrap().with_snapshot_reads();
+    let reader = Client::new(&addresses, CLIENT_OPTIONS).unwrap().with_snapshot_reads();
     let ids: Vec<AccountId> = (1..=CUSTOMERS).map(customer).collect();
     let funds = 1_000 * u128::from(CUSTOMERS);
     let mut states = BTreeSet::new();

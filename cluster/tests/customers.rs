@@ -3,10 +3,10 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use crate::test_cluster::TestCluster;
+use crate::test_cluster::{CLIENT_OPTIONS, TestCluster};
 
 use data_encoding::BASE64;
-use fen_api::{Client, ClientOptions, Network, wire};
+use fen_api::{Client, Network, wire};
 use fen_cluster::backup::{self, RestorePoint};
 use fen_cluster::{ArchiveConfig, Config, Limits};
 use fen_customers::backup::{BackupDirs, back_up, restore};
@@ -37,8 +37,7 @@ async fn via<T: Send + 'static>(
     index: usize,
     operation: impl FnOnce(&dyn CustomerFile) -> T + Send + 'static,
 ) -> T {
-    let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
-    let client = Client::new(&[cluster.configs[index].client_address.to_string()], options).unwrap();
+    let client = Client::new(&[cluster.configs[index].client_address.to_string()], CLIENT_OPTIONS).unwrap();
     let network = Network::on(tokio::runtime::Handle::current(), client);
     tokio::task::spawn_blocking(move || operation(&network)).await.unwrap()
 }

@@ -2,7 +2,7 @@
 //! introduces them.
 
 use crate::failure_isolation::{ids_on, send, stop_shard};
-use crate::test_cluster::{PRODUCT, TestCluster, execute_status};
+use crate::test_cluster::{CLIENT_OPTIONS, PRODUCT, TestCluster, execute_status};
 use bytes::{BufMut, Bytes};
 use fen_api::wire;
 use fen_book::AccountId;
@@ -62,7 +62,7 @@ async fn assert_findable_and_unique(cluster: &TestCluster) {
     let ids: Vec<String> = (101..101 + CUSTOMERS).map(|id| id.to_string()).collect();
     for config in &cluster.configs {
         let address = [config.client_address.to_string()];
-        let client = fen_api::Client::new(&address, fen_api::ClientOptions::default()).unwrap();
+        let client = fen_api::Client::new(&address, CLIENT_OPTIONS).unwrap();
         for (op, field) in [
             ("lookup_loans", "account_id"),
             ("lookup_receivables", "debtor_account_id"),

@@ -5,14 +5,14 @@
 
 use crate::test_cluster;
 
-use fen_api::{Client, ClientOptions};
+use fen_api::Client;
 use fen_book::CreateTransferStatus as Status;
 use fen_cluster::{Config, Environment, Limits, Node, backup};
 use fen_net::Release;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
-use test_cluster::{BANK, TestCluster, customer, pay, post};
+use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post};
 
 const CUSTOMERS: u64 = 8;
 
@@ -88,8 +88,7 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     })
     .await;
     let node = started.unwrap();
-    let client =
-        Client::new(&[node.client_address().unwrap().to_string()], ClientOptions::default()).unwrap();
+    let client = Client::new(&[node.client_address().unwrap().to_string()], CLIENT_OPTIONS).unwrap();
     assert_verifies(&client).await;
     assert_eq!(client.status().await.unwrap().behaviour, u32::from(Release::NEXT.behaviour));
     node.stop().await;
@@ -208,8 +207,7 @@ async fn mixed_release_nodes_serve_each_others_queries() {
     test_cluster.start(0).await;
     // Each node queries all replicas of both shards, and their leaders.
     for config in &test_cluster.configs {
-        let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
-        let client = Client::new(&[config.client_address.to_string()], options).unwrap();
+        let client = Client::new(&[config.client_address.to_string()], CLIENT_OPTIONS).unwrap();
         assert_verifies(&client).await;
         let accounts = client.lookup_accounts(&[BANK, customer(1), customer(2)]).await.unwrap();
         let paid: Vec<u128> = accounts.iter().flatten().map(|account| account.debits_posted.get()).collect();

@@ -1,7 +1,7 @@
 //! Two single-node clusters that receive the same requests: one with a single shard, one with several.
 
-use crate::test_cluster::{BANK, CNY, addresses, customer, pay};
-use fen_api::{Client, ClientError, ClientOptions, records, statements, wire};
+use crate::test_cluster::{BANK, CLIENT_OPTIONS, CNY, addresses, customer, pay};
+use fen_api::{Client, ClientError, records, statements, wire};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::home::{Home, SLOTS, home};
 use fen_book::loan::command::LoanCommand;
@@ -100,8 +100,7 @@ impl Bank {
         let machine = Environment::machine(&config).unwrap();
         let environment = Environment { disk: Arc::new(MemoryDisk::new()), clock, indexes: None, ..machine };
         let node = Node::start_in(environment, config).await.unwrap();
-        let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
-        let client = Client::new(std::slice::from_ref(&client_address), options).unwrap();
+        let client = Client::new(std::slice::from_ref(&client_address), CLIENT_OPTIONS).unwrap();
         client.init(vec![wire::Node { id: 1, peer_address, client_address }], shards).await.unwrap();
         Self { client, node, _directory: directory }
     }

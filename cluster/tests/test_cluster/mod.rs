@@ -28,6 +28,10 @@ pub const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 const TIMING: TimingConfig =
     TimingConfig { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
 
+/// A client that gave up on a slow attempt would report the status of its retry, such as `exists`.
+pub const CLIENT_OPTIONS: ClientOptions =
+    ClientOptions { patience: Duration::from_mins(3), attempt: Duration::from_secs(65), security: None };
+
 /// Returns two addresses per node, on a loopback host unique to this cluster. No outgoing connection or other
 /// listener uses that host, so a restarted node always finds its ports free.
 pub fn addresses() -> Vec<SocketAddr> {
@@ -116,7 +120,7 @@ impl TestCluster {
             runtimes.push(Some(runtime));
         }
         let clients: Vec<String> = configs.iter().map(|config| config.client_address.to_string()).collect();
-        let mut options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
+        let mut options = CLIENT_OPTIONS;
         if let Some(pem) = configs[0].certificates().unwrap() {
             let pem: Certificates = pem;
             options.security = Some(pem.client_security());
