@@ -38,7 +38,7 @@ pub(crate) fn check(arguments: &[String]) -> Result<(), ExitCode> {
     call("python3", suite.into_iter().chain([driver.as_os_str(), program.as_os_str()]).chain(options), None)
 }
 
-fn install_toolchains() -> Result<(), ExitCode> {
+pub(crate) fn install_toolchains() -> Result<(), ExitCode> {
     let runs =
         |name, argument| command(name).arg(argument).output().is_ok_and(|output| output.status.success());
     let missing = TOOLCHAINS.iter().filter(|(name, argument, _)| !runs(*name, *argument));

@@ -10,15 +10,16 @@ mod clients;
 mod tests;
 
 use std::ffi::OsStr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
 const USAGE: &str = "\
-usage: cargo xtask test      runs all tests
+usage: cargo xtask test      runs all tests; --no-run only builds them
        cargo xtask test --changed [BASE]
                              tests the packages that differ from BASE (default: the merge base with origin/main), and their dependents
        cargo xtask lint      checks formatting, runs clippy and builds the API docs of every package, as CI does
        cargo xtask check     runs lint, then test (all of CI: .ci/run)
+       cargo xtask install   installs the Debian packages that the optional features and the end-to-end tests need
        cargo xtask fix       formats the code and applies clippy's suggestions
        cargo xtask bless     regenerates the expected output of the golden scripts, then runs them on every form of the
                              ledger; review the diff like code
@@ -95,10 +96,19 @@ const TEST_WITH_FEATURES: &[&str] = &["test", "--locked", "--workspace", CI_FEAT
 const LINT: &[CargoStep] = &[
     step(&["fmt", "--all", "--check"]),
     step(&["clippy", "--locked", "--workspace", "--all-targets", CI_FEATURES, "--", "--deny", "warnings"]),
-    CargoStep {
-        arguments: &["doc", "--locked", "--workspace", "--no-deps", CI_FEATURES],
-        variable: Some(("RUSTDOCFLAGS", "--deny warnings")),
-    },
+];
+
+/// The programs that have their own API docs: those whose package has no library of the same name.
+const DOCUMENTED_PROGRAMS: [&str; 9] = [
+    "fen",
+    "fen-baselines",
+    "fen-chaos",
+    "fen-compare",
+    "fen-dist",
+    "fen-from-parquet",
+    "fen-parquet",
+    "fen-relay",
+    "xtask",
 ];
 
 const FIX: &[CargoStep] = &[
@@ -121,7 +131,31 @@ const BLESS: &[CargoStep] = &[
 /// Checks formatting, runs clippy on every target and builds the API docs of every package.
 fn lint() -> Result<(), ExitCode> {
     install_kafka_client()?;
-    run_steps(LINT)
+    run_steps(LINT)?;
+    build_api_docs()
+}
+
+/// Builds the API docs from the metadata that clippy has just written, instead of checking every crate again.
+/// Cargo reuses it only if the features and the compiler are the same: selecting the examples enables the
+/// features of dev-dependencies, and the two variables are those that `cargo clippy` sets.
+fn build_api_docs() -> Result<(), ExitCode> {
+    let mut cargo = command(env!("CARGO"));
+    cargo.args(["doc", "--locked", "--workspace", "--no-deps", CI_FEATURES, "--lib", "--examples"]);
+    cargo.args(DOCUMENTED_PROGRAMS.iter().flat_map(|program| ["--bin", program]));
+    cargo.env("RUSTDOCFLAGS", "--deny warnings");
+    let clippy = Path::new(env!("CARGO")).with_file_name("clippy-driver");
+    if clippy.exists() {
+        cargo.env("RUSTC_WORKSPACE_WRAPPER", clippy);
+        cargo.env("CLIPPY_ARGS", "--deny__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__");
+    }
+    run(&mut cargo)
+}
+
+/// Installs the Debian packages that the optional features and the end-to-end tests need.
+fn install() -> Result<(), ExitCode> {
+    install_kafka_client()?;
+    install_browser()?;
+    clients::install_toolchains()
 }
 
 /// The cargo command that builds the tests. Installs the library that their optional features need.
@@ -138,6 +172,7 @@ fn test(arguments: &[String]) -> Result<(), ExitCode> {
     let all = test_command()?;
     match arguments {
         [] => tests::run(all, None),
+        [no_run] if no_run == "--no-run" => run(tests::cargo().args(all).arg(no_run)),
         [changed, base @ ..] if changed == "--changed" && base.len() < 2 => {
             tests::run(all, Some(&changed::packages(base.first().map(String::as_str))?))
         }
@@ -169,14 +204,18 @@ fn call(
     arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
     variables: impl IntoIterator<Item = (&'static str, &'static str)>,
 ) -> Result<(), ExitCode> {
-    match command(program).args(arguments).envs(variables).status() {
+    run(command(program).args(arguments).envs(variables))
+}
+
+fn run(command: &mut Command) -> Result<(), ExitCode> {
+    match command.status() {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => {
             let code = status.code().and_then(|code| u8::try_from(code).ok());
             Err(ExitCode::from(code.unwrap_or(1)))
         }
         Err(error) => {
-            eprintln!("cannot start {program}: {error}");
+            eprintln!("cannot start {}: {error}", command.get_program().display());
             Err(ExitCode::from(3))
         }
     }
@@ -416,6 +455,7 @@ fn main() -> ExitCode {
     let result = match task {
         "test" => test(rest),
         "lint" => lint(),
+        "install" => install(),
         "check" => lint().and_then(|()| tests::run(TEST, None)),
         "fix" => run_steps(FIX),
         "bless" => run_steps(BLESS),

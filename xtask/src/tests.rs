@@ -38,6 +38,16 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
     built.and(if failed.is_empty() { Ok(()) } else { Err(ExitCode::FAILURE) })
 }
 
+/// Returns the cargo command that builds tests. It has a low priority, because tests run during the build.
+pub(crate) fn cargo() -> Command {
+    let mut cargo = crate::command("nice");
+    cargo.arg(env!("CARGO"));
+    if std::env::var_os("RUSTC_WRAPPER").is_none() {
+        cargo.env("RUSTC_WRAPPER", Path::new(env!("CARGO_MANIFEST_DIR")).join("rustc-wrapper"));
+    }
+    cargo
+}
+
 /// The scheduling class of a test binary. Binaries that start nodes trigger elections when starved of CPU, so
 /// they run one at a time, as soon as each is built. All others run concurrently at a lower priority.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -129,9 +139,8 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &Queue) ->
     let metadata = crate::command(env!("CARGO")).args(metadata).output().map_err(spawn_error)?;
     let mut missing = programs(&String::from_utf8_lossy(&metadata.stdout));
     let messages = ["--no-run", "--message-format=json-render-diagnostics"];
-    let mut cargo = crate::command("nice");
-    let cargo = cargo.arg(env!("CARGO")).args(arguments).args(messages).stdout(Stdio::piped());
-    let mut cargo = cargo.spawn().map_err(spawn_error)?;
+    let mut cargo =
+        cargo().args(arguments).args(messages).stdout(Stdio::piped()).spawn().map_err(spawn_error)?;
     let mut waiting = Vec::new();
     for line in cargo
         .stdout
