@@ -391,23 +391,24 @@ mod tests {
     /// Both tables receive the same writes and checkpoints, but only one is packed.
     #[test]
     fn packing_changes_no_record_and_no_checkpoint() {
-        type Table = PagedTable<[u32; 128], { per_page::<[u32; 128]>() }>;
+        type Table = PagedTable<[u128; 32], { per_page::<[u128; 32]>() }>;
         let (mut plain, mut packed) = (Table::new(), Table::new());
         for slot in 0..400 {
-            plain.push([slot; 128]);
-            packed.push([slot; 128]);
+            plain.push([slot; 32]);
+            packed.push([slot; 32]);
         }
         for step in 0..600_u32 {
             let random = crate::slots::hash_of(u128::from(step));
+            let value = u128::from(random) << (step % 96);
             let slot = usize::try_from(random >> 8).unwrap() % plain.len();
             match random % 32 {
                 0 => packed.pack(&|other, _| other % 7 <= slot % 7),
                 1..=3 => packed.release_unpacked(),
                 4..=6 if !plain.has_frozen() => assert_eq!(packed.freeze(), plain.freeze()),
                 7..=9 => assert!(packed.take_frozen(1) == plain.take_frozen(1), "step {step}"),
-                10..=15 => assert_eq!(packed.push([random; 128]), plain.push([random; 128])),
+                10..=15 => assert_eq!(packed.push([value; 32]), plain.push([value; 32])),
                 16..=19 => assert_eq!(packed.get(slot), plain.get(slot)),
-                _ => (packed.get_mut(slot)[slot % 128], plain.get_mut(slot)[slot % 128]) = (random, random),
+                _ => (packed.get_mut(slot)[slot % 32], plain.get_mut(slot)[slot % 32]) = (value, value),
             }
             assert_eq!(packed.read(slot), *plain.get(slot));
         }
