@@ -98,7 +98,8 @@ impl Description {
             }
             ("array", _) => json!([self.sample(&schema["items"])]),
             ("boolean", _) => json!(true),
-            ("integer", _) => json!(1),
+            // 156 is also a currency.
+            ("integer", _) => json!(schema["maximum"].as_u64().unwrap_or(u64::MAX).min(156)),
             (_, Some("id" | "minor-units")) => json!("7"),
             (_, Some("date")) => json!("2026-04-01"),
             (_, None) if schema.get("pattern").is_some() => json!("0f".repeat(32)),
@@ -121,7 +122,10 @@ fn has_format(schema: &Value, text: &str) -> bool {
         Some("date-time") => {
             text.len() == 24 && text.ends_with('Z') && fen_terms::Day::parse(&text[..10]).is_some()
         }
-        None => true,
+        None => schema.get("pattern").is_none_or(|pattern| {
+            assert_eq!(pattern, "^[0-9a-fA-F]{64}$", "unknown pattern");
+            text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+        }),
         Some(other) => panic!("unknown format {other}"),
     }
 }
