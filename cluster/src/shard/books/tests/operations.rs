@@ -340,8 +340,7 @@ const RULES: &[Rule] = &[
         &[Act::Post, Act::PostChain],
         "debit_account_already_closed",
         "a closed account accepts only the void of its closing transfer",
-    )
-    .cross_shard("created"),
+    ),
     // Reversals are not blocked by limits, rules, holds or customer states.
     only(
         &[AccountClosed],
