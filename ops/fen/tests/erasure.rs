@@ -52,7 +52,7 @@ fn start(nodes: &mut Nodes, console: &str) -> Child {
     node
 }
 
-/// Logs in to the console with a link and returns the page of a search.
+/// Logs in to the console with a link and returns the response headers of a search, which redirects to a single match.
 fn search_in_console(console: &str, link: &str, text: &str) -> String {
     let get = |path: &str, headers: &str| {
         exchange(TcpStream::connect(console).unwrap(), console, ("GET", path), headers, "")
@@ -61,7 +61,7 @@ fn search_in_console(console: &str, link: &str, text: &str) -> String {
     let (_, head, _) = get(path, "");
     let cookies = head.lines().filter_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next());
     let cookies = format!("Cookie: {}\r\n", cookies.collect::<Vec<_>>().join("; "));
-    get(&format!("/console/search?q={text}"), &cookies).2
+    get(&format!("/console/search?q={text}"), &cookies).1
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn erased_details_are_in_no_file() {
     }
     run("li", "customer 1002 --name Xanthippe --identity XANTHIPPE77 --email xanthippe@example.com");
     assert!(run("li", "customer find xanthippe").contains("1002"));
-    assert!(search_in_console(&console, &run("li", "console"), "Xanthippe").contains("1002"));
+    assert!(search_in_console(&console, &run("li", "console"), "Xanthippe").contains("customers/1002"));
     run("li", "customer backup names --keys keys");
     // These are rejected or find nothing, but their text is personal too.
     for command in ["customer 1002 --email xanthippe", "audit --about Xanthippe", "batch status Xanthippe"] {
