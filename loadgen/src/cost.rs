@@ -367,11 +367,11 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     let usage = &prices.usage;
     let positive = [
         ("node.yuan_per_year", prices.node.yuan_per_year),
-        ("node.cpus", prices.node.processors),
+        ("node.processors", prices.node.processors),
         ("node.memory_gibibytes", prices.node.memory_gibibytes - usage.reserved_gibibytes),
         ("usage.accounts", usage.accounts),
         ("usage.replicas", usage.replicas),
-        ("usage.utilisation", usage.fill),
+        ("usage.fill", usage.fill),
         ("usage.cross_shard_cpu_factor", usage.cross_shard_cpu_factor),
         ("usage.scale_out_cpu_factor", usage.scale_out_cpu_factor),
     ];
