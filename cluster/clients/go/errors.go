@@ -17,6 +17,10 @@ type RequestError struct {
 	// Field is the path of the invalid field, such as events[0].amount; empty if the error is not about one field.
 	Field  string `json:"field"`
 	Reason string `json:"reason"`
+	// Code is the stable error code, such as not_found.
+	Code ErrorCode `json:"code"`
+	// ProposalID is the id of the approval request, if Code is awaiting_approval.
+	ProposalID *int64 `json:"proposal"`
 }
 
 func (err *RequestError) Error() string {
@@ -57,6 +61,17 @@ func (refused *Refused) Error() string {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
+}
+
+// Is reports whether an event was rejected with a status, such as LoanStatusLoanNotFound. It makes errors.Is(err, status) work.
+func (refused *Refused) Is(target error) bool {
+	status, isStatus := target.(interface{ status() string })
+	for _, refusal := range refused.Refusals {
+		if isStatus && refusal.Status == status.status() {
+			return true
+		}
+	}
+	return false
 }
 
 // Check returns nil if every event is in the ledger, through this call or an earlier one with the same id. Otherwise it returns err, or a

@@ -9,7 +9,7 @@ import (
 )
 
 // marshalExact is json.Marshal for values that it encodes without loss.
-func marshalExact(command Fields) ([]byte, error) {
+func marshalExact(command any) ([]byte, error) {
 	// Marshal goes first because it detects cycles.
 	body, err := json.Marshal(command)
 	if err != nil {

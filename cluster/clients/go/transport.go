@@ -33,7 +33,9 @@ const (
 	// The read timeout of a feed, which sends a heartbeat every two seconds.
 	silenceTimeout = 8 * time.Second
 	// The timeout until a node has responded once. Before that, a wrong address or certificate is the likely cause.
-	firstContactTimeout   = 5 * time.Second
+	firstContactTimeout = 5 * time.Second
+	// That timeout applies only after this many attempts, because a process that starts on a busy machine can use it up alone.
+	firstContactAttempts  = 3
 	backoffFirst          = 5 * time.Millisecond
 	backoffMax            = 200 * time.Millisecond
 	connectionsPerNodeMax = 256
@@ -51,6 +53,8 @@ type request struct {
 	method, path       string
 	body               []byte
 	isPacked, isMerged bool
+	// The value of Fen-Reason.
+	reason string
 }
 
 // call is the state of one call across its attempts.
@@ -159,15 +163,18 @@ func tlsConfig(directory string) (*tls.Config, error) {
 // send returns the response body, retrying until the timeout.
 func (t *transport) send(ctx context.Context, req request, state *call) ([]byte, error) {
 	address, backoff := t.preferredAddress(), backoffFirst
-	for ctx.Err() == nil {
-		timeout := t.retryTime(t.timeout)
+	for attempts := 0; ctx.Err() == nil; attempts++ {
+		timeout := t.timeout
+		if attempts >= firstContactAttempts {
+			timeout = t.retryTime(timeout)
+		}
 		deadline := state.started.Add(timeout)
 		if !time.Now().Before(deadline) {
 			t.lock.Lock()
 			defer t.lock.Unlock()
 			return nil, &Unreachable{fmt.Sprintf("no response within %s; %s", timeout, t.lastError)}
 		}
-		header, body, err := t.exchange(ctx, address, req, state, minimum(time.Until(deadline), attemptTimeout))
+		header, body, err := t.exchange(ctx, address, req, state, minimum(time.Until(deadline), t.retryTime(attemptTimeout)))
 		if err == nil {
 			return body, nil
 		}
@@ -189,6 +196,17 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 		backoff = minimum(backoff*2, backoffMax)
 	}
 	return nil, ctx.Err()
+}
+
+// makeContact waits for a first response from any node, so that firstContactTimeout does not end a slow first operation.
+func (t *transport) makeContact(ctx context.Context, state *call) (err error) {
+	t.lock.Lock()
+	hasResponded := t.hasResponded
+	t.lock.Unlock()
+	if !hasResponded {
+		_, err = t.send(ctx, statusesRequest, state)
+	}
+	return err
 }
 
 // mergeTarget returns the preferred node, and whether it is certain not to turn a merged batch into an approval request.
@@ -374,6 +392,9 @@ func (t *transport) open(ctx context.Context, address string, req request) (*htt
 	}
 	if req.isMerged {
 		outgoing.Header.Set("Fen-Merged", "true")
+	}
+	if req.reason != "" {
+		outgoing.Header.Set("Fen-Reason", req.reason)
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		outgoing.Header.Set("Fen-Timeout-Ms", strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))

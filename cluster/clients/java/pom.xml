@@ -8,6 +8,9 @@
   <description>Client for Fen, a core-banking ledger, with no dependencies</description>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
+    <!-- The compiler plugin of Maven 3.8 ignores the release. -->
+    <maven.compiler.source>17</maven.compiler.source>
+    <maven.compiler.target>17</maven.compiler.target>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
 </project>

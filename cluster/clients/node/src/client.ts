@@ -1,11 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { FenError, RequestError, Unreachable } from "./errors.js";
 import { checkNumber, exactJson } from "./exact.js";
+import { Operations } from "./operations.js";
 import { pack, read } from "./records.js";
 import type { Account, AccountInit, Kind, Results, Transfer, TransferInit } from "./records.js";
 import { Submitter } from "./submit.js";
 import { Call, RETRYABLE_STATUSES, Transport, parseJson } from "./transport.js";
 import type { Security } from "./transport.js";
+import { TypedCalls } from "./typed.js";
+import type { CallOptions } from "./typed.js";
 
 /** How long a feed tries to reconnect. */
 const FEED_RECONNECT_MS = 60_000;
@@ -14,11 +17,6 @@ const ACCOUNT_FILTER_DEFAULTS = { limit: 100, debits: true, credits: true };
 export interface ClientOptions extends Security {
   /** A call that gets no response within this time throws `Unreachable`. The default is 30 seconds. */
   timeoutMs?: number;
-}
-
-export interface CallOptions {
-  /** Cancels the call: it is not sent or retried any more. Events that were already sent may still be applied. */
-  signal?: AbortSignal;
 }
 
 /** Selects transfers of an account. The default is the first 100 debits and credits. */
@@ -70,13 +68,15 @@ export interface Change {
 type Json = Record<string, unknown>;
 
 /** A client for a Fen cluster, given the client addresses of one or more nodes: `new Client("10.0.0.1:7311,10.0.0.2:7311")`. */
-export class Client {
+export class Client extends Operations {
   private readonly transport: Transport;
   private readonly submitter: Submitter;
 
   constructor(addresses: string | string[], options: ClientOptions = {}) {
-    this.transport = new Transport(addresses, options, options.timeoutMs ?? 30_000);
-    this.submitter = new Submitter(this.transport);
+    const transport = new Transport(addresses, options, options.timeoutMs ?? 30_000);
+    super(new TypedCalls(transport));
+    this.transport = transport;
+    this.submitter = new Submitter(transport);
   }
 
   /** Closes the connections. */
@@ -130,7 +130,7 @@ export class Client {
     return found.map((one) => read<Transfer>("transfers", one));
   }
 
-  // Other operations.
+  // Untyped access. `Operations` has a typed method for each operation.
 
   /**
    * Runs any command of `fen exec`, such as `execute("repay", { id: newId(), loan_id: 50n, amount: "due" })`. `fen exec --help` lists the

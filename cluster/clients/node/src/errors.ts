@@ -20,6 +20,10 @@ export class RequestError extends FenError {
     /** The path of the invalid field, such as `events[0].amount`; empty if the error is not about one field. */
     readonly field: string,
     readonly reason: string,
+    /** The stable error code, such as `not_found`: a value of `ErrorCode`. */
+    readonly code = "",
+    /** The id of the approval request, if `code` is `awaiting_approval`. */
+    readonly proposalId?: number,
   ) {
     super(field ? `${field}: ${reason}` : reason);
   }
@@ -49,7 +53,7 @@ export class Refused extends FenError {
       (refusals.length > 3 ? ` and ${refusals.length - 3} more` : ""));
   }
 
-  /** The status of the first rejected event. */
+  /** The status of the first rejected event: a value of a status enum, such as `LoanStatus`. */
   get status(): string {
     return this.refusals[0]?.status ?? "";
   }

@@ -1,9 +1,12 @@
 import { randomBytes } from "node:crypto";
+import { unsigned } from "./exact.js";
 
 /** The most decimals that a 128-bit amount can have. */
 const DIGITS_MAX = 38;
 /** Every decimal of up to 15 significant digits survives the conversion to a double. */
 const EXACT_DOUBLE_LIMIT = 10n ** 15n;
+/** The upper 64 bits of the bank's own accounts, which belong to no customer. */
+const BANK = 2n ** 64n - 1n;
 
 let last = 0n;
 
@@ -12,6 +15,24 @@ export function newId(): bigint {
   const fresh = (BigInt(Date.now()) << 80n) | BigInt(`0x${randomBytes(10).toString("hex")}`);
   last = fresh >> 80n > last >> 80n ? fresh : last + 1n;
   return last;
+}
+
+/**
+ * A new id for a loan, receivable or credit decision in the slot of a customer's account, so that one shard serves both. The upper 64 bits
+ * are the customer's number and the lower 64 bits are random.
+ */
+export function newLoanId(accountId: bigint): bigint {
+  return (customerOf(accountId) << 64n) | randomBytes(8).readBigUInt64LE();
+}
+
+/** The number of an account's customer: the upper 64 bits of the id, or the whole id if those are zero. */
+export function customerOf(accountId: bigint): bigint {
+  const id = unsigned(accountId, 128, "accountId");
+  const customer = id >> 64n || id;
+  if (customer === 0n || customer === BANK) {
+    throw new RangeError(`${id} is not the id of a customer's account`);
+  }
+  return customer;
 }
 
 /**

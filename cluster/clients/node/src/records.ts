@@ -190,9 +190,9 @@ export type JsonRecord = Record<string, string | number | string[]>;
 
 const NUMBER_FIELDS = new Set(["ledger", "code", "user_data_32", "timeout"]);
 
-/** Reads an account or a transfer from a JSON response. */
+/** Reads an account or a transfer from a JSON response. Ignores the fields that a later release has added. */
 export function read<T extends Account | Transfer>(kind: Kind, record: JsonRecord): T {
-  const fields = Object.entries(record).map(([name, value]) => {
+  const fields = Object.entries(record).filter(([name]) => LAYOUTS[kind].has(name)).map(([name, value]) => {
     if (Array.isArray(value)) {
       return [name, value.reduce((flags, flag) => flags | (FLAGS[kind].get(flag) ?? 0), 0)];
     }

@@ -18,6 +18,8 @@ const HINT_MS = 5_000;
 const SILENCE_MS = 8_000;
 /** The timeout until a node has responded once. Before that, a wrong address or certificate is the likely cause. */
 const FIRST_CONTACT_MS = 5_000;
+/** That timeout applies only after this many attempts, because a process that starts on a busy machine can use it up alone. */
+const FIRST_CONTACT_ATTEMPTS = 3;
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 200;
 const CONNECTIONS_PER_NODE_MAX = 256;
@@ -42,6 +44,8 @@ export interface Request {
   body?: Buffer | string;
   contentType?: string;
   isMerged?: boolean;
+  /** The value of `Fen-Reason`. */
+  reason?: string;
 }
 
 interface Response {
@@ -95,20 +99,20 @@ export class Transport {
   /** Returns the response body, retrying until the timeout. */
   async send(request: Request, call = new Call()): Promise<Buffer> {
     let [address, backoff] = [this.preferred, BACKOFF_FIRST_MS];
-    for (;;) {
+    for (let attempts = 0; ; attempts += 1) {
       call.signal?.throwIfAborted();
-      const timeout = Math.min(call.timeoutMs, this.retryMs(this.timeoutMs));
+      const timeout = Math.min(call.timeoutMs, attempts < FIRST_CONTACT_ATTEMPTS ? this.timeoutMs : this.retryMs(this.timeoutMs));
       const remaining = () => call.started + timeout - performance.now();
       if (remaining() <= 0) {
         throw new Unreachable(`no response within ${timeout / 1000} s; ${this.lastError}`);
       }
       try {
-        const response = await this.exchange(address, request, call, Math.min(remaining(), ATTEMPT_MS));
+        const response = await this.exchange(address, request, call, Math.min(remaining(), this.retryMs(ATTEMPT_MS)));
         if (!RETRYABLE_STATUSES.includes(response.status)) {
           return checked(response);
         }
         call.wasRetried = true;
-        this.lastError = `${address}: ${errorDetails(response.body).reason}`;
+        this.lastError = `${address}: ${requestError(response).reason}`;
         backoff = Math.max(backoff, Number(response.headers["fen-retry-ms"] ?? 0));
         if (response.status !== 429) {
           address = this.failOver(address);
@@ -122,6 +126,13 @@ export class Transport {
       }
       await sleep(Math.max(0, Math.min(backoff, remaining())));
       backoff = Math.min(backoff * 2, BACKOFF_MAX_MS);
+    }
+  }
+
+  /** Waits for a first response from any node, so that `FIRST_CONTACT_MS` does not end a slow first operation. */
+  async makeContact(call: Call): Promise<void> {
+    if (!this.hasResponded) {
+      await this.send({ method: "GET", path: "/v1/records/statuses" }, call);
     }
   }
 
@@ -227,13 +238,14 @@ export class Transport {
     }
   }
 
-  private headers({ body, contentType = "application/json", isMerged }: Request, ms: number): http.OutgoingHttpHeaders {
+  private headers({ body, contentType = "application/json", isMerged, reason }: Request, ms: number): http.OutgoingHttpHeaders {
     const { token } = this.security;
     return {
       "content-type": contentType,
       "fen-timeout-ms": Math.floor(ms),
       "fen-numbers": "text",
       ...(isMerged && { "fen-merged": "true" }),
+      ...(reason && { "fen-reason": reason }),
       ...(token !== undefined && { authorization: `Bearer ${typeof token === "string" ? token : token()}` }),
       ...(body !== undefined && { "content-length": Buffer.byteLength(body) }),
     };
@@ -318,12 +330,12 @@ async function readAll(response: http.IncomingMessage): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-function errorDetails(body: Buffer): { field: string; reason: string } {
+function requestError({ status, body }: Response): RequestError {
   try {
-    const { field, reason } = (JSON.parse(body.toString()) as { error: { field: string; reason: string } }).error;
-    return { field, reason };
+    const { error } = JSON.parse(body.toString()) as { error: { field: string; reason: string; code?: string; proposal?: number } };
+    return new RequestError(status, error.field, error.reason, error.code, error.proposal);
   } catch {
-    return { field: "", reason: body.toString().slice(0, 200) || "empty response" };
+    return new RequestError(status, "", body.toString().slice(0, 200) || "empty response");
   }
 }
 
@@ -331,6 +343,5 @@ function checked(response: Response): Buffer {
   if (response.status === 200) {
     return response.body;
   }
-  const { field, reason } = errorDetails(response.body);
-  throw new RequestError(response.status, field, reason);
+  throw requestError(response);
 }

@@ -7,23 +7,28 @@
         salary = Transfer(id=new_id(), debit_account_id=1, credit_account_id=1001, amount=25000, ledger=156, code=10)
         fen.create_transfers([salary]).check()
 
-Amounts are integers in minor units. `to_minor` and `from_minor` convert from and to decimals exactly.
+Amounts are integers in minor units. `to_minor` and `from_minor` convert from and to decimals exactly. `models` has the
+requests, results and enums of the typed methods.
 """
 
+from . import models
 from .aio import AsyncClient
 from .client import Client
 from .errors import FenError, Incomplete, Refused, RequestError, Unreachable
-from .ids import new_id
+from .ids import customer_of, new_id, new_loan_id
 from .money import from_minor, to_minor
 from .records import Account, AccountFlags, Result, Results, Transfer, TransferFlags
+from .typed import Applied, PendingApproval, WriteResult
 
 __all__ = [
     "Account",
     "AccountFlags",
+    "Applied",
     "AsyncClient",
     "Client",
     "FenError",
     "Incomplete",
+    "PendingApproval",
     "Refused",
     "RequestError",
     "Result",
@@ -31,7 +36,11 @@ __all__ = [
     "Transfer",
     "TransferFlags",
     "Unreachable",
+    "WriteResult",
+    "customer_of",
     "from_minor",
+    "models",
     "new_id",
+    "new_loan_id",
     "to_minor",
 ]

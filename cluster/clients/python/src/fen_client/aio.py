@@ -10,6 +10,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, TypeVar
 
+from . import typed
+from .async_operations import AsyncOperations
 from .batching import AsyncBatcher
 from .client import Client, _command
 from .process import PerProcess
@@ -23,7 +25,7 @@ _REQUESTS_MAX = 256
 """The maximum number of requests in flight. Each occupies a worker thread."""
 
 
-class AsyncClient:
+class AsyncClient(AsyncOperations):
     """The asynchronous form of `Client`, for use by one event loop.
 
     A cancelled call is not sent or retried any more. Events that were already sent may still be applied.
@@ -89,12 +91,7 @@ class AsyncClient:
 
     async def execute(self, op: str, **fields: Any) -> Any:
         """See `Client.execute`."""
-        call = Call()
-        try:
-            return await self._offload(self._client._run, _command(op, fields), call)
-        except asyncio.CancelledError:
-            call.is_cancelled = True
-            raise
+        return await self._cancellable(partial(self._client._run, _command(op, fields)))
 
     async def statement(self, account_id: int, **options: Any) -> AsyncIterator[dict[str, Any]]:
         """See `Client.statement`."""
@@ -105,6 +102,23 @@ class AsyncClient:
         """See `Client.feed`."""
         async for change in self._each(self._client.feed(position, follow=follow, **filter)):
             yield change
+
+    async def _read(self, invocation: typed.Invocation, model: type[T]) -> T:
+        return await self._cancellable(lambda call: typed.read(self._client._transport, invocation, model, call))
+
+    async def _write(self, invocation: typed.Invocation, model: type[T]) -> typed.WriteResult[T]:
+        return await self._cancellable(lambda call: typed.write(self._client._transport, invocation, model, call))
+
+    def _paged(self, invocation: typed.Invocation, model: type, items: str) -> AsyncIterator[Any]:
+        return self._each(self._client._paged(invocation, model, items))
+
+    async def _cancellable(self, run: Callable[[Call], T]) -> T:
+        call = Call()
+        try:
+            return await self._offload(run, call)
+        except asyncio.CancelledError:
+            call.is_cancelled = True
+            raise
 
     async def _offload(self, function: Callable[..., T], /, *arguments: Any, **keywords: Any) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._threads.get(), partial(function, *arguments, **keywords))

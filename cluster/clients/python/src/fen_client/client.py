@@ -7,20 +7,24 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import quote, urlencode
 
+from . import typed
 from .batching import ThreadBatcher
 from .errors import RequestError, Unreachable
+from .operations import Operations
 from .process import PerProcess
 from .records import Account, Results, Transfer, pack_only
 from .submit import Submission, Submitter
 from .transport import NETWORK_ERRORS, RETRYABLE_STATUSES, Call, Request, Token, Transport, parse_json
 
+T = TypeVar("T")
+
 _FEED_RECONNECT_SECONDS = 60.0
 
 
-class Client:
+class Client(Operations):
     """A client for a Fen cluster. It can be shared between threads, and used after `fork`.
 
     `addresses` are the client addresses of one or more nodes as `host:port`, in a list or separated by commas. `certificates` is
@@ -94,7 +98,7 @@ class Client:
         found = self.execute("query_transfers", filter={"limit": 100, **filter})["results"]
         return [Transfer.of(transfer) for transfer in found]
 
-    # Other operations.
+    # Untyped access. `Operations` has a typed method for each operation.
 
     def execute(self, op: str, **fields: Any) -> Any:
         """Runs any command of `fen exec`, such as `execute("repay", id=new_id(), loan_id=50, amount="due")`.
@@ -141,6 +145,15 @@ class Client:
                     raise Unreachable(f"the feed cannot connect: {error}") from error
             time.sleep(backoff)
             backoff = min(backoff * 2, 1.0)
+
+    def _read(self, invocation: typed.Invocation, model: type[T]) -> T:
+        return typed.read(self._transport, invocation, model, Call())
+
+    def _write(self, invocation: typed.Invocation, model: type[T]) -> typed.WriteResult[T]:
+        return typed.write(self._transport, invocation, model, Call())
+
+    def _paged(self, invocation: typed.Invocation, model: type, items: str) -> Iterator[Any]:
+        return typed.paged(self._transport, invocation, model, items)
 
     def _run(self, request: Request, call: Call) -> Any:
         return parse_json(self._transport.send(request, call))

@@ -19,13 +19,17 @@ class Unreachable(FenError):
 class RequestError(FenError):
     """The request was rejected as a whole."""
 
-    def __init__(self, status: int, field: str, reason: str) -> None:
+    def __init__(self, status: int, field: str, reason: str, *, code: str = "", proposal_id: int | None = None) -> None:
         super().__init__(f"{field}: {reason}" if field else reason)
         self.status = status
         """The HTTP status: 400 for an invalid request, 401 or 403 for missing permission, 507 for a full disk."""
         self.field = field
         """The path of the invalid field, such as `events[0].amount`; empty if the error is not about one field."""
         self.reason = reason
+        self.code = code
+        """The stable error code, such as `not_found`. It equals a member of `models.ErrorCode`."""
+        self.proposal_id = proposal_id
+        """The id of the approval request, if `code` is `awaiting_approval`."""
 
 
 class Incomplete(FenError):
@@ -50,5 +54,5 @@ class Refused(FenError):
 
     @property
     def status(self) -> str:
-        """The status of the first rejected event."""
+        """The status of the first rejected event. It equals a member of a status enum, such as `models.LoanStatus`."""
         return self.refusals[0][1]

@@ -1,4 +1,4 @@
-"""Time-ordered 128-bit ids, which keep the ledger's indexes compact."""
+"""Time-ordered 128-bit ids, which keep the ledger's indexes compact, and ids in a customer's slot."""
 
 from __future__ import annotations
 
@@ -7,6 +7,9 @@ import threading
 import time
 
 from .process import PerProcess
+
+_BANK = 2**64 - 1
+"""The upper 64 bits of the bank's own accounts, which belong to no customer."""
 
 
 class _Sequence:
@@ -26,3 +29,21 @@ def new_id() -> int:
     with sequence.lock:
         sequence.last = fresh if fresh >> 80 > sequence.last >> 80 else sequence.last + 1
         return sequence.last
+
+
+def new_loan_id(account_id: int) -> int:
+    """A new id for a loan, receivable or credit decision in the slot of a customer's account, so that one shard serves both.
+
+    The upper 64 bits are the customer's number and the lower 64 bits are random.
+    """
+    return customer_of(account_id) << 64 | secrets.randbits(64)
+
+
+def customer_of(account_id: int) -> int:
+    """The number of an account's customer: the upper 64 bits of the id, or the whole id if those are zero."""
+    if not isinstance(account_id, int) or isinstance(account_id, bool):
+        raise TypeError(f"an account id must be an int, not {type(account_id).__name__}")
+    customer = account_id >> 64 or account_id
+    if not 0 < customer < _BANK:
+        raise ValueError(f"{account_id} is not the id of a customer's account")
+    return customer

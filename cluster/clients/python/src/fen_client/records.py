@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Iterable
+from collections.abc import Container, Iterable
 from dataclasses import dataclass
 from enum import IntFlag
 from typing import Any, NamedTuple
@@ -86,7 +86,7 @@ class Account:
     @classmethod
     def of(cls, answer: dict[str, Any]) -> Account:
         """Reads an account from a JSON response."""
-        return cls(**_fields(answer, AccountFlags))
+        return cls(**_fields(answer, cls.__dataclass_fields__, AccountFlags))
 
 
 @dataclass(slots=True)
@@ -146,7 +146,7 @@ class Transfer:
     @classmethod
     def of(cls, answer: dict[str, Any]) -> Transfer:
         """Reads a transfer from a JSON response."""
-        return cls(**_fields(answer, TransferFlags))
+        return cls(**_fields(answer, cls.__dataclass_fields__, TransferFlags))
 
 
 class Result(NamedTuple):
@@ -204,10 +204,10 @@ def _wrong_type(id_: int) -> TypeError:
     return TypeError(f"event {id_} has a bool as an id, an amount or flags, or the flags of the other kind of event")
 
 
-def _fields(record: dict[str, Any], flags: Callable[[int], IntFlag]) -> dict[str, Any]:
-    names = record["flags"]
-    fields = {name: int(value) for name, value in record.items() if name != "flags"}
-    fields["flags"] = flags(sum(type(flags(0))[name.upper()] for name in names))
+def _fields(record: dict[str, Any], known: Container[str], flags: type[IntFlag]) -> dict[str, Any]:
+    """Ignores the fields and flags that a later release has added."""
+    fields = {name: int(value) for name, value in record.items() if name in known and name != "flags"}
+    fields["flags"] = flags(sum(flags.__members__.get(name.upper(), 0) for name in record["flags"]))
     return fields
 
 

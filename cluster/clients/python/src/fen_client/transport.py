@@ -35,6 +35,8 @@ SILENCE_SECONDS = 8.0
 """The read timeout of a feed, which sends a heartbeat every two seconds."""
 FIRST_CONTACT_SECONDS = 5.0
 """The timeout until a node has responded once. Before that, a wrong address or certificate is the likely cause."""
+FIRST_CONTACT_ATTEMPTS = 3
+"""That timeout applies only after this many attempts, because a process that starts on a busy machine can use it up alone."""
 BACKOFF_FIRST_SECONDS = 0.005
 BACKOFF_MAX_SECONDS = 0.2
 RETRYABLE_STATUSES = (429, 500, 502, 503, 504)
@@ -54,6 +56,8 @@ class Request(NamedTuple):
     body: bytes | None = None
     content_type: str = "application/json"
     is_merged: bool = False
+    reason: str | None = None
+    """The value of `Fen-Reason`."""
 
 
 @dataclass(slots=True)
@@ -103,14 +107,16 @@ class Transport:
     def send(self, request: Request, call: Call | None = None) -> bytes:
         """Returns the response body, retrying until the timeout."""
         call = call or Call()
-        address, backoff = self._preferred, BACKOFF_FIRST_SECONDS
+        address, backoff, attempts = self._preferred, BACKOFF_FIRST_SECONDS, 0
         while True:
-            timeout = min(call.timeout, self.retry_seconds(self._timeout))
+            attempts += 1
+            timeout = min(call.timeout, self.retry_seconds(self._timeout) if attempts > FIRST_CONTACT_ATTEMPTS else self._timeout)
             deadline = call.started + timeout
             if time.monotonic() >= deadline:
                 raise Unreachable(f"no response within {timeout:g} s; {self._last_error}")
             try:
-                response, body = self._exchange(address, request, call, min(deadline, time.monotonic() + ATTEMPT_SECONDS))
+                attempt_deadline = min(deadline, time.monotonic() + self.retry_seconds(ATTEMPT_SECONDS))
+                response, body = self._exchange(address, request, call, attempt_deadline)
             except NETWORK_ERRORS as error:
                 _raise_if_permanent(address, error)
                 self._last_error = f"{address}: {str(error) or type(error).__name__}"
@@ -121,12 +127,17 @@ class Transport:
                 if response.status not in RETRYABLE_STATUSES:
                     return _checked(response, body)
                 call.was_retried = True
-                self._last_error = f"{address}: {_error_details(body)[1]}"
+                self._last_error = f"{address}: {_request_error(response.status, body).reason}"
                 backoff = max(backoff, int(response.headers.get("Fen-Retry-Ms") or 0) / 1000)
                 if response.status != 429:
                     address = self._fail_over(address)
             time.sleep(max(0.0, min(backoff, deadline - time.monotonic())))
             backoff = min(backoff * 2, BACKOFF_MAX_SECONDS)
+
+    def make_contact(self, call: Call) -> None:
+        """Waits for a first response from any node, so that `FIRST_CONTACT_SECONDS` does not end a slow first operation."""
+        if not self._has_responded:
+            self.send(Request("GET", "/v1/records/statuses"), call)
 
     def may_merge(self) -> bool:
         """Whether the preferred node is certain not to turn a merged batch into an approval request."""
@@ -264,6 +275,8 @@ class Transport:
         headers = {**self._headers(), "Content-Type": request.content_type, "Fen-Timeout-Ms": str(int(seconds * 1000))}
         if request.is_merged:
             headers["Fen-Merged"] = "true"
+        if request.reason:
+            headers["Fen-Reason"] = request.reason
         if call.is_cancelled:
             raise FenError("the call was cancelled")
         connection.sock.settimeout(seconds)
@@ -339,15 +352,16 @@ def _tls_context(folder: Path) -> ssl.SSLContext:
     return context
 
 
-def _error_details(body: bytes) -> tuple[str, str]:
+def _request_error(status: int, body: bytes) -> RequestError:
     try:
         error = json.loads(body)["error"]
-        return str(error["field"]), str(error["reason"])
+        field, reason = str(error["field"]), str(error["reason"])
+        return RequestError(status, field, reason, code=error.get("code", ""), proposal_id=error.get("proposal"))
     except (ValueError, KeyError, TypeError):
-        return "", body.decode(errors="replace")[:200] or "empty response"
+        return RequestError(status, "", body.decode(errors="replace")[:200] or "empty response")
 
 
 def _checked(response: http.client.HTTPResponse, body: bytes) -> bytes:
     if response.status == 200:
         return body
-    raise RequestError(response.status, *_error_details(body))
+    raise _request_error(response.status, body)

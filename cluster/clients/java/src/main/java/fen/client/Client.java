@@ -32,17 +32,17 @@ import java.util.stream.IntStream;
  * }</pre>
  *
  * Ids and amounts are {@link BigInteger}s, amounts in minor units. Names and semantics follow TigerBeetle's client.
+ * {@link Operations} has a typed method for every other operation.
  */
-public final class Client implements AutoCloseable {
+public final class Client extends Operations implements AutoCloseable {
     /** How long a feed tries to reconnect. */
     private static final long FEED_RECONNECT_MS = 60_000;
 
-    private final Transport transport;
     private final Submitter submitter;
     private final Batcher batcher;
 
     private Client(Transport transport) {
-        this.transport = transport;
+        super(transport);
         this.submitter = new Submitter(transport);
         this.batcher = new Batcher(transport, submitter);
     }

@@ -32,12 +32,23 @@ public class FenException extends RuntimeException {
         public final String field;
         /** The node's explanation. */
         public final String reason;
+        /** The stable error code, such as {@code not_found}. */
+        public final String code;
+        /** The id of the approval request if the code is {@code awaiting_approval}, otherwise null. */
+        public final Long proposalId;
 
-        RequestRefused(int status, String field, String reason) {
+        RequestRefused(int status, String field, String reason, String code, Long proposalId) {
             super(field.isEmpty() ? reason : field + ": " + reason);
             this.status = status;
             this.field = field;
             this.reason = reason;
+            this.code = code;
+            this.proposalId = proposalId;
+        }
+
+        /** Whether the error has this constant of {@code ErrorCode}. */
+        public boolean is(WireEnum code) {
+            return this.code.equals(code.wireName());
         }
     }
 
@@ -66,6 +77,11 @@ public class FenException extends RuntimeException {
             super("event " + refusals.get(0).place() + ": " + refusals.get(0).status()
                     + (refusals.size() > 1 ? " and " + (refusals.size() - 1) + " more" : ""));
             this.refusals = refusals;
+        }
+
+        /** Whether an event was rejected with this status, such as {@code LoanStatus.LOAN_NOT_FOUND}. */
+        public boolean is(WireEnum status) {
+            return refusals.stream().anyMatch(refusal -> refusal.status().equals(status.wireName()));
         }
     }
 }

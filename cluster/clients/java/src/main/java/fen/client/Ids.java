@@ -3,9 +3,11 @@ package fen.client;
 import java.math.BigInteger;
 import java.security.SecureRandom;
 
-/** Time-ordered 128-bit ids, which keep the ledger's indexes compact. */
+/** Time-ordered 128-bit ids, which keep the ledger's indexes compact, and ids in a customer's slot. */
 public final class Ids {
     private static final SecureRandom RANDOM = new SecureRandom();
+    /** The upper 64 bits of the bank's own accounts, which belong to no customer. */
+    private static final BigInteger BANK = BigInteger.ONE.shiftLeft(64).subtract(BigInteger.ONE);
     private static BigInteger last = BigInteger.ZERO;
 
     private Ids() {}
@@ -16,5 +18,22 @@ public final class Ids {
         boolean isLater = now.compareTo(last.shiftRight(80)) > 0;
         last = isLater ? now.shiftLeft(80).or(new BigInteger(80, RANDOM)) : last.add(BigInteger.ONE);
         return last;
+    }
+
+    /**
+     * A new id for a loan, receivable or credit decision in the slot of a customer's account, so that one shard serves both. The upper 64
+     * bits are the customer's number and the lower 64 bits are random.
+     */
+    public static BigInteger nextLoan(BigInteger accountId) {
+        return customerOf(accountId).shiftLeft(64).or(new BigInteger(64, RANDOM));
+    }
+
+    /** The number of an account's customer: the upper 64 bits of the id, or the whole id if those are zero. */
+    public static BigInteger customerOf(BigInteger accountId) {
+        BigInteger customer = accountId.bitLength() <= 64 ? accountId : accountId.shiftRight(64);
+        if (customer.signum() <= 0 || customer.compareTo(BANK) >= 0) {
+            throw new IllegalArgumentException(accountId + " is not the id of a customer's account");
+        }
+        return customer;
     }
 }

@@ -44,24 +44,31 @@ final class Transport {
     private static final long SILENCE_MS = 8_000;
     /** The timeout until a node has responded once. Before that, a wrong address or certificate is the likely cause. */
     private static final long FIRST_CONTACT_MS = 5_000;
+    /** That timeout applies only after this many attempts, because a JVM that starts on a busy machine can use it up alone. */
+    private static final int FIRST_CONTACT_ATTEMPTS = 3;
     private static final long BACKOFF_FIRST_MS = 5;
     private static final long BACKOFF_MAX_MS = 200;
     /** A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown. */
     private static final Set<Integer> RETRYABLE_STATUSES = Set.of(429, 500, 502, 503, 504);
 
-    record Request(String method, String path, byte[] body, String contentType, boolean isMerged) {
+    /** {@code reason} is the value of {@code Fen-Reason}, or null. */
+    record Request(String method, String path, byte[] body, String contentType, boolean isMerged, String reason) {
         static final Request STATUSES = get("/v1/records/statuses");
 
         static Request get(String path) {
-            return new Request("GET", path, null, "application/json", false);
+            return new Request("GET", path, null, "application/json", false, null);
         }
 
         static Request command(Map<String, Object> command) {
-            return new Request("POST", "/v1/commands", Json.write(command).getBytes(StandardCharsets.UTF_8), "application/json", false);
+            return post("/v1/commands", command, null);
+        }
+
+        static Request post(String path, Map<String, Object> body, String reason) {
+            return new Request("POST", path, Json.write(body).getBytes(StandardCharsets.UTF_8), "application/json", false, reason);
         }
 
         static Request packed(Records.Kind kind, byte[] records, boolean isMerged) {
-            return new Request("POST", "/v1/records/" + kind.path, records, "application/octet-stream", isMerged);
+            return new Request("POST", "/v1/records/" + kind.path, records, "application/octet-stream", isMerged, null);
         }
     }
 
@@ -98,14 +105,14 @@ final class Transport {
     byte[] send(Request request, Call call) {
         long backoff = BACKOFF_FIRST_MS;
         String address = preferred;
-        while (!call.isCancelled) {
-            long timeout = Math.min(call.timeoutMs, retryMs(timeoutMs));
+        for (int attempts = 0; !call.isCancelled; attempts++) {
+            long timeout = Math.min(call.timeoutMs, attempts < FIRST_CONTACT_ATTEMPTS ? timeoutMs : retryMs(timeoutMs));
             long remaining = timeout - call.elapsedMs();
             if (remaining <= 0) {
                 throw new FenException.Unreachable("no response within " + timeout / 1000.0 + " s; " + lastError);
             }
             try {
-                HttpResponse<byte[]> response = exchange(address, request, call, Math.min(remaining, ATTEMPT_MS));
+                HttpResponse<byte[]> response = exchange(address, request, call, Math.min(remaining, retryMs(ATTEMPT_MS)));
                 if (!RETRYABLE_STATUSES.contains(response.statusCode())) {
                     return checked(response);
                 }
@@ -121,6 +128,13 @@ final class Transport {
             backoff = Math.min(backoff * 2, BACKOFF_MAX_MS);
         }
         throw new FenException("the call was cancelled");
+    }
+
+    /** Waits for a first response from any node, so that {@link #FIRST_CONTACT_MS} does not end a slow first operation. */
+    void makeContact(Call call) {
+        if (!hasResponded) {
+            send(Request.STATUSES, call);
+        }
     }
 
     /** The preferred node if it is certain not to turn a merged batch into an approval request, otherwise null. */
@@ -278,6 +292,9 @@ final class Transport {
         if (request.isMerged) {
             builder.header("Fen-Merged", "true");
         }
+        if (request.reason != null) {
+            builder.header("Fen-Reason", request.reason);
+        }
         if (token != null) {
             builder.header("Authorization", "Bearer " + token.get());
         }
@@ -294,9 +311,11 @@ final class Transport {
     private static FenException.RequestRefused rejection(int status, byte[] body) {
         try {
             Map<String, Object> error = Json.object(Json.object(body).get("error"));
-            return new FenException.RequestRefused(status, (String) error.get("field"), (String) error.get("reason"));
+            Long proposalId = error.get("proposal") == null ? null : Json.wide(error, "proposal").longValueExact();
+            return new FenException.RequestRefused(
+                    status, (String) error.get("field"), (String) error.get("reason"), (String) error.getOrDefault("code", ""), proposalId);
         } catch (RuntimeException notJson) {
-            return new FenException.RequestRefused(status, "", "status " + status + ": " + new String(body, StandardCharsets.UTF_8));
+            return new FenException.RequestRefused(status, "", "status " + status + ": " + new String(body, StandardCharsets.UTF_8), "", null);
         }
     }
 }
