@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks the client libraries against every release, or records a new release.
 
-    check.py verify FEN [--clients DIRECTORY]
+    check.py verify FEN [--clients DIRECTORY [--built]] [--languages LANGUAGE...]
     check.py record CLIENTS RELEASE_DIRECTORY
 
 The programs in surface/ print a library's public surface, one `PATH PREDICATE` fact per line. Released facts must still hold,
@@ -34,7 +34,10 @@ TEST_DIRECTORIES = {"python": "tests", "node": "test", "java": "src/test", "go":
 TOOLS = ("node", "npm", "java", "javac", "go")
 BUILD_OUTPUT = ("node_modules", "dist", "target", "__pycache__")
 PORT = 21661
-TIMEOUT_SECONDS = 300
+TIMEOUT_SECONDS = 600
+# The optimising compiler costs more than it saves in a short run.
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+JAVAC = ["javac", *[f"-J{option}" for option in JAVA[1:]], "-encoding", "UTF-8"]
 
 
 def run(command: list[str | Path], directory: Path) -> str:
@@ -53,7 +56,7 @@ def build(language: str, clients: Path, work: Path) -> Path:
         # The package's `prepare` script compiles it.
         run(["npm", "install", "--silent", "--no-audit", "--no-fund"], library)
     if language == "java":
-        run(["javac", "-d", "classes", *(library / "src/main").rglob("*.java")], library)
+        run([*JAVAC, "-d", "classes", *(library / "src/main").rglob("*.java")], library)
     return library
 
 
@@ -63,7 +66,7 @@ def read_surface(language: str, library: Path) -> set[str]:
     commands: dict[str, list[str | Path]] = {
         "python": [sys.executable, HERE / "surface/python.py"],
         "node": ["node", HERE / "surface/node.mjs"],
-        "java": ["java", "-cp", classes, HERE / "surface/Surface.java", *names],
+        "java": [*JAVA, "-cp", classes, HERE / "surface/Surface.java", *names],
         "go": ["go", "run", HERE / "surface/surface.go"],
     }
     return set(run(commands[language], library).splitlines())
@@ -80,17 +83,17 @@ def incompatibilities(released: set[str], current: set[str]) -> list[str]:
 
 
 def run_released_test(language: str, library: Path, release: Path, arguments: list[str]) -> None:
-    """Replaces the library's test program with the released one and runs it."""
-    tests = TEST_DIRECTORIES[language]
-    shutil.rmtree(library / tests, ignore_errors=True)
-    run(["tar", "-xJf", release / "client-tests.tar.xz", "-C", library.parent, f"{language}/{tests}"], library)
+    """Unpacks the released test program into the library's directory and runs it."""
+    source, tests = f"{language}/{TEST_DIRECTORIES[language]}", library / f"released-{release.name}"
+    tests.mkdir()
+    run(["tar", "-xJf", release / "client-tests.tar.xz", f"--strip-components={source.count('/') + 1}", source], tests)
     if language == "java":
-        run(["javac", "-cp", "classes", "-d", "test-classes", *(library / tests).rglob("*.java")], library)
-    commands = {
-        "python": [sys.executable, "tests/suite.py"],
-        "node": ["node", "test/suite.mjs"],
-        "java": ["java", "-cp", f"classes{os.pathsep}test-classes", "fen.client.Suite"],
-        "go": ["go", "run", "./suite"],
+        run([*JAVAC, "-cp", "classes", "-d", tests, *tests.rglob("*.java")], library)
+    commands: dict[str, list[str | Path]] = {
+        "python": [sys.executable, tests / "suite.py"],
+        "node": ["node", tests / "suite.mjs"],
+        "java": [*JAVA, "-cp", f"classes{os.pathsep}{tests}", "fen.client.Suite"],
+        "go": ["go", "run", tests],
     }
     output = run([*commands[language], *arguments], library)
     if output.splitlines()[-1:] != ["right"]:
@@ -98,52 +101,55 @@ def run_released_test(language: str, library: Path, release: Path, arguments: li
 
 
 @contextmanager
-def cluster(fen: Path, work: Path) -> Iterator[str]:
-    """Runs three nodes on loopback and yields their client addresses."""
-    log = work / "cluster.log"
+def node(fen: Path, work: Path, port: int) -> Iterator[str]:
+    """Runs one node on loopback and yields its client address.
+
+    The released programs inject no faults, so replicas would add nothing. Each reads the whole change feed, so sharing a node
+    would cost more than starting one.
+    """
+    log = work / f"node-{port}.log"
     with log.open("w") as file:
-        command: list[str | Path] = [fen, "dev", "--plaintext", "--data", work / "cluster", "--port", str(PORT)]
-        process = subprocess.Popen(command, stdout=file, stderr=file)
+        options = ["--plaintext", "--nodes", "1", "--data", str(work / f"node-{port}"), "--port", str(port)]
+        process = subprocess.Popen([str(fen), "dev", *options], stdout=file, stderr=file)
     try:
-        probe: list[str | Path] = [fen, "trial-balance", "--endpoint", f"127.0.0.1:{PORT}"]
-        deadline = time.monotonic() + 60
-        while subprocess.run(probe, capture_output=True, check=False).returncode != 0:
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while "nodes are up" not in log.read_text():
             if process.poll() is not None or time.monotonic() > deadline:
-                sys.exit(f"the cluster did not start:\n{log.read_text()}")
-            time.sleep(0.2)
-        yield ",".join(f"127.0.0.1:{PORT + node}" for node in range(3))
+                sys.exit(f"the node did not start:\n{log.read_text()}")
+            time.sleep(0.1)
+        yield f"127.0.0.1:{port}"
     finally:
         process.send_signal(signal.SIGINT)
         process.wait()
 
 
-def verify_library(language: str, clients: Path, work: Path, addresses: str) -> list[str]:
+def verify_library(language: str, arguments: argparse.Namespace, work: Path) -> list[str]:
     releases = sorted(path.parent for path in HERE.parent.glob("*/client-tests.tar.xz"))
     assert releases, "no release has recorded its client libraries"
     failures = []
     try:
-        library = build(language, clients, work)
+        library = arguments.clients / language if arguments.built else build(language, arguments.clients, work)
         current = read_surface(language, library)
-        for index, release in enumerate(releases):
-            released = set((release / f"client-{language}.txt").read_text().splitlines())
-            failures += [f"{language} {release.name}: {change}" for change in incompatibilities(released, current)]
-            # Each run gets its own million ids.
-            first_id = (index * len(TEST_DIRECTORIES) + list(TEST_DIRECTORIES).index(language) + 1) * 1_000_000
-            run_released_test(language, library, release, [addresses, str(first_id)])
+        with node(arguments.fen.resolve(), work, PORT + list(TEST_DIRECTORIES).index(language)) as address:
+            for index, release in enumerate(releases):
+                released = set((release / f"client-{language}.txt").read_text().splitlines())
+                failures += [f"{language} {release.name}: {change}" for change in incompatibilities(released, current)]
+                # Each run gets its own million ids.
+                run_released_test(language, library, release, [address, str((index + 1) * 1_000_000)])
     except subprocess.SubprocessError as error:
         failures.append(f"{language}: {error}")
     return failures
 
 
-def verify(fen: Path, clients: Path, work: Path) -> int:
-    """Checks every library. Fails if a language is not installed."""
+def verify(arguments: argparse.Namespace, work: Path) -> int:
+    """Checks the libraries. Fails if a language is not installed."""
     missing = [tool for tool in TOOLS if not shutil.which(tool)]
     if missing:
         sys.exit(f"not installed: {', '.join(missing)}; `cargo xtask clients` installs the required tools")
-    languages = list(TEST_DIRECTORIES)
-    with cluster(fen, work) as addresses, ThreadPoolExecutor() as pool:
-        results = list(pool.map(lambda language: verify_library(language, clients, work, addresses), languages))
-    for language, failures in zip(languages, results, strict=True):
+    # Two at a time, so that a busy machine does not push a released program over its fixed timeouts.
+    with ThreadPoolExecutor(2) as pool:
+        results = list(pool.map(lambda language: verify_library(language, arguments, work), arguments.languages))
+    for language, failures in zip(arguments.languages, results, strict=True):
         print("\n".join(failures) or f"{language}: compatible")
     return int(any(results))
 
@@ -171,13 +177,15 @@ def main() -> int:
     verify_parser = commands.add_parser("verify")
     verify_parser.add_argument("fen", type=Path)
     verify_parser.add_argument("--clients", type=Path, default=HERE.parents[1] / "cluster/clients")
+    verify_parser.add_argument("--built", action="store_true", help="DIRECTORY is a built copy, which may be modified")
+    verify_parser.add_argument("--languages", nargs="+", choices=TEST_DIRECTORIES, default=list(TEST_DIRECTORIES))
     record_parser = commands.add_parser("record")
     record_parser.add_argument("clients", type=Path)
     record_parser.add_argument("release", type=Path)
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as work:
         if arguments.command == "verify":
-            return verify(arguments.fen.resolve(), arguments.clients, Path(work))
+            return verify(arguments, Path(work))
         record(arguments.clients, arguments.release, Path(work))
     return 0
 

@@ -30,12 +30,9 @@ pub(crate) fn check(arguments: &[String]) -> Result<(), ExitCode> {
     // The packages and features of the tests, so that their build is reused.
     let selection = test_command()?;
     cargo(&[&["build"], &selection[1..], &["--example", RUST_DRIVER]].concat())?;
-    call("python3", [OsStr::new("cluster/clients/check.py"), program.as_os_str()], None)?;
-    let released = ["-B", "compat/clients/check.py", "verify"].map(OsStr::new);
-    call("python3", released.into_iter().chain([program.as_os_str()]), None)?;
     let driver = debug_binary("examples").join(RUST_DRIVER);
-    let suite = ["-B", "cluster/clients/conformance/run.py", "--rust-driver"].map(OsStr::new);
-    call("python3", suite.into_iter().chain([driver.as_os_str(), program.as_os_str()]).chain(options), None)
+    let check = ["-B", "cluster/clients/check.py", "--rust-driver"].map(OsStr::new);
+    call("python3", check.into_iter().chain([driver.as_os_str(), program.as_os_str()]).chain(options), None)
 }
 
 pub(crate) fn install_toolchains() -> Result<(), ExitCode> {

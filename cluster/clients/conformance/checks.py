@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import itertools
 import re
-from collections.abc import Sequence
+import time
+from collections.abc import Awaitable, Callable, Sequence
 
-import drivers
-from drivers import Driver, Program
+from drivers import TIMEOUT_SECONDS, Driver
 from nodes import Cluster, SecureNode
-from proxy import Proxy, listen
+from proxy import Proxy, listen, read_request, respond
 from scenario import BATCH_MAX, CLEARING_ACCOUNT, DONE, IMPORTED, LINKED, Caller, Event
 
 _codes = itertools.count(100)
@@ -26,6 +26,24 @@ async def new_caller(cluster: Cluster, shard: int = 1) -> Caller:
 
 async def _stored(cluster: Cluster, kind: str, events: Sequence[Event]) -> list[bool]:
     return [found is not None for found in await asyncio.to_thread(cluster.look_up, kind, [event.id for event in events])]
+
+
+async def until(condition: Callable[[], object], step: Callable[[], Awaitable[object]], failure: str) -> None:
+    """Repeats `step` until the condition holds."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS / 2
+    while not condition():
+        assert time.monotonic() < deadline, failure
+        await step()
+
+
+async def merged_calls(cluster: Cluster, driver: Driver, proxy: Proxy) -> None:
+    """Concurrent calls share a request. Whether the calls of one burst overlap is up to the scheduler."""
+    caller = await new_caller(cluster)
+
+    def burst() -> Awaitable[object]:
+        return asyncio.gather(*[driver.call("transfers", [caller.pay()]) for _ in range(24)])
+
+    await until(lambda: proxy.merged_requests, burst, "no request was marked as merged")
 
 
 async def long_lists(cluster: Cluster, driver: Driver, splits: bool) -> None:
@@ -80,26 +98,36 @@ async def cancelled_calls(cluster: Cluster, driver: Driver, proxy: Proxy) -> Non
     transfers = [caller.pay() for _ in range(12)]
     await driver.call("transfers", [caller.pay()])
     proxy.drops_requests = True
-    survivor = asyncio.create_task(driver.call("transfers", [caller.pay()]))
-    calls = [asyncio.create_task(driver.call("transfers", [transfer], 300)) for transfer in transfers]
-    await asyncio.wait(calls, timeout=10)
-    # Lets a request that was already being written reach the proxy.
-    await asyncio.sleep(0.5)
+    survivors = [asyncio.create_task(driver.call("transfers", [caller.pay()]))]
+    outcomes = await asyncio.gather(*[driver.call("transfers", [transfer], 300) for transfer in transfers])
+    assert {outcome.kind for outcome in outcomes} == {"cancelled"}, "a call ignored its cancellation"
+    # A request that was already being written must reach the proxy. These later ones show how far the client has got.
+    for _ in range(3):
+        marker = Event(caller.new_id())
+        survivors.append(asyncio.create_task(driver.call("accounts", [marker])))
+        await _await_dropped(proxy, marker)
     proxy.restore()
-    assert {outcome.kind for outcome in await asyncio.gather(*calls)} == {"cancelled"}, "a call ignored its cancellation"
-    assert set((await survivor).values) <= set(DONE)
+    assert set((await survivors[0]).values) <= set(DONE)
+    await asyncio.gather(*survivors)
     await driver.call("transfers", [caller.pay()])
     assert not any(await _stored(cluster, "transfers", transfers)), "a cancelled transfer was sent later"
 
 
-async def interrupted_feed(cluster: Cluster, program: Program, proxy: Proxy) -> None:
+async def _await_dropped(proxy: Proxy, event: Event) -> None:
+    await asyncio.sleep(0.15)
+    await until(lambda: event.id.to_bytes(16, "little") in proxy.dropped, lambda: asyncio.sleep(0.02), "a call was not sent")
+
+
+async def interrupted_feed(cluster: Cluster, driver: Driver, proxy: Proxy) -> None:
     """A feed that does not follow ends after the last change, not where its connection is cut."""
     caller, code = await new_caller(cluster), next(_codes)
     transfers = [caller.pay(code=code) for _ in range(300)]
     await asyncio.to_thread(cluster.submit, "transfers", transfers)
-    async with drivers.start(program, proxy.addresses) as driver:
-        proxy.cut_after_bytes, cuts = 10_000, proxy.cuts
-        ids = set((await driver.call("feed", code)).values)
+    # A new client, because the limit counts all the bytes of a connection.
+    await driver.connect(proxy.addresses)
+    await driver.first_call("transfers", [caller.pay()])
+    proxy.cut_after_bytes, cuts = 10_000, proxy.cuts
+    ids = set((await driver.call("feed", code)).values)
     assert proxy.cuts > cuts, "the feed was not cut"
     assert ids == {str(transfer.id) for transfer in transfers}, f"the feed ended after {len(ids)} of {len(transfers)} transfers"
 
@@ -118,10 +146,11 @@ async def forked_workers(cluster: Cluster, driver: Driver) -> None:
     assert applied == [n % 2 == 0 for n in range(120)], "a worker got the response to another worker's request"
 
 
-async def approvals(node: SecureNode, program: Program, lock: asyncio.Lock) -> None:
+async def approvals(node: SecureNode, driver: Driver, lock: asyncio.Lock) -> None:
     """Every approval request is returned to the one caller that caused it, and concurrent calls are not held with it."""
-    async with drivers.start(program, [node.address], certificates=node.teller) as driver, lock:
-        await driver.call("transfers", [Event(next(_ids), 1, 2, 1)])
+    await driver.connect([node.address], certificates=node.teller)
+    await driver.first_call("transfers", [Event(next(_ids), 1, 2, 1)])
+    async with lock:
         before = await asyncio.to_thread(node.proposals)
         amounts = [1] * 12 + [node.LIMIT + 1] + [1] * 4
         outcomes = await asyncio.gather(*[driver.call("transfers", [Event(next(_ids), 1, 2, amount)]) for amount in amounts])
@@ -133,21 +162,19 @@ async def approvals(node: SecureNode, program: Program, lock: asyncio.Lock) -> N
     assert len(created) == 1 and created == reported, f"approval requests {sorted(created)}; callers got {sorted(reported)}"
 
 
-async def closed_handshake(node: SecureNode, program: Program) -> None:
+async def closed_handshake(node: SecureNode, driver: Driver) -> None:
     """An address that closes the connection during the TLS handshake is skipped."""
 
     async def close(reader: asyncio.StreamReader, _writer: asyncio.StreamWriter) -> None:
         await reader.read(1 << 16)
 
-    async with (
-        listen(close) as closing,
-        drivers.start(program, [closing, node.address], certificates=node.daily_teller) as driver,
-    ):
-        outcomes = await asyncio.gather(*[driver.call("transfers", [Event(next(_ids), 1, 2, 1)]) for _ in range(8)])
+    async with listen(close) as closing:
+        await driver.connect([closing, node.address], certificates=node.daily_teller)
+        outcomes = await asyncio.gather(*[driver.first_call("transfers", [Event(next(_ids), 1, 2, 1)]) for _ in range(8)])
     assert all(outcome.values[0] in DONE for outcome in outcomes), outcomes
 
 
-async def unreachable_leader(program: Program) -> None:
+async def unreachable_leader(driver: Driver) -> None:
     """No call is sent to a `Fen-Leader` address that never responds. A stub stands in for the node, so this needs REST."""
     requests_to_leader = []
 
@@ -155,15 +182,15 @@ async def unreachable_leader(program: Program) -> None:
         while chunk := await reader.read(1 << 16):
             requests_to_leader.append(chunk)
 
-    async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        while head := await reader.readuntil(b"\r\n\r\n"):
-            length = re.search(rb"content-length: (\d+)", head.lower())
-            records = await reader.readexactly(int(length[1]) if length else 0)
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while True:
+            _, records = await read_request(reader)
             body = bytes(len(records) // 8) or b'{"accounts": {}, "transfers": {"0": "created"}}'
-            writer.write(f"HTTP/1.1 200 OK\r\nFen-Leader: {leader}\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
+            respond(writer, body, f"Fen-Leader: {leader}\r\n")
 
-    async with listen(hang) as leader, listen(respond) as follower, drivers.start(program, [follower], 5) as driver:
+    async with listen(hang) as leader, listen(serve) as follower:
+        await driver.connect([follower])
         for _ in range(5):
-            outcome = await driver.call("transfers", [Event(1)])
+            outcome = await driver.first_call("transfers", [Event(1)])
             assert not any(chunk.startswith(b"POST") for chunk in requests_to_leader), "a call waited for the unreachable leader"
             assert outcome.values == ["created"]

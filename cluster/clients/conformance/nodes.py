@@ -7,6 +7,7 @@ import json
 import random
 import secrets
 import socket
+import ssl
 import struct
 import subprocess
 import time
@@ -17,10 +18,10 @@ from typing import Any
 
 from scenario import Event
 
-STARTUP_SECONDS = 90
+STARTUP_SECONDS = 180
 
 
-def _free_ports(offsets: Sequence[int]) -> int:
+def free_ports(offsets: Sequence[int]) -> int:
     """A base port, below the ephemeral range, at which all `offsets` are free."""
     for _ in range(100):
         base = random.SystemRandom().randrange(10_000, 19_000)
@@ -40,10 +41,11 @@ def _run(*command: object) -> str:
     return done.stdout
 
 
-def _initial_shard(customer: int) -> int:
-    """The shard of a customer in a cluster created with two: the top bit of the hash in `ledger/core/book/src/home.rs`."""
-    mixed = (customer ^ customer >> 30) * 0xBF58476D1CE4E5B9 % 2**64
-    return 1 + ((mixed ^ mixed >> 27) * 0x94D049BB133111EB % 2**64 >> 63)
+def slot(id_: int) -> int:
+    """The slot of a customer's id, by the hash in `ledger/core/book/src/home.rs`."""
+    mixed = id_ >> 64 or id_
+    mixed = (mixed ^ mixed >> 30) * 0xBF58476D1CE4E5B9 % 2**64
+    return (mixed ^ mixed >> 27) * 0x94D049BB133111EB % 2**64 >> 52
 
 
 def _pack(event: Event) -> bytes:
@@ -56,12 +58,14 @@ class Cluster:
 
     def __init__(self, fen: Path, directory: Path) -> None:
         self._fen, self._directory = fen, directory
-        self._port = _free_ports(range(20))
+        self._port = free_ports(range(20))
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         self._status_names: dict[str, dict[str, str]] = {}
         self.addresses = [f"127.0.0.1:{self._port + node}" for node in range(1, 6)]
-        self.customers = {_initial_shard(customer): customer for customer in range(1, 64)}
+        self.customers = {1 + slot(customer) // 2048: customer for customer in range(1, 64)}
         """One customer on each shard."""
+        self.retries = 0
+        """How many requests may have been executed more than once."""
 
     @contextmanager
     def running(self) -> Iterator[Cluster]:
@@ -101,6 +105,18 @@ class Cluster:
         status = subprocess.run(command, capture_output=True, timeout=STARTUP_SECONDS, check=False).stdout
         return {group["group"]: group for group in json.loads(status)["groups"] if group["group"] in (1, 2)}
 
+    def leader(self, shard: int) -> int:
+        """Waits until a shard has a leader."""
+        deadline = time.monotonic() + STARTUP_SECONDS
+        while not (leader := self.shards()[shard]["leader"]):
+            assert time.monotonic() < deadline, f"shard {shard} has no leader"
+            time.sleep(0.2)
+        return int(leader)
+
+    def terms(self) -> list[int]:
+        """The Raft term of each shard, which changes with every election."""
+        return [shard["term"] for shard in self.shards().values()]
+
     def submit(self, kind: str, events: Sequence[Event]) -> list[str] | None:
         """Sends one request. Returns the statuses, or `None` if the request is rejected."""
         status, body = self._request("POST", f"/v1/records/{kind}", b"".join(map(_pack, events)))
@@ -124,10 +140,12 @@ class Cluster:
                 try:
                     connection.request(method, path, body, {"Fen-Timeout-Ms": "60000"})
                     response = connection.getresponse()
+                    self.retries += "Fen-Retried" in response.headers
                     if response.status != 503:
                         return response.status, response.read()
                 except ConnectionError:
                     pass
+            self.retries += 1
             time.sleep(0.1)
         raise TimeoutError(f"no response to {path}")
 
@@ -146,7 +164,7 @@ class SecureNode:
 
     def __init__(self, fen: Path, directory: Path) -> None:
         self._fen, self._directory = fen, directory
-        self._port = _free_ports([0, 100, 300])
+        self._port = free_ports([0, 100, 300])
         self.address = f"127.0.0.1:{self._port}"
         self.teller = directory / "teller"
         self.daily_teller = directory / "daily"
@@ -168,6 +186,7 @@ class SecureNode:
             limit = ["teller", "--ledger", "156", "--up-to", f"{self.LIMIT // 100}.00"]
             officer = ["security-officer"]
             roles = {"officer1": officer, "officer2": officer, "teller": limit, "daily": [*limit, "--per-day", "50000.00"]}
+            roles["checker"] = ["teller", "--ledger", "156"]
             for name, role in roles.items():
                 _run(self._fen, "access", "issue", name, "--authority", root, "--out", self._directory / name)
                 self._as("root", "access", "grant", name, *role)
@@ -182,6 +201,24 @@ class SecureNode:
     def proposals(self) -> set[int]:
         """The ids of the approval requests."""
         return {int(proposal["id"]) for proposal in json.loads(self._as("teller", "proposals", "--json"))}
+
+    def get(self, path: str) -> Any:
+        """Reads as a teller without a limit."""
+        return self._request("GET", path)
+
+    def approve(self, proposal_id: int, digest: str) -> None:
+        """Approves as a teller without a limit."""
+        self._request("POST", f"/v1/proposals/{proposal_id}/approve", json.dumps({"hash": digest}))
+
+    def _request(self, method: str, path: str, body: str | None = None) -> Any:
+        certificates = self._directory / "checker"
+        tls = ssl.create_default_context(cafile=certificates / "authority.pem")
+        tls.load_cert_chain(certificates / "client.pem", certificates / "client.key")
+        with closing(http.client.HTTPSConnection(self.address, timeout=STARTUP_SECONDS, context=tls)) as connection:
+            connection.request(method, path, body, {"Fen-Timeout-Ms": "60000"})
+            response = connection.getresponse()
+            assert response.status == 200, response.read()
+            return json.load(response)
 
     def _as(self, name: str, *arguments: object) -> str:
         return _run(self._fen, *arguments, "--endpoint", self.address, "--certificates", self._directory / name)

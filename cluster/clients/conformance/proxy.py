@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
@@ -27,6 +28,18 @@ async def listen(handler: Handler) -> AsyncIterator[str]:
         server.close()
 
 
+async def read_request(reader: asyncio.StreamReader) -> tuple[str, bytes]:
+    """For a stub of a node: the path and the body of the next HTTP request."""
+    head = (await reader.readuntil(b"\r\n\r\n")).decode()
+    length = re.search(r"content-length: (\d+)", head.lower())
+    return head.split()[1].partition("?")[0], await reader.readexactly(int(length[1]) if length else 0)
+
+
+def respond(writer: asyncio.StreamWriter, body: bytes, headers: str = "") -> None:
+    """For a stub of a node: sends a response with status 200."""
+    writer.write(f"HTTP/1.1 200 OK\r\n{headers}Content-Length: {len(body)}\r\n\r\n".encode() + body)
+
+
 class Proxy:
     """Forwards TCP connections to the nodes."""
 
@@ -37,11 +50,12 @@ class Proxy:
         self.cut_after_bytes: int | None = None
         """Closes the first connection whose responses exceed this size."""
         self.drops_requests = False
-        """Discards what clients send. Those connections are closed by `restore`."""
+        """Discards what clients send. `restore` then closes every connection."""
+        self.dropped = bytearray()
         self.cuts = 0
         self.merged_requests = 0
         self._rng = random.Random(seed)
-        self._dropped: list[asyncio.StreamWriter] = []
+        self._clients: set[asyncio.StreamWriter] = set()
 
     @asynccontextmanager
     async def serving(self, nodes: Sequence[str]) -> AsyncIterator[Proxy]:
@@ -52,11 +66,12 @@ class Proxy:
 
     def restore(self) -> None:
         """Ends all faults."""
+        while self.drops_requests and self._clients:
+            self._clients.pop().close()
         self.cut_probability, self.cut_after_bytes, self.drops_requests = 0.0, None, False
-        while self._dropped:
-            self._dropped.pop().close()
 
     async def _forward(self, node: str, requests: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
+        self._clients.add(client)
         host, port = node.split(":")
         responses, upstream = await asyncio.open_connection(host, int(port))
         pumps = [
@@ -66,6 +81,7 @@ class Proxy:
         try:
             await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
         finally:
+            self._clients.discard(client)
             upstream.close()
             for pump in pumps:
                 pump.cancel()
@@ -75,8 +91,8 @@ class Proxy:
     ) -> None:
         with suppress(OSError):
             while chunk := await source.read(1 << 16):
-                if self.drops_requests:
-                    self._dropped.append(client)
+                if self.drops_requests or client.is_closing():
+                    self.dropped += chunk
                     continue
                 self.merged_requests += chunk.lower().count(b"\r\nfen-merged:")
                 node.write(chunk)

@@ -15,7 +15,7 @@ from scenario import DONE, Caller, Event, is_equivalent
 CALLERS = 8
 CALLS_PER_CALLER = 12
 RETRY_SECONDS_MIN = 1.0
-"""Without injected faults nothing is retried sooner than this, so a faster call must have exactly the expected statuses."""
+"""Without a fault or an election nothing is retried sooner than this, so a faster call must have the exact statuses."""
 
 
 @dataclass
@@ -31,10 +31,13 @@ class Workload:
 
     def __init__(self, cluster: Cluster, seed: str, only_shard: int | None = None) -> None:
         self._cluster, self._seed, self._only_shard = cluster, seed, only_shard
-        self._expected = []
-        for caller, calls in self.prepare():
-            statuses = [cluster.submit("transfers", call) for call in calls]
-            self._expected.append(Expected(statuses, self._state(caller, calls)))
+        self._expected: list[Expected] = []
+        while not self._expected:
+            callers, retries = self.prepare(), cluster.retries
+            statuses = [[cluster.submit("transfers", call) for call in calls] for _, calls in callers]
+            # A retry changes statuses, so the reference must be a run without one.
+            if cluster.retries == retries:
+                self._expected = [Expected(own, self._state(*caller)) for own, caller in zip(statuses, callers, strict=True)]
 
     def prepare(self) -> list[tuple[Caller, list[list[Event]]]]:
         """Creates the accounts for one run."""
@@ -52,11 +55,14 @@ class Workload:
         driver: Driver,
         callers: list[tuple[Caller, list[list[Event]]]],
         *,
-        has_faults: bool,
         cancel_probability: float = 0.0,
         halfway: Callable[[], Awaitable[None]] | None = None,
-    ) -> None:
-        """Runs the callers concurrently and compares each result. The first caller awaits `halfway` partway through."""
+    ) -> list[str]:
+        """Runs the callers concurrently and compares each result. The first caller awaits `halfway` partway through.
+
+        Returns the calls that look as if they were retried, though they were too fast for a timeout.
+        """
+        retried = []
 
         async def run_caller(index: int) -> None:
             rng = random.Random(f"{self._seed}/{index}/cancel")
@@ -70,13 +76,14 @@ class Workload:
                     is_correct = outcome.kind == ("rejected" if expected is None else "ok")
                 elif expected is None:
                     is_correct = outcome.kind == "rejected"
-                elif has_faults or outcome.seconds >= RETRY_SECONDS_MIN:
-                    is_correct = outcome.kind == "ok" and is_equivalent(call, expected, outcome.values)
                 else:
-                    is_correct = outcome.kind == "ok" and outcome.values == expected
+                    is_correct = outcome.kind == "ok" and is_equivalent(call, expected, outcome.values)
+                    if is_correct and outcome.values != expected and outcome.seconds < RETRY_SECONDS_MIN:
+                        retried.append(f"caller {index}, call {number}: expected {expected}, got {outcome.detail}")
                 assert is_correct, f"caller {index}, call {number}: expected {expected}, got {outcome.kind} {outcome.detail}"
 
         await asyncio.gather(*map(run_caller, range(CALLERS)))
+        return retried
 
     def compare_state(self, callers: list[tuple[Caller, list[list[Event]]]]) -> None:
         """Compares the balances and the stored transfers. Needs both shards."""

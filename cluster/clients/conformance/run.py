@@ -21,19 +21,23 @@ from pathlib import Path
 
 import checks
 import drivers
-from drivers import Driver, Program
+import libraries
+import typed_checks
+from drivers import Driver
 from nodes import Cluster, SecureNode
 from proxy import Proxy
 from random_calls import Workload
+from scenario import Event
 
-LOST_SHARD_TIMEOUT_SECONDS = 9
+SHORT_TIMEOUT_SECONDS = 1
+NODE_TIMEOUT_SECONDS = 10
+"""A node's default timeout. A client that ignores its own timeout cannot return sooner."""
 
 
 @dataclass
 class Subject:
     """A client under test, and its connection to the cluster."""
 
-    program: Program
     proxy: Proxy
     driver: Driver
 
@@ -45,11 +49,11 @@ class Suite:
         self.cluster, self.subjects, self.seed = cluster, subjects, seed
         self.passed = self.failed = 0
 
-    async def check(self, title: str, run: Callable[[Subject], Awaitable[None]], excluding: Collection[str] = ()) -> None:
+    async def check(self, title: str, run: Callable[[Subject], Awaitable[object]], excluding: Collection[str] = ()) -> None:
         """Runs one check for all clients that it applies to."""
-        subjects, started = [subject for subject in self.subjects if subject.program.name not in excluding], time.monotonic()
-        errors = await asyncio.gather(*map(run, subjects), return_exceptions=True)
-        failures = [(subject.program.name, error) for subject, error in zip(subjects, errors, strict=True) if error is not None]
+        subjects, started = [subject for subject in self.subjects if subject.driver.name not in excluding], time.monotonic()
+        ends = await asyncio.gather(*map(run, subjects), return_exceptions=True)
+        failures = [(one.driver.name, end) for one, end in zip(subjects, ends, strict=True) if isinstance(end, BaseException)]
         print(
             f"    {title}: {len(subjects) - len(failures)} of {len(subjects)} in {time.monotonic() - started:.1f} s", flush=True
         )
@@ -61,21 +65,17 @@ class Suite:
 
     async def without_faults(self) -> None:
         """Random calls have exactly the expected statuses, and are in fact merged."""
+        terms = await asyncio.to_thread(self.cluster.terms)
         workload = await asyncio.to_thread(Workload, self.cluster, f"{self.seed}/quiet")
 
         async def run(subject: Subject) -> None:
             callers = await asyncio.to_thread(workload.prepare)
-            await workload.run(subject.driver, callers, has_faults=False)
+            if retried := await workload.run(subject.driver, callers):
+                assert await asyncio.to_thread(self.cluster.terms) != terms, f"without an election, {retried[0]}"
             await asyncio.to_thread(workload.compare_state, callers)
 
-        async def merges(subject: Subject) -> None:
-            caller = await checks.new_caller(self.cluster)
-            for _ in range(3):
-                await asyncio.gather(*[subject.driver.call("transfers", [caller.pay()]) for _ in range(24)])
-            assert subject.proxy.merged_requests > 0, "no request was marked as merged"
-
         # The proxy cannot read HTTP/2 headers.
-        await self.check("concurrent calls are merged", merges, ["rust"])
+        await self.check("concurrent calls are merged", lambda s: checks.merged_calls(self.cluster, s.driver, s.proxy), ["rust"])
         await self.check("random calls", run)
 
     async def with_cuts_and_cancellation(self) -> None:
@@ -85,10 +85,10 @@ class Suite:
         async def run(subject: Subject) -> None:
             callers = await asyncio.to_thread(workload.prepare)
             # A new client, because a failed merged request turns merging off for some seconds.
-            async with drivers.start(subject.program, subject.proxy.addresses) as driver:
-                await driver.call("accounts", callers[0][0].accounts)
-                subject.proxy.cut_probability = 0.1
-                await workload.run(driver, callers, has_faults=True, cancel_probability=0.15)
+            await subject.driver.connect(subject.proxy.addresses)
+            await subject.driver.first_call("accounts", callers[0][0].accounts)
+            subject.proxy.cut_probability = 0.1
+            await workload.run(subject.driver, callers, cancel_probability=0.15)
             await asyncio.to_thread(workload.compare_state, callers)
 
         await self.check("random calls, cut connections and cancellation", run)
@@ -96,8 +96,8 @@ class Suite:
     async def with_a_killed_leader(self) -> None:
         """Random calls while the leader of a shard, which is also the clients' first address, is killed."""
         workload = await asyncio.to_thread(Workload, self.cluster, f"{self.seed}/kill")
-        victim = (await asyncio.to_thread(self.cluster.shards))[1 + self.seed % 2]["leader"]
-        ready = {subject.program.name: asyncio.Event() for subject in self.subjects}
+        victim = await asyncio.to_thread(self.cluster.leader, 1 + self.seed % 2)
+        ready = {subject.driver.name: asyncio.Event() for subject in self.subjects}
         halfway = asyncio.Event()
 
         async def reach_halfway() -> None:
@@ -108,13 +108,13 @@ class Suite:
                 callers, addresses = await asyncio.to_thread(workload.prepare), self.cluster.addresses
                 # Every other client starts at a surviving node, which then retries on its behalf.
                 first = victim - self.subjects.index(subject) % 2
-                async with drivers.start(subject.program, addresses[first:] + addresses[:first]) as driver:
-                    await driver.call("accounts", callers[0][0].accounts)
-                    ready[subject.program.name].set()
-                    await asyncio.gather(*[event.wait() for event in ready.values()])
-                    await workload.run(driver, callers, has_faults=True, halfway=reach_halfway)
+                await subject.driver.connect(addresses[first:] + addresses[:first])
+                await subject.driver.first_call("accounts", callers[0][0].accounts)
+                ready[subject.driver.name].set()
+                await asyncio.gather(*[event.wait() for event in ready.values()])
+                await workload.run(subject.driver, callers, halfway=reach_halfway)
             finally:
-                ready[subject.program.name].set()
+                ready[subject.driver.name].set()
                 halfway.set()
             await asyncio.to_thread(workload.compare_state, callers)
 
@@ -125,47 +125,63 @@ class Suite:
         await checking
 
     async def with_a_lost_shard(self) -> None:
-        """Random calls to shard 2 succeed while concurrent calls to shard 1, which has no quorum, time out."""
+        """Calls to shard 1, which has no quorum, time out. Random calls to shard 2 succeed while such calls wait."""
         workload = await asyncio.to_thread(Workload, self.cluster, f"{self.seed}/lost", 2)
-        callers = {subject.program.name: await asyncio.to_thread(workload.prepare) for subject in self.subjects}
+        callers = {subject.driver.name: await asyncio.to_thread(workload.prepare) for subject in self.subjects}
         stranded = await checks.new_caller(self.cluster, 1)
         shards = await asyncio.to_thread(self.cluster.shards)
         victims = sorted(shards[1]["voters"], key=lambda node: node in shards[2]["voters"])[:2]
         for node in victims:
             self.cluster.kill(node)
+        survivors = [address for node, address in enumerate(self.cluster.addresses, 1) if node not in victims]
         # Waits until shard 2 has a leader again.
         await asyncio.to_thread(self.cluster.submit, "accounts", [stranded.accounts[-1]])
 
         async def run(subject: Subject) -> None:
-            own = callers[subject.program.name]
-            async with drivers.start(subject.program, self.cluster.addresses, LOST_SHARD_TIMEOUT_SECONDS) as driver:
-                await driver.call("accounts", own[0][0].accounts[:1])
-                lost = [asyncio.create_task(driver.call("transfers", [stranded.pay()])) for _ in range(4)]
-                try:
-                    await workload.run(driver, own, has_faults=True)
-                finally:
-                    outcomes = await asyncio.gather(*lost)
-            for outcome in outcomes:
-                assert outcome.kind == "unreachable", outcome
-                assert outcome.seconds < 1.5 * LOST_SHARD_TIMEOUT_SECONDS, f"a call outlasted its timeout: {outcome}"
+            driver, own = subject.driver, callers[subject.driver.name]
+
+            def strand() -> list[asyncio.Task[drivers.Outcome]]:
+                return [asyncio.create_task(driver.call("transfers", [stranded.pay()])) for _ in range(4)]
+
+            await driver.connect(survivors, SHORT_TIMEOUT_SECONDS)
+            await driver.first_call("accounts", own[0][0].accounts[:1])
+            outcomes = await asyncio.gather(*strand())
+            assert {outcome.kind for outcome in outcomes} == {"unreachable"}, outcomes
+            assert all(one.seconds < NODE_TIMEOUT_SECONDS for one in outcomes), f"a call outlasted its timeout: {outcomes}"
+
+            # With this timeout, a call that waits for a stranded one never returns.
+            await driver.connect(self.cluster.addresses, 3600)
+            await driver.first_call("accounts", own[0][0].accounts[:1])
+            waiting = strand()
+            try:
+                await workload.run(driver, own)
+                assert all(call.result().kind == "unreachable" for call in waiting if call.done()), waiting
+            finally:
+                for call in waiting:
+                    call.cancel()
 
         await self.check("random calls, lost shard", run)
 
     async def run(self, node: SecureNode) -> None:
         """Runs all checks. The last one leaves the cluster without a shard."""
         cluster, lock = self.cluster, asyncio.Lock()
+        await self.check("first response", lambda s: s.driver.first_call("transfers", [Event(0)]))
         await self.without_faults()
-        await self.check("long lists", lambda s: checks.long_lists(cluster, s.driver, splits=s.program.name != "rust"))
+        await self.check("long lists", lambda s: checks.long_lists(cluster, s.driver, splits=s.driver.name != "rust"))
         # Rust's types admit no inexact input.
         await self.check("inexact input", lambda s: checks.inexact_input(s.driver), ["rust"])
         await self.check("fork", lambda s: checks.forked_workers(cluster, s.driver), set(drivers.NAMES) - {"python"})
         await self.check("lost response to a chain", lambda s: checks.lost_response_to_a_chain(cluster, s.driver, s.proxy))
         # A blocking Python call has no cancellation.
         await self.check("cancelled calls", lambda s: checks.cancelled_calls(cluster, s.driver, s.proxy), ["python"])
-        await self.check("interrupted feed", lambda s: checks.interrupted_feed(cluster, s.program, s.proxy))
-        await self.check("approval requests", lambda s: checks.approvals(node, s.program, lock))
-        await self.check("closed TLS handshake", lambda s: checks.closed_handshake(node, s.program))
-        await self.check("unreachable leader", lambda s: checks.unreachable_leader(s.program), ["rust"])
+        await self.check("loan ids", lambda s: typed_checks.loan_ids(s.driver), ["rust"])
+        await self.check("typed payments", lambda s: typed_checks.payments(cluster, s.driver), ["rust"])
+        await self.check("interrupted feed", lambda s: checks.interrupted_feed(cluster, s.driver, s.proxy))
+        await self.check("approval requests", lambda s: checks.approvals(node, s.driver, lock))
+        await self.check("pending approval", lambda s: typed_checks.pending_approval(node, s.driver), ["rust"])
+        await self.check("unusual responses", lambda s: typed_checks.unusual_responses(s.driver), ["rust"])
+        await self.check("closed TLS handshake", lambda s: checks.closed_handshake(node, s.driver))
+        await self.check("unreachable leader", lambda s: checks.unreachable_leader(s.driver), ["rust"])
         await self.with_cuts_and_cancellation()
         await self.with_a_killed_leader()
         await self.with_a_lost_shard()
@@ -173,17 +189,17 @@ class Suite:
 
 async def run_suite(options: argparse.Namespace, work: Path, servers: ExitStack) -> int:
     """Returns the number of failures."""
-    fen, libraries = options.fen.resolve(), options.libraries.resolve()
-    builds = asyncio.gather(
-        *[asyncio.to_thread(drivers.build, name, libraries, options.rust_driver, work) for name in options.clients]
-    )
+    fen, built = options.fen.resolve(), options.built or work
+    if options.built is None:
+        libraries.install(work, [language for language in libraries.LANGUAGES if language in " ".join(options.clients)])
     node = await asyncio.to_thread(servers.enter_context, SecureNode(fen, work / "secure").running())
     cluster = await asyncio.to_thread(servers.enter_context, Cluster(fen, work / "cluster").running())
     async with AsyncExitStack() as stack:
         subjects = []
-        for program in await builds:
-            proxy = await stack.enter_async_context(Proxy(f"{options.seed}/{program.name}").serving(cluster.addresses))
-            subjects.append(Subject(program, proxy, await stack.enter_async_context(drivers.start(program, proxy.addresses))))
+        for name in options.clients:
+            proxy = await stack.enter_async_context(Proxy(f"{options.seed}/{name}").serving(cluster.addresses))
+            driver = Driver(name, drivers.command(name, built, options.rust_driver))
+            subjects.append(Subject(proxy, await stack.enter_async_context(driver.running(proxy.addresses))))
         suite = Suite(cluster, subjects, options.seed)
         await suite.run(node)
     print(f"{suite.passed} passed, {suite.failed} failed; repeat with --seed {options.seed}")
@@ -196,7 +212,7 @@ def main() -> int:
     parser.add_argument("fen", type=Path, help="the program that runs the nodes")
     parser.add_argument("--seed", type=int, default=secrets.randbelow(1 << 32))
     parser.add_argument("--clients", nargs="+", choices=drivers.NAMES, default=drivers.NAMES)
-    parser.add_argument("--libraries", type=Path, default=drivers.CLIENTS, help="cluster/clients of another release")
+    parser.add_argument("--built", type=Path, help="a directory in which `libraries.install` has already run")
     parser.add_argument("--rust-driver", type=Path, help="the built example conformance_driver of fen-api")
     options = parser.parse_args()
     print(f"conformance suite, seed {options.seed}", flush=True)

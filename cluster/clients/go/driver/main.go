@@ -53,11 +53,21 @@ func acceptedInexactInputs(ctx context.Context, client *fen.Client) []string {
 		_, err := fen.ToMinor(amount, digits)
 		return err
 	}
+	repay := func(amount fen.AmountOrKeyword, on *fen.Date) error {
+		_, err := client.Repay(ctx, fen.RepayRequest{ID: fen.NewID(), LoanID: fen.ToID(1), Amount: amount, EffectiveOn: on})
+		if errors.Is(err, fen.LoanStatusLoanNotFound) {
+			return nil
+		}
+		return err
+	}
 	var accepted []string
 	for name, err := range map[string]error{
 		"rounded float64": lookUp([]any{float64(6222020200012345001)}),
 		"rounded float32": lookUp([]float32{16777217}),
 		"fraction":        lookUp([]float64{1.5}),
+		"unknown keyword": repay("all", nil),
+		"no amount":       repay("", nil),
+		"30 February":     repay(fen.AmountDue, &fen.Date{Year: 2026, Month: 2, Day: 30}),
 		"third decimal":   toMinor("1.001", 2),
 		"negative amount": toMinor("-1", 2),
 		"sign alone":      toMinor("+", 2),
@@ -68,6 +78,29 @@ func acceptedInexactInputs(ctx context.Context, client *fen.Client) []string {
 		}
 	}
 	return accepted
+}
+
+func pay(ctx context.Context, client *fen.Client, event fen.Transfer) ([]string, error) {
+	result, err := client.CreateTransfer(ctx, fen.CreateTransferRequest{
+		ID: event.ID, DebitAccountID: &event.DebitAccountID, CreditAccountID: &event.CreditAccountID, Amount: fen.Exactly(event.Amount),
+		Ledger: fen.Ptr(int64(event.Ledger)), Code: fen.Ptr(int32(event.Code)), Description: fen.Ptr(`房租 & "rent"`),
+	}, fen.WithReason("理由: 100% +\ndue"))
+	if errors.Is(err, fen.TransferStatusCreditAccountNotFound) {
+		return []string{"refused"}, nil
+	}
+	if result.Pending != nil {
+		return []string{"pending", fmt.Sprint(result.Pending.ProposalID)}, nil
+	}
+	return []string{"applied"}, err
+}
+
+func statement(ctx context.Context, client *fen.Client, account fen.Uint128) (values []string, err error) {
+	request := fen.GetAccountStatementRequest{Limit: fen.Ptr[int32](7), From: &fen.Date{Year: 1970, Month: 1, Day: 1}}
+	lines := client.IterAccountStatement(ctx, account, request)
+	for lines.Next() {
+		values = append(values, fmt.Sprintf("%s:%s", lines.Value().Transfer.ID, lines.Value().Transfer.Amount))
+	}
+	return values, lines.Err()
 }
 
 func execute(ctx context.Context, client *fen.Client, operation, argument string) ([]string, error) {
@@ -89,6 +122,23 @@ func execute(ctx context.Context, client *fen.Client, operation, argument string
 			return nil
 		})
 		return ids, err
+	case "loan_ids":
+		first, _ := fen.NewLoanID(must(fen.ParseID(argument)))
+		second, err := fen.NewLoanID(must(fen.ParseID(argument)))
+		return []string{first.String(), second.String()}, err
+	case "pay":
+		return pay(ctx, client, transfers(argument)[0])
+	case "statement":
+		return statement(ctx, client, must(fen.ParseID(argument)))
+	case "proposal":
+		proposal, err := client.LookupProposal(ctx, must(strconv.ParseInt(argument, 10, 64)))
+		return []string{fmt.Sprint(proposal.MadeAt.Unix())}, err
+	case "close_days":
+		outcome, err := fen.Applied(client.CloseDays(ctx, fen.CloseDaysRequest{Through: fen.Date{Year: 2026, Month: 3, Day: 2}}))
+		return []string{fmt.Sprint(outcome.BusinessDate)}, err
+	case "end_rule":
+		_, err := fen.Applied(client.EndRule(ctx, fen.EndRuleRequest{AccountID: must(fen.ParseID(argument))}))
+		return nil, err
 	default:
 		return acceptedInexactInputs(ctx, client), nil
 	}

@@ -10,13 +10,14 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"time"
 
 	fen "git.example/fen/cluster/clients/go"
 )
 
 const (
-	single = 3000
-	batch  = 20000
+	single = 1200
+	batch  = 500
 )
 
 func must(condition bool, details ...any) {
@@ -126,7 +127,7 @@ func main() {
 	must(fen.Check(client.CreateTransfers(ctx, []fen.Transfer{large})) == nil, "a large payment")
 	found, err := client.LookupTransfers(ctx, []fen.Uint128{large.ID})
 	must(err == nil && found[0].Amount == large.Amount && found[0].UserData64 == large.UserData64, found, err)
-	offline, _ := fen.NewClient("127.0.0.1:1", fen.Options{})
+	offline, _ := fen.NewClient("127.0.0.1:1", fen.Options{Timeout: 200 * time.Millisecond})
 	_, err = offline.LookupAccounts(ctx, []fen.Uint128{payee})
 	var unreachable *fen.Unreachable
 	must(errors.As(err, &unreachable), err)

@@ -1,6 +1,8 @@
 // Runs the calls of the conformance suite through the library. conformance/drivers.py describes the protocol.
 import { createInterface } from "node:readline";
-import { Client, RequestError, TransferFlags, Unreachable, fromMinor, newId, toMinor } from "../dist/index.js";
+import {
+  Client, Refused, RequestError, TransferFlags, TransferStatus, Unreachable, addDays, fromMinor, newId, newLoanId, toMinor,
+} from "../dist/index.js";
 
 const [addresses, timeoutMs, certificates] = process.argv.slice(2);
 const client = new Client(addresses, { timeoutMs: Number(timeoutMs), ...(certificates !== "-" && { certificates }) });
@@ -15,6 +17,7 @@ function transfers(argument) {
 
 async function acceptedInexactInputs() {
   const pay = (fields) => client.createTransfers([{ id: newId(), ...fields }]);
+  const repay = (fields) => client.repay({ id: newId(), loan_id: 1n, amount: 1n, ...fields });
   const rounded = JSON.parse("6222020200012345001");
   const inputs = {
     "rounded account": () => pay({ credit_account_id: rounded }),
@@ -33,6 +36,15 @@ async function acceptedInexactInputs() {
     "rounded account id": () => client.createAccounts([{ id: rounded }]),
     "rounded lookup": () => client.lookupAccounts([rounded]),
     "rounded filter": () => client.queryTransfers({ user_data_128: rounded }),
+    "typed rounded id": () => repay({ loan_id: rounded }),
+    "typed rounded path": () => client.getAccountLoans(rounded),
+    "typed fractional amount": () => repay({ amount: 19.99 * 100 }),
+    "typed negative amount": () => repay({ amount: -1n }),
+    "typed unknown keyword": () => repay({ amount: "all" }),
+    "typed unknown field": () => repay({ effectiveOn: "2026-03-02" }),
+    "typed time as date": () => repay({ effective_on: new Date() }),
+    "typed float rate": () => client.reschedule({ id: newId(), loan_id: 1n, rate: 0.1 + 0.2 }),
+    "30 February": () => addDays("2026-02-30", 1),
     "rounded decimal": () => toMinor(JSON.parse("1234567890123456.78")),
     "third decimal": () => toMinor("1.001"),
     "fractional minor units": () => fromMinor(1.5),
@@ -57,6 +69,37 @@ async function acceptedInexactInputs() {
   return accepted;
 }
 
+async function pay(argument) {
+  const [{ id, debit_account_id, credit_account_id, amount, ledger, code }] = transfers(argument);
+  const request = { id, debit_account_id, credit_account_id, amount, ledger, code, description: '房租 & "rent"' };
+  try {
+    const result = await client.createTransfer(request, { reason: "理由: 100% +\ndue" });
+    return result.kind === "applied" ? ["applied"] : ["pending", result.proposalId];
+  } catch (error) {
+    if (error instanceof Refused && error.status === TransferStatus.credit_account_not_found) {
+      return ["refused"];
+    }
+    throw error;
+  }
+}
+
+async function statement(account) {
+  const lines = [];
+  for await (const { transfer } of client.iterAccountStatement(BigInt(account), { limit: 7, from: "1970-01-01" })) {
+    lines.push(`${transfer.id}:${transfer.amount}`);
+  }
+  return lines;
+}
+
+const TYPED = {
+  pay,
+  statement,
+  loan_ids: (account) => [newLoanId(BigInt(account)), newLoanId(BigInt(account))],
+  proposal: async (id) => [(await client.lookupProposal(Number(id))).made_at.getTime() / 1000],
+  close_days: async () => [(await client.closeDays({ through: "2026-03-02" })).check().business_date],
+  end_rule: async (account) => (await client.endRule({ account_id: BigInt(account) })).check() && [],
+};
+
 async function execute(operation, argument, signal) {
   if (operation === "transfers") {
     return [...(await client.createTransfers(transfers(argument), { signal }))].map(({ status }) => status);
@@ -74,7 +117,7 @@ async function execute(operation, argument, signal) {
     }
     return ids;
   }
-  return acceptedInexactInputs();
+  return (TYPED[operation] ?? acceptedInexactInputs)(argument);
 }
 
 async function serve(line) {

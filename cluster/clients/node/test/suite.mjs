@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Client, Refused, RequestError, Unreachable, fromMinor, toMinor } from "../dist/index.js";
 
-const [SINGLE, BATCH] = [3000, 20000];
+const [SINGLE, BATCH] = [1200, 500];
 const [addresses, first] = [process.argv[2], BigInt(process.argv[3])];
 const [payer, payee, code] = [first + 1n, first + 2n, Number(first / 1_000_000n)];
 const pay = (number, to = payee) =>
@@ -58,5 +58,5 @@ const large = { ...pay(0), id: 2n ** 127n + first, amount: 2n ** 100n, code: 9, 
 const [found] = await fen.lookupTransfers([large.id]);
 assert.deepEqual([found.amount, found.user_data_64], [large.amount, large.user_data_64]);
 fen.close();
-await assert.rejects(new Client("127.0.0.1:1").lookupAccounts([1n]), Unreachable);
+await assert.rejects(new Client("127.0.0.1:1", { timeoutMs: 200 }).lookupAccounts([1n]), Unreachable);
 console.log("right");

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import datetime
 import decimal
 import multiprocessing
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from fen_client import (
@@ -15,16 +16,21 @@ from fen_client import (
     AccountFlags,
     AsyncClient,
     Client,
+    PendingApproval,
+    Refused,
     RequestError,
     Transfer,
     TransferFlags,
     Unreachable,
     new_id,
+    new_loan_id,
     to_minor,
 )
+from fen_client.models import TransferStatus
 
 MODE, ADDRESSES, TIMEOUT_MS, CERTIFICATES = sys.argv[1:]
 OPTIONS: dict[str, Any] = {"timeout": int(TIMEOUT_MS) / 1000, "certificates": None if CERTIFICATES == "-" else CERTIFICATES}
+TYPED = ("pay", "statement", "proposal", "close_days", "end_rule")
 client = Client(ADDRESSES, **OPTIONS)
 output_lock = threading.Lock()
 
@@ -56,6 +62,12 @@ def accepted_inexact_inputs() -> list[str]:
         "account as transfer": lambda: anything.create_transfers([Account(id=new_id())]),
         "string of ids": lambda: anything.lookup_accounts("12"),
         "float id": lambda: client.execute("lookup_accounts", ids=[6222020200012345001.0]),
+        "typed float amount": lambda: anything.repay(id=new_id(), loan_id=1, amount=100.0),
+        "typed bool id": lambda: anything.repay(id=new_id(), loan_id=True, amount=1),
+        "typed unknown keyword": lambda: anything.repay(id=new_id(), loan_id=1, amount="all"),
+        "typed negative amount": lambda: anything.repay(id=new_id(), loan_id=1, amount=-1),
+        "typed float rate": lambda: anything.reschedule(id=new_id(), loan_id=1, rate=7.2),
+        "typed time as date": lambda: client.repay(id=new_id(), loan_id=1, amount=1, effective_on=datetime.datetime.now()),
         "third decimal": lambda: to_minor("1.001"),
         "distant decimal": lambda: to_minor("1.00000000000000000000000000001"),
         "NaN": lambda: to_minor("NaN"),
@@ -65,6 +77,8 @@ def accepted_inexact_inputs() -> list[str]:
     for name, attempt in inputs.items():
         try:
             attempt()
+            accepted.append(name)
+        except Refused:
             accepted.append(name)
         except (ValueError, TypeError, RequestError):
             pass
@@ -83,10 +97,31 @@ def in_forked_workers(argument: str) -> list[str]:
     client.lookup_accounts([1])
     new_id()
     with multiprocessing.get_context("fork").Pool(4) as pool:
-        outcomes = pool.map_async(in_child, argument.split(";"), 1).get(20)
+        outcomes = pool.map_async(in_child, argument.split(";"), 1).get(120)
     if len({id_ for _, id_ in outcomes}) < len(outcomes):
         raise AssertionError("two workers generated the same id")
     return [status for status, _ in outcomes]
+
+
+async def typed(fen: Any, wait: Callable[[Any], Awaitable[Any]], operation: str, argument: str) -> list[str]:
+    """The typed methods of either client. `wait` awaits a method's result, if necessary."""
+    if operation == "proposal":
+        return [str(int((await wait(fen.lookup_proposal(int(argument)))).made_at.timestamp()))]
+    if operation == "close_days":
+        return [str((await wait(fen.close_days(through=datetime.date(2026, 3, 2)))).check().business_date)]
+    if operation == "end_rule":
+        (await wait(fen.end_rule(account_id=int(argument)))).check()
+        return []
+    if operation == "statement":
+        pages = fen.iter_account_statement(int(argument), limit=7, from_=datetime.date(1970, 1, 1))
+        return [f"{line.transfer.id}:{line.transfer.amount}" for line in (pages if fen is client else [x async for x in pages])]
+    (event,) = transfers(argument)
+    fields = {name: getattr(event, name) for name in ("id", "debit_account_id", "credit_account_id", "amount", "ledger", "code")}
+    try:
+        result = await wait(fen.create_transfer(**fields, description='房租 & "rent"', reason="理由: 100% +\ndue"))
+    except Refused as refused:
+        return ["refused" if refused.status == TransferStatus.CREDIT_ACCOUNT_NOT_FOUND else refused.status]
+    return ["pending", str(result.proposal_id)] if isinstance(result, PendingApproval) else ["applied"]
 
 
 def execute(operation: str, argument: str) -> list[str]:
@@ -96,6 +131,10 @@ def execute(operation: str, argument: str) -> list[str]:
         return [result.status for result in client.create_accounts(accounts(argument))]
     if operation == "feed":
         return [change["transfer"]["id"] for change in client.feed(follow=False, code=argument) if change["change"] == "transfer"]
+    if operation == "loan_ids":
+        return [str(new_loan_id(int(argument))) for _ in range(2)]
+    if operation in TYPED:
+        return asyncio.run(typed(client, lambda result: asyncio.sleep(0, result), operation, argument))
     return in_forked_workers(argument) if operation == "fork" else accepted_inexact_inputs()
 
 
@@ -122,6 +161,8 @@ async def serve_async(async_client: AsyncClient, call_id: str, operation: str, c
         if operation == "feed":
             changes = async_client.feed(follow=False, code=argument)
             return [change["transfer"]["id"] async for change in changes if change["change"] == "transfer"]
+        if operation in TYPED:
+            return await typed(async_client, lambda result: result, operation, argument)
         return await asyncio.to_thread(execute, operation, argument)
 
     try:

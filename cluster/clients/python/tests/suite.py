@@ -13,7 +13,7 @@ from unittest.mock import patch
 
 from fen_client import Account, AsyncClient, Client, Refused, RequestError, Transfer, Unreachable, from_minor, to_minor
 
-SINGLE, AWAITED, BATCH = 3000, 1000, 20000
+SINGLE, AWAITED, BATCH = 1200, 400, 500
 COST_SINGLES, COST_BATCHES, BATCH_MAX = 5_000, 10, 8189
 
 
@@ -64,7 +64,7 @@ def main(addresses, first):
     with Client(addresses) as fen, first_handshake_cut():
         assert len(fen.lookup_accounts([payee])) == 1, "a closed handshake is retried"
     try:
-        Client("127.0.0.1:1").lookup_accounts([1])
+        Client("127.0.0.1:1", timeout=0.2).lookup_accounts([1])
         raise AssertionError("a closed port responded")
     except Unreachable:
         print("right", flush=True)

@@ -1,12 +1,15 @@
 package fen.client;
 
+import fen.client.model.*;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.LocalDate;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -23,16 +26,27 @@ public final class Driver {
     private Driver() {}
 
     public static void main(String[] arguments) throws IOException {
-        Client client = Client.to(arguments[0]).timeout(Duration.ofMillis(Long.parseLong(arguments[1])))
-                .certificates(arguments[2].equals("-") ? null : Path.of(arguments[2])).connect();
+        Client current = connect(arguments);
         ExecutorService threads = Executors.newCachedThreadPool();
         System.out.println("ready");
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
             String[] fields = line.split(" ");
+            if (fields[1].equals("connect")) {
+                current.close();
+                current = connect(fields[3].split(";"));
+                System.out.println(fields[0] + " ok");
+                continue;
+            }
+            Client client = current;
             threads.execute(() -> System.out.println(fields[0] + " " + serve(client, fields).replace('\n', ' ')));
         }
         System.exit(0);
+    }
+
+    private static Client connect(String[] arguments) {
+        return Client.to(arguments[0]).timeout(Duration.ofMillis(Long.parseLong(arguments[1])))
+                .certificates(arguments[2].equals("-") ? null : Path.of(arguments[2])).connect();
     }
 
     private static String serve(Client client, String[] fields) {
@@ -69,8 +83,38 @@ public final class Driver {
                 client.feed("", Map.of("follow", false, "code", argument),
                         change -> !"transfer".equals(change.get("change")) || ids.add((String) ((Map<?, ?>) change.get("transfer")).get("id")));
                 return ids;
+            case "loan_ids":
+                return Stream.generate(() -> Ids.nextLoan(new BigInteger(argument)).toString()).limit(2).toList();
+            case "pay":
+                return pay(client, transfers(argument).get(0));
+            case "statement":
+                List<String> lines = new ArrayList<>();
+                var request = GetAccountStatementRequest.builder().limit(7).from(LocalDate.EPOCH).build();
+                client.iterAccountStatement(new BigInteger(argument), request)
+                        .forEach(line -> lines.add(line.transfer().id() + ":" + line.transfer().amount()));
+                return lines;
+            case "proposal":
+                return List.of(Long.toString(client.lookupProposal(Long.parseLong(argument)).madeAt().getEpochSecond()));
+            case "close_days":
+                var days = CloseDaysRequest.builder().through(LocalDate.of(2026, 3, 2)).build();
+                return List.of(client.closeDays(days).check().businessDate().toString());
+            case "end_rule":
+                client.endRule(EndRuleRequest.builder().accountId(new BigInteger(argument)).build()).check();
+                return List.of();
             default:
                 return acceptedInexactInputs(client);
+        }
+    }
+
+    private static List<String> pay(Client client, Transfer event) {
+        var request = CreateTransferRequest.builder().id(event.id()).debitAccountId(event.debitAccountId())
+                .creditAccountId(event.creditAccountId()).amount(event.amount()).ledger(event.ledger()).code(event.code());
+        try {
+            var result = client.createTransfer(request.description("房租 & \"rent\"").build(), "理由: 100% +\ndue");
+            return result instanceof WriteResult.PendingApproval<?> pending
+                    ? List.of("pending", Long.toString(pending.proposalId())) : List.of("applied");
+        } catch (FenException.Refused refused) {
+            return List.of(refused.is(TransferStatus.CREDIT_ACCOUNT_NOT_FOUND) ? "refused" : refused.toString());
         }
     }
 
@@ -97,6 +141,8 @@ public final class Driver {
                 "negative ledger", () -> client.createTransfers(List.of(transfer(BigInteger.ONE, -1, 1))),
                 "negative timeout", () -> client.createTransfers(List.of(transfer(BigInteger.ONE, 156, 1).pending(-1))),
                 "rounded double", () -> client.execute("lookup_accounts", Map.of("ids", List.of(6222020200012345001d))),
+                "rate from a double", () -> client.reschedule(
+                        RescheduleRequest.builder().id(Ids.next()).loanId(BigInteger.ONE).rate(new BigDecimal(7.2)).build()),
                 "array", () -> Json.write(new long[] {1}),
                 "third decimal", () -> Money.toMinor("1.001", 2),
                 "large exponent", () -> Money.toMinor("1e60", 2));

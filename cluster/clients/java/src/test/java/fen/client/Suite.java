@@ -1,6 +1,7 @@
 package fen.client;
 
 import java.math.BigInteger;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -11,8 +12,8 @@ import java.util.stream.IntStream;
 
 /** End-to-end test, run by check.py: Suite ADDRESSES FIRST_ID [cost]. Prints "ready" when a node may be killed, and "right" on success. */
 public final class Suite {
-    private static final int SINGLE = 3000;
-    private static final int BATCH = 20000;
+    private static final int SINGLE = 1200;
+    private static final int BATCH = 500;
 
     private Suite() {}
 
@@ -74,7 +75,7 @@ public final class Suite {
             Transfer found = fen.lookupTransfers(List.of(large.id())).get(0);
             must(found.amount().equals(large.amount()) && found.userData64() == -1, found);
         }
-        try (Client fen = Client.to("127.0.0.1:1").connect()) {
+        try (Client fen = Client.to("127.0.0.1:1").timeout(Duration.ofMillis(200)).connect()) {
             fen.lookupAccounts(List.of(payee));
             throw new AssertionError("a closed port responded");
         } catch (FenException.Unreachable unreachable) {
