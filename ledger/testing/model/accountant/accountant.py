@@ -9,6 +9,7 @@ of the manual, calculated here in exact fractions. `--life` selects a scenario:
     certificates  term deposits, withdrawn early or renewed
     loans         schedules, arrears, charges, funders, subsidies, losses, sales (lending.py)
     by-day        loans with daily interest, rate changes and further draws (by_day.py)
+    rescheduled   late borrowers with moved due dates, advance payments and subsidies (rescheduled.py)
     late          backdated loan payments (told_late.py)
     claims        receivables that the bank buys
     limits        customers' payment limits
@@ -35,6 +36,7 @@ from claims import Trade
 from deposits import Life
 from general import GeneralLedger
 from portfolio import Portfolio
+from rescheduled import Rescheduled
 from spending import Spending, WrongLimit
 from told_late import ToldLate
 from value_days import ValueDays
@@ -59,6 +61,7 @@ LIVES: dict[str, Callable[[str, int], None]] = {
     "certificates": lambda fen, seed: Certificate(fen, seed).run(),
     "loans": lambda fen, seed: Portfolio(fen, seed).run(),
     "by-day": lambda fen, seed: ByDay(fen, seed).run(),
+    "rescheduled": lambda fen, seed: Rescheduled(fen, seed).run(),
     "late": lambda fen, seed: ToldLate(fen, seed).run(),
     "claims": lambda fen, seed: Trade(fen, seed).run(),
     "limits": spend,
@@ -67,6 +70,8 @@ LIVES: dict[str, Callable[[str, int], None]] = {
 ROUND = ["deposits", "loans", "certificates", "value-days", "deposits", "loans", "by-day", "late", "claims", "limits"]
 """A general ledger takes as long as some ten of these, and comes once in so many rounds."""
 ROUNDS_A_LEDGER = 4
+# The scenarios that follow only some rounds, by the number of the round.
+OCCASIONAL = {0: ["ledger"], 3: ["rescheduled"] * 4}
 
 
 def kept() -> Iterator[tuple[str, int]]:
@@ -80,7 +85,7 @@ def drawn() -> Iterator[tuple[str, int]]:
     """Yields random scenarios indefinitely."""
     while True:
         for number in range(ROUNDS_A_LEDGER):
-            for name in [*ROUND, *(["ledger"] if number == 0 else [])]:
+            for name in [*ROUND, *OCCASIONAL.get(number, [])]:
                 yield name, random.randrange(10**9)
 
 

@@ -59,6 +59,7 @@ class ByDay:
         self.day = date(2026, dice.randrange(1, 13), dice.randrange(1, 29))
         self.rate = Fraction(dice.randrange(300, 800), 100)
         self.drawn, self.paid, self.cost = 0, 0, Fraction(0)
+        self.subsidy = Fraction(0)
         self.story: list[str] = []
 
     def does(self, books: Books, op: str, **fields: Any) -> None:
@@ -118,15 +119,19 @@ class ByDay:
         a_day = self.rate / 100 / YEAR[self.terms["day_count"]]
         return (int(loan["balances"]["principal"]) - overdue) * a_day, overdue * multiple * a_day
 
+    def accrue(self, in_time: Fraction, late: Fraction) -> None:
+        """Adds one day's interest on principal that is not due yet and on overdue principal."""
+        self.cost += in_time + late
+
     def compare(self, books: Books, loan: dict[str, Any]) -> None:
         """Compares the loan with the model at the start of the business date."""
         sums = books.sums(YUAN)
         earned = sum(sums.get(CODES[name], 0) for name in ("interest income", "penalty income", "suspense"))
         today = self.cost_of_today(loan)[0] if self.terms.get("settlement_day_bears_interest") else 0
-        found = {"owed": self.paid + int(loan["payoff"]) - self.drawn - today}
+        found = {"owed": self.paid + self.subsidy + int(loan["payoff"]) - self.drawn - today}
         # A long-overdue loan does not accrue interest.
         if loan["days_past_due"] < 89:
-            found["earned"] = earned
+            found["earned"] = Fraction(earned)
         for name, figure in found.items():
             if abs(figure - self.cost) > len(self.story) + len(loan["instalments"]):
                 wrong = f"{self.day}: {float(figure):.2f} {name}, the accrued cost is {float(self.cost):.2f}"
@@ -154,7 +159,7 @@ class ByDay:
                 in_time, late = self.cost_of_today(loan)
                 if self.terms.get("settlement_day_bears_interest"):
                     in_time = max(in_time, self.cost_of_today(before)[0])
-                self.cost += in_time + late
+                self.accrue(in_time, late)
                 books.ends_day(self.day)
                 self.day += DAY
                 loan = told()
