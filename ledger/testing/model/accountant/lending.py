@@ -317,8 +317,11 @@ class Loan:
 
     def accrued(self, day: date) -> tuple[int, Fraction, int]:
         """Returns the current period's interest-bearing principal, its rate accrued before the day, and prepaid interest."""
-        if self.lost is not None or self.sold is not None or self.is_non_accrual(day) or not self.due_by(date.max):
+        if self.lost is not None or self.sold is not None or self.is_non_accrual(day):
             return 0, Fraction(0), 0
+        if not self.due_by(date.max):
+            # The subsidy for the days before a settlement is earned, and is billed on the next due date.
+            return 0, Fraction(0), -sum(row.subsidised for row in self.rows if row.due_on > day)
         row = next((row for row in self.rows if row.begins <= day < row.due_on), None)
         ahead = sum(row.paid["interest"] for row in self.rows if row.due_on > day)
         if row is None:

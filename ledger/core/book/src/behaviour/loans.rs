@@ -102,6 +102,20 @@ rules! {
     /// No part of an advance payment is an overpayment while principal is owed: neither the rounding
     /// remainder of a spread payment, nor the part of the last instalment that exceeds its level.
     allocates_whole_advance_payment since SIXTH;
+    /// A settlement adds no interest for an instalment that has already fallen due.
+    settles_past_instalments_as_billed since SIXTH;
+    /// A prepayment does not count charged-back principal as scheduled principal.
+    prepays_only_scheduled_principal since SIXTH;
+    /// A new term charges interest on all of a bullet loan's principal, including any that a restructuring
+    /// took over from an earlier schedule.
+    charges_new_term_on_all_principal since SIXTH;
+    /// The term cannot change after an early settlement, because the settled principal would be charged
+    /// again. A further draw lifts this unless the interest is fixed.
+    rejects_term_changes_after_settlement since SIXTH;
+    /// No new rate, prepayment or draw charges more on principal that an early settlement repaid.
+    keeps_settlement_final since SIXTH;
+    /// The subsidy for the days before an early settlement stays accrued until it is billed.
+    accrues_subsidy_after_settlement since SIXTH;
     /// A rescheduling to the current rate, term or due date changes nothing.
     ignores_unchanged_terms since SIXTH;
     /// Suspended interest and penalties become income only when they are paid or the loan is sold.

@@ -27,42 +27,47 @@ impl Advance {
     }
 }
 
-fn paid_in_advance(row: &Row) -> Parts {
-    Parts { principal: row.paid.principal, interest: row.paid.interest, ..Parts::ZERO }
-}
-
-/// Returns whether every row after the first unsettled one is unpaid.
-fn is_paid_in_order<'a>(rows: impl Iterator<Item = &'a Row>) -> bool {
-    rows.skip_while(|row| row.is_settled()).skip(1).all(|row| paid_in_advance(row) == Parts::ZERO)
-}
-
 impl LoanLifecycle<'_> {
+    /// Records what an early settlement paid, before a further draw reopens the instalments. Those payments
+    /// are final.
+    pub(super) fn record_settled_payments(&mut self) {
+        if self.is_settled_early {
+            self.paid_by_settlement = self.rows.iter().map(|row| (row.key, row.paid)).collect();
+        }
+    }
+
+    /// Returns the principal and interest that were paid on a row since the last early settlement.
+    fn paid_in_advance(&self, row: &Row) -> Parts {
+        let paid = row.paid - self.paid_by_settlement.get(&row.key).copied().unwrap_or(Parts::ZERO);
+        Parts { principal: paid.principal.or_zero(), interest: paid.interest.or_zero(), ..Parts::ZERO }
+    }
+
+    /// Returns whether every row after the first unsettled one is unpaid.
+    fn is_paid_in_order<'r>(&self, rows: impl Iterator<Item = &'r Row>) -> bool {
+        rows.skip_while(|row| row.is_settled()).skip(1).all(|row| self.paid_in_advance(row) == Parts::ZERO)
+    }
+
     /// Withdraws the principal and interest paid on instalments that are due after a day.
     pub(super) fn withdraw_advance(&mut self, on: Day) -> Advance {
-        // An early settlement also pays future instalments, but it is final.
-        let was_settled = self.settlements.iter().any(|(day, _)| *day >= self.schedule_start_date());
         if !self.event_behaviour.reallocates_advance_payments()
             || self.contract.interest_on != InterestOn::Schedule
-            || was_settled
+            || self.is_settled_early
         {
             return Advance::default();
         }
-        let is_future =
-            |row: &Row| row.kind == RowKind::Instalment && row.due_on > on && row.credited.is_zero();
-        let future = || self.rows.iter().filter(|row| is_future(row));
-        let order = if is_paid_in_order(future()) {
+        let future = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
+        let order = if self.is_paid_in_order(future()) {
             Some(InAdvance::NextInstalments)
         } else {
-            is_paid_in_order(future().rev()).then_some(InAdvance::LastInstalments)
+            self.is_paid_in_order(future().rev()).then_some(InAdvance::LastInstalments)
         };
-        let mut paid = Vec::new();
-        for row in self.rows.iter_mut().filter(|row| is_future(row)) {
-            let parts = paid_in_advance(row);
-            if parts != Parts::ZERO {
-                row.paid = row.paid - parts;
-                row.paid_early = Parts { principal: Money::ZERO, interest: Money::ZERO, ..row.paid_early };
-                paid.push((row.key, parts));
-            }
+        let paid = future().map(|row| (row.key, self.paid_in_advance(row)));
+        let paid: Vec<(u32, Parts)> = paid.filter(|(_, parts)| *parts != Parts::ZERO).collect();
+        for (key, parts) in &paid {
+            let Some(row) = self.rows.iter_mut().find(|row| row.key == *key) else { continue };
+            row.paid = row.paid - *parts;
+            row.paid_early =
+                Parts { principal: row.paid.principal, interest: row.paid.interest, ..row.paid_early };
         }
         let principal: Money = paid.iter().map(|(_, parts)| parts.principal).sum();
         if principal.is_positive() {

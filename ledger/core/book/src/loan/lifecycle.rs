@@ -146,6 +146,10 @@ pub struct LoanLifecycle<'a> {
     /// Early settlements: the date, and for each row (by key, in row order) the principal that accrues no
     /// interest from then on.
     pub(super) settlements: Vec<(Day, Vec<(u32, Money)>)>,
+    /// The number of draws before the last early settlement.
+    pub(super) settled_draws: usize,
+    /// The amounts that were paid when a draw last followed an early settlement, by row key.
+    pub(super) paid_by_settlement: BTreeMap<u32, Parts>,
     /// The key of the row that holds the arrears from when the rest was restructured.
     pub(super) arrears_key: u32,
     /// The probation, if the loan was restructured.
@@ -224,6 +228,8 @@ impl<'a> LoanLifecycle<'a> {
             penalties_accrued_to: Day::MIN,
             is_settled_early: false,
             settlements: Vec::new(),
+            settled_draws: 0,
+            paid_by_settlement: BTreeMap::new(),
             arrears_key: 0,
             watched: None,
             posting_behaviour: contract.behaviour,

@@ -270,6 +270,9 @@ impl LoanLifecycle<'_> {
             return Money::ZERO;
         };
         let Some(row) = self.rows.get(before).filter(|row| row.is_settled()) else { return Money::ZERO };
+        if row.due_on <= on && self.event_behaviour.settles_past_instalments_as_billed() {
+            return Money::ZERO;
+        }
         (self.interest_to(before, on) - row.due.interest).or_zero()
     }
 
@@ -432,7 +435,9 @@ impl LoanLifecycle<'_> {
         if is_full {
             return Ok(self.settle(amount, on, effect));
         }
-        match self.contract.prepayment {
+        // A settled loan has no schedule left to change.
+        let is_final = self.is_settled_early && self.event_behaviour.keeps_settlement_final();
+        match if is_final { Prepayment::KeepInstalments } else { self.contract.prepayment } {
             Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {
                 let in_advance = self.in_advance();
                 Ok(self.pay(amount, on, in_advance, effect))
@@ -528,6 +533,7 @@ impl LoanLifecycle<'_> {
             self.rows.iter().map(|row| (row.key, row.principal_scheduled())).collect();
         principal.sort_unstable_by_key(|(key, _)| *key);
         self.settlements.push((on, principal));
+        self.settled_draws = self.draws.len();
         self.is_settled_early = true;
     }
 
@@ -575,9 +581,13 @@ impl LoanLifecycle<'_> {
         Ok(self.pay(amount - paid.total(), on, InAdvance::NextInstalments, effect))
     }
 
-    /// The principal that instalments to come bring back.
+    /// Returns the unpaid principal of future instalments that a prepayment can replace.
     fn principal_in_advance(&self, on: Day) -> Money {
         let future = |row: &&Row| row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance;
-        self.rows.iter().filter(future).map(|row| row.outstanding().principal).sum::<Money>().or_zero()
+        let is_scheduled_only = self.event_behaviour.prepays_only_scheduled_principal();
+        let unpaid = |row: &Row| {
+            row.outstanding().principal - if is_scheduled_only { row.credited_open() } else { Money::ZERO }
+        };
+        self.rows.iter().filter(future).map(unpaid).sum::<Money>().or_zero()
     }
 }

@@ -20,6 +20,8 @@ impl LoanLifecycle<'_> {
     /// Adds a draw to the schedule: each row receives the difference between the plans without and with the
     /// draw. A draw on or after the last due date starts its own schedule, after the earlier instalments.
     pub(super) fn draw(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
+        self.record_settled_payments();
+        self.reopen_settled_period(on);
         self.is_settled_early = false;
         let is_first = self.draws.is_empty();
         let starts_schedule = is_first || self.has_ended(on);
@@ -68,6 +70,20 @@ impl LoanLifecycle<'_> {
             self.reprice(0, Some(on));
         }
         Ok(())
+    }
+
+    /// Prepares the current period of a settled loan for a draw. The days before the draw keep the interest
+    /// that the settlement charged, which can be less than the schedule's.
+    fn reopen_settled_period(&mut self, on: Day) {
+        if !self.is_settled_early || !self.event_behaviour.keeps_settlement_final() {
+            return;
+        }
+        let follows_schedule = self.contract.interest_on == InterestOn::Schedule && !self.is_interest_fixed();
+        let Some(row) = self.current(on).and_then(|index| self.rows.get_mut(index)) else { return };
+        self.fixed_subsidies.remove(&row.key);
+        if follows_schedule && row.from < on {
+            (row.from, row.interest_settled) = (on, row.due.interest - row.interest_carried);
+        }
     }
 
     /// Lowers the level of each past instalment to what it billed. One that was below its level, because

@@ -50,23 +50,40 @@ impl LoanLifecycle<'_> {
         let moved: Vec<Day> = moved.collect::<Option<_>>().ok_or(LoanStatus::DueDateOutOfRange)?;
         let mut start = before;
         let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
+        let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
+        // Principal that was paid on its due date stays paid on that date, as on an overdue instalment.
+        let is_past = from < on || (from == on && row.is_some_and(|row| row.paid.principal.is_positive()));
         if keeps_past {
-            let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
             if from <= on && row.is_some_and(Row::is_settled) {
                 return Err(LoanStatus::NoInstalmentDueThatDay);
             }
             // An overdue instalment needs at least one day in which to accrue again.
-            let too_early = if from < on { on } else { on.plus_days(-1).unwrap_or(on) };
+            let too_early = if is_past { on } else { on.plus_days(-1).unwrap_or(on) };
             if to <= too_early {
                 return Err(LoanStatus::DueDateMustNotBePast);
             }
             start = start.max(too_early);
         }
         let moved = self.rolled_all(moved.into_iter(), start);
-        if keeps_past && from < on {
+        if keeps_past && is_past {
             return self.defer_overdue((first, from), moved, on);
         }
+        if keeps_past && from == on {
+            self.keep_billed_interest(first, on);
+        }
         self.move_instalments(first, &old, &moved)
+    }
+
+    /// Keeps the interest that an instalment billed today, before its due date moves. If principal was paid in
+    /// advance, a settlement would otherwise charge those days again on the lower actual principal.
+    fn keep_billed_interest(&mut self, ordinal: usize, on: Day) {
+        let Some(index) = self.instalments().nth(ordinal) else { return };
+        let [scheduled, actual] =
+            [None, Some(on)].map(|as_of| self.interest_exact(index, on, as_of).round(self.contract));
+        let follows_schedule = self.as_of_for_plan().is_none();
+        if let Some(row) = self.rows.get_mut(index).filter(|_| follows_schedule && actual < scheduled) {
+            (row.from, row.interest_settled) = (on, scheduled);
+        }
     }
 
     /// Gives the instalments from index `first` new due dates, and recalculates their interest.
@@ -146,6 +163,12 @@ impl LoanLifecycle<'_> {
         self.fix_billed_subsidies(on);
         self.rates.push((on, rate));
         self.terms.rate = rate;
+        if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
+            // Only a further draw accrues at the new rate.
+            let current = self.current(on).and_then(|index| self.rows.get(index));
+            self.fixed_subsidies.extend(current.map(|row| (row.key, row.subsidised)));
+            return Ok(());
+        }
         self.switch_bullet_to_daily();
         let first = self.first_due_after(on);
         if self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet {
@@ -161,8 +184,10 @@ impl LoanLifecycle<'_> {
     /// new rate for each entire period. Their principal is unchanged.
     fn recalculate_flat_interest(&mut self, first: usize) {
         let schedule_start = self.schedule_start();
+        let settled = if self.event_behaviour.keeps_settlement_final() { self.settled_draws } else { 0 };
         let lent = |state: &Self, day: Day| -> Money {
-            let draws = state.draws.iter().skip(schedule_start.draws).filter(|draw| draw.on <= day);
+            let draws =
+                state.draws.iter().skip(schedule_start.draws.max(settled)).filter(|draw| draw.on <= day);
             draws.map(|draw| from_terms(state.flat_base(draw.amount))).sum()
         };
         let first_accruing =
@@ -214,6 +239,12 @@ impl LoanLifecycle<'_> {
         if first == indices.len() && self.event_behaviour.rejects_term_changes_after_maturity() {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
+        let was_settled = self.settled_draws > self.schedule_start().draws;
+        if (self.is_settled_early || (was_settled && self.is_interest_fixed()))
+            && self.event_behaviour.rejects_term_changes_after_settlement()
+        {
+            return Err(LoanStatus::InstalmentsPaidInAdvance);
+        }
         let mut due_dates = self.due_dates();
         let period = self.period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let (anchor_index, anchor) =
@@ -252,13 +283,17 @@ impl LoanLifecycle<'_> {
         let due_on = spans(&terms).map_err(LoanStatus::Terms)?.last().map(|span| span.due);
         let due_on = due_on.ok_or(LoanStatus::PeriodsMustExceedPast)?;
         let indices: Vec<usize> = self.instalments().skip(self.schedule_start().instalments).collect();
+        let first_draw = self.schedule_start().draws;
         let last = indices.last().and_then(|index| self.rows.get_mut(*index));
         let last = last.ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
         if last.due_on < on || due_on < on {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
         last.due_on = due_on;
-        let is_original_schedule = indices.len() == 1 && last.from == start_date;
+        let drawn: Money = self.draws.iter().skip(first_draw).map(|draw| from_terms(draw.amount)).sum();
+        let has_earlier_principal =
+            last.principal_scheduled() > drawn && self.event_behaviour.charges_new_term_on_all_principal();
+        let is_original_schedule = indices.len() == 1 && last.from == start_date && !has_earlier_principal;
         let is_prepaid = self.rows.iter().any(|row| row.kind == RowKind::Prepayment);
         let first = self.instalments().count().saturating_sub(1);
         if is_original_schedule && !is_prepaid {

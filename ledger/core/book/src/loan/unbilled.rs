@@ -202,13 +202,13 @@ impl LoanLifecycle<'_> {
         let is_derecognised =
             self.written_off_on.is_some() || self.charged_off.is_some() || self.sold.is_some();
         let is_settled = self.is_settled_early || !self.outstanding().total().is_positive();
-        if is_derecognised || is_settled || classify(self, product, as_of).is_non_accrual {
+        if is_derecognised || (!is_settled && classify(self, product, as_of).is_non_accrual) {
             return Unbilled::default();
         }
-        let mut unbilled = self.gross_unbilled(as_of);
+        let mut unbilled = if is_settled { self.unbilled_subsidy(as_of) } else { self.gross_unbilled(as_of) };
         // Arrears that are held in suspense are a receivable, not an accrual.
         for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > as_of) {
-            if self.is_interest_held(row, &product.classes) {
+            if !is_settled && self.is_interest_held(row, &product.classes) {
                 unbilled.recognised_early += row.due.interest - row.paid.interest - row.waived.interest;
             }
         }
@@ -225,6 +225,15 @@ impl LoanLifecycle<'_> {
         let mut accruals = Accruals::default();
         accruals.replace(&Unbilled::default(), &self.gross_unbilled(day));
         accruals.as_of(day)
+    }
+
+    /// Returns the accrual of a settled loan: the subsidy for the days before the settlement, which is billed
+    /// on the next due date.
+    fn unbilled_subsidy(&self, as_of: Day) -> Unbilled {
+        let is_accrued = self.posting_behaviour.accrues_subsidy_after_settlement()
+            && self.contract.behaviour.settles_on_sufficient_repayment();
+        let future = self.rows.iter().filter(|row| is_accrued && row.due_on > as_of);
+        Unbilled { recognised_early: -future.map(|row| row.subsidised).sum::<Money>(), ..Unbilled::default() }
     }
 
     /// Returns the balances that accrue in the current periods, for all parties combined.

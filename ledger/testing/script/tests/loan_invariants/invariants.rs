@@ -25,6 +25,8 @@ pub(crate) struct Transition<'a> {
     pub(crate) latest_event_on: Day,
     /// Whether the loan was, or may have been, fully repaid at some earlier date.
     pub(crate) was_settled: bool,
+    /// The last earlier date on which a future instalment had paid principal.
+    pub(crate) paid_ahead_on: Option<Day>,
 }
 
 type Check = Result<(), String>;
@@ -95,6 +97,10 @@ fn is_paid_ahead(view: &LoanView) -> bool {
     view.rows.iter().any(|row| row.due_on > view.as_of && row.paid.total().is_positive())
 }
 
+pub(crate) fn is_principal_paid_ahead(view: &LoanView) -> bool {
+    view.rows.iter().any(|row| row.due_on > view.as_of && row.paid.principal.is_positive())
+}
+
 fn income(state: &Observation) -> i128 {
     -(state.ledger[Role::InterestIncome] + state.ledger[Role::PenaltyIncome]).get()
 }
@@ -127,14 +133,19 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
     if step.product.fees.instalment.is_none() {
         require!(ledger[Role::FeeReceivable] == owed.fees, "fees: {owed:?}, {ledger:?}");
     }
-    // The ledger accrues the subsidy too, accrues nothing in non-accrual, and follows the scheduled principal
-    // while a settlement follows the actual one.
-    let was_paid_early = view.rows.iter().any(|row| row.paid_early.principal.is_positive());
-    if step.product.subsidy.is_none() && !view.standing.is_non_accrual && !was_paid_early {
+    // The ledger accrues the subsidy too, and accrues nothing in non-accrual.
+    if step.product.subsidy.is_none() && !view.standing.is_non_accrual {
         let booked = (ledger[Role::InterestReceivable] + ledger[Role::InterestAccrued]).get();
         let shown = bank_share(step.product, owed.interest - view.interest_paid_in_advance());
         let tolerance = ROUNDING + step.settlement_day_interest();
-        require!((booked - shown).abs() <= tolerance, "interest: shown {shown}, ledger {booked}");
+        // A documented limitation: the ledger follows the scheduled principal, while a settlement follows the
+        // actual one. It costs less if principal was paid ahead at any time in the current period.
+        let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
+        let may_cost_less = step.product.interest_on == InterestOn::Schedule
+            && current
+                .is_some_and(|row| is_principal_paid_ahead(view) || step.paid_ahead_on >= Some(row.from));
+        let is_equal = shown - booked <= tolerance && (may_cost_less || booked - shown <= tolerance);
+        require!(is_equal, "interest: shown {shown}, ledger {booked}");
     }
     Ok(())
 }

@@ -121,3 +121,14 @@ fn advance_payment_and_rate_change_commute() {
         assert_close(&paid_first, &amounts(&changed_first), 0);
     }
 }
+
+#[test]
+fn waived_fee_is_not_part_of_the_annual_cost() {
+    let mut loan = prepared(&example(1), STATES[0]);
+    let (before, on) = (loan.state.view.payments_agreed.clone(), loan.scenario.today);
+    for (op, is_unchanged) in [("charge", false), ("waive", true)] {
+        let options = vec![("kind", "fee".to_owned())];
+        assert_eq!(loan.submit(&Operation { op, amount: Some(5_000), on, options }), LoanStatus::Created);
+        assert_eq!(loan.state.view.payments_agreed == before, is_unchanged, "{op}");
+    }
+}

@@ -11,7 +11,7 @@ pub(crate) mod steps;
 
 use fen_book::Behaviour;
 use fen_book::loan::status::LoanStatus;
-use invariants::{INVARIANTS, Transition, everything_is_recoverable};
+use invariants::{INVARIANTS, Transition, everything_is_recoverable, is_principal_paid_ahead};
 use scenario::{Observation, Operation, Scenario, Setup};
 use steps::{KINDS, Kind, Rng, Step, example, random_setup};
 
@@ -29,6 +29,7 @@ struct CheckedLoan {
     latest_event_on: fen_terms::Day,
     latest_draw_on: fen_terms::Day,
     was_settled: bool,
+    paid_ahead_on: Option<fen_terms::Day>,
     violations: Vec<Violation>,
 }
 
@@ -46,6 +47,7 @@ impl CheckedLoan {
             latest_event_on: on,
             latest_draw_on: on,
             was_settled: false,
+            paid_ahead_on: None,
             violations: Vec::new(),
         })
     }
@@ -93,6 +95,7 @@ impl CheckedLoan {
             operation,
             latest_event_on,
             was_settled: self.was_settled,
+            paid_ahead_on: self.paid_ahead_on,
         };
         if std::env::var_os("FEN_LOAN_TRACE").is_some() {
             eprintln!("{}\n{after}", self.scenario.script.lines().last().unwrap_or_default());
@@ -104,6 +107,9 @@ impl CheckedLoan {
         let errors = book.loans().audit(book.accounts());
         self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
         self.was_settled |= after.view.outstanding.principal.is_zero();
+        if is_principal_paid_ahead(&after.view) {
+            self.paid_ahead_on = Some(after.view.as_of);
+        }
         self.state = after;
     }
 
@@ -198,9 +204,20 @@ fn invariants_hold_after_random_events() {
 /// Sequences that once failed.
 #[test]
 fn invariants_hold_for_regression_seeds() {
-    for seed in [141, 217, 233, 358, 1029, 1197, 1841, 2367, 2514, 2548, 2710, 2800, 3300, 3677] {
+    for seed in [
+        141, 217, 233, 358, 1029, 1197, 1841, 2367, 2514, 2548, 2710, 2800, 3300, 3677, 5821, 6027, 7400,
+        8364, 9614, 11_004, 12_530, 12_566, 12_660, 13_614, 14_972, 15_393, 22_906, 27_064, 29_819, 33_317,
+        33_596, 33_824,
+    ] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
     }
+}
+
+/// The open defect that `docs/loans.md` lists. When it is fixed, move its seed to the regression seeds.
+#[test]
+fn invariants_detect_the_documented_defect() {
+    let failure = random_failure(30_862).unwrap_or_default();
+    assert!(failure.starts_with("L3"), "{failure}");
 }
 
 /// The steps that lead to each state: current, paid ahead, overdue and non-accrual.
@@ -303,6 +320,7 @@ fn principal_net_of_advance_interest_violates_l1() {
         operation: None,
         latest_event_on,
         was_settled: false,
+        paid_ahead_on: None,
     };
     assert!(INVARIANTS.iter().any(|(name, check)| *name == "L1" && check(&transition).is_err()));
 }

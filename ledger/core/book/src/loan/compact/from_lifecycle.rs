@@ -44,6 +44,8 @@ impl CompactState {
             penalties_accrued_to: _,
             is_settled_early,
             settlements: _,
+            settled_draws: _,
+            paid_by_settlement: _,
             arrears_key: _,
             watched,
             posting_behaviour: _,
