@@ -61,7 +61,9 @@ impl Description {
             }
             Value::String(text) => assert!(has_format(schema, text), "{location}: {text} is not {schema}"),
             Value::Array(items) => {
-                items.iter().for_each(|item| self.validate(&schema["items"], item, location))
+                for item in items {
+                    self.validate(&schema["items"], item, location);
+                }
             }
             Value::Object(_) => self.validate_object(schema, value, location),
         }

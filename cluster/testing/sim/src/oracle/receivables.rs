@@ -107,7 +107,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
         match payment.status {
             Some(Status::Created | Status::Exists) => pay(&mut balances, &payment.transfer),
             Some(rejected) if is_rule_violation(rejected) => {
-                trace.cover("payment rejected by a spending rule")
+                trace.cover("payment rejected by a spending rule");
             }
             Some(_rejected) => {}
             None => trace.fail(&format!("payment {} never received a response", payment.transfer.id)),
