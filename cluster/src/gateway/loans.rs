@@ -17,13 +17,14 @@ use fen_access::Operation;
 use fen_api::{records, wire};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::home::{self, Home};
+use fen_book::loan::bank_days::calendar_day;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Behaviour, BusinessDate};
+use fen_book::{Behaviour, BusinessDate, Timestamp};
 use fen_json::product_reply::ProductResponse;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -188,7 +189,12 @@ impl Gateway {
         let required = orders.iter().map(required).max().unwrap_or_default();
         let directory = self.directory_supporting(required, call).await?;
         let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());
-        self.open_first_day(&directory, first, call).await?;
+        // A shard would choose the same date, but only for itself.
+        let is_dated_by_clock = Behaviour::new(directory.behaviour).dates_first_loan_by_clock()
+            && orders.iter().any(|order| order.act.opening().is_some());
+        let today =
+            || BusinessDate::new(calendar_day(Timestamp::new(self.context.router.clocks().now())).number());
+        self.open_first_day(&directory, first.or_else(|| is_dated_by_clock.then(today)), call).await?;
         match &directory.shards[..] {
             [] => Err(not_bootstrapped()),
             [only] => Ok(vec![GroupId(only.group); orders.len()]),

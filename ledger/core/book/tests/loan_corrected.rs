@@ -16,7 +16,7 @@ use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::Subsidy;
 use fen_book::loan::view::LoanState;
-use fen_book::{AccountId, Amount};
+use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::{Accrual, Amortisation, Day, InterestMethod, LaterDraws, Percent, Period, PeriodUnit, Rate};
 use proptest::prelude::*;
 use world::{ANNA, World, date, microloan, opening, percent};
@@ -56,6 +56,21 @@ fn later_draw_keeps_past_instalments_unchanged() {
         assert_eq!(world.apply_action("2026-02-15", whole_term(90_000, free)), LoanStatus::Created);
         assert_eq!(principal(&world), expected, "{behaviour}");
         assert_eq!(world.view().standing.days_past_due, late, "{behaviour}");
+    }
+}
+
+#[test]
+fn first_loan_without_a_date_is_dated_by_the_clock() {
+    for (behaviour, expected) in [(Behaviour::SIXTH, "2026-03-02"), (Behaviour::FIFTH, "1970-01-01")] {
+        let mut world = world(&microloan(), behaviour);
+        // Noon on 2026-03-02.
+        world.clock = 1_772_452_800_000_000_000;
+        let act = LoanAction::Disburse(Box::new(opening(90_000)));
+        let order = LoanOrder { id: 7, loan_id: 1, effective_on: BusinessDate::default(), act };
+        assert_eq!(world.submit(order.clone()), LoanStatus::Created);
+        assert_eq!(world.view().as_of.to_string(), expected, "{behaviour}");
+        world.clock += 86_400_000_000_000;
+        assert_eq!(world.submit(order), LoanStatus::Exists, "{behaviour}");
     }
 }
 

@@ -74,4 +74,6 @@ rules! {
 
     /// The cluster directory's leader balances replicas and leaders, and a split can be cancelled.
     balances_replicas since SIXTH;
+    /// A ledger's first loan without a date opens the UTC day of the clock on every shard, not 1970-01-01.
+    dates_first_loan_by_clock since SIXTH;
 }

@@ -26,7 +26,7 @@ pub struct BankDays {
 }
 
 /// Returns the UTC calendar date of a timestamp.
-fn calendar_day(timestamp: Timestamp) -> Day {
+pub fn calendar_day(timestamp: Timestamp) -> Day {
     let number = timestamp.get().checked_div(NANOSECONDS_PER_DAY).unwrap_or(0);
     i32::try_from(number).ok().and_then(Day::from_number).unwrap_or(Day::MAX)
 }

@@ -1,6 +1,6 @@
 //! The loan state of a book: products, the loan register and the business date.
 
-use super::bank_days::BankDays;
+use super::bank_days::{BankDays, calendar_day};
 use super::compact::{CompactState, CompactTerms};
 use super::control::{
     ControlSlots, Position, ROLES, Role, control_account, control_product_bits, counterparty_control,
@@ -255,8 +255,8 @@ impl Loans {
 
     /// Fills in the fields that an operation omits. A retry takes them from the original operation. Otherwise
     /// the loan comes from the event being waived or reversed, the date from the business date, and a
-    /// charge's due date from the event's date.
-    pub(crate) fn fill_defaults(&self, operation: &mut LoanOrder) {
+    /// charge's due date from the event's date. Without a business date, the date is that of the timestamp.
+    pub(crate) fn fill_defaults(&self, operation: &mut LoanOrder, timestamp: Timestamp) {
         let find_event =
             |id: EventId| self.register.events.find(id).map(|event| self.register.events.record(event));
         if operation.loan_id == 0 {
@@ -265,8 +265,13 @@ impl Loans {
             operation.loan_id = event.map_or(0, |event| self.register.record(event.loan).id);
         }
         if operation.effective_on.is_zero() {
-            operation.effective_on = find_event(operation.id)
-                .map_or(self.business_date().unwrap_or_default(), |existing| BusinessDate::new(existing.on));
+            let clock_date = || {
+                let is_used = self.behaviour.dates_first_loan_by_clock();
+                is_used.then(|| BusinessDate::new(calendar_day(timestamp).number()))
+            };
+            let original = find_event(operation.id).map(|existing| BusinessDate::new(existing.on));
+            operation.effective_on =
+                original.or(self.business_date()).or_else(clock_date).unwrap_or_default();
         }
         if let LoanAction::Charge { due_on, .. } = &mut operation.act
             && due_on.is_zero()

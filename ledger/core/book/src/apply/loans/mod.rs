@@ -123,7 +123,7 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Outcome<LoanStatus> {
-        self.loans.fill_defaults(operation);
+        self.loans.fill_defaults(operation, timestamp);
         self.resolve_due_amount(operation);
         let planner = Planner {
             loans: &self.loans,
