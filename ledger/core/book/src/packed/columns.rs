@@ -17,15 +17,15 @@ pub(super) const COLUMN_BYTES: usize = 4;
 const WINDOW_BYTES: usize = 8;
 
 #[derive(Clone, Copy)]
-struct Column {
+struct PackedColumn {
     min: u32,
     /// The number of bits per row, from 0 to 32.
     width: u8,
 }
 
 /// Packed rows. See the module documentation.
-pub(super) struct Columns {
-    layout: Box<[Column]>,
+pub(super) struct PackedRows {
+    layout: Box<[PackedColumn]>,
     row_bits: usize,
     /// The rows, followed by [`WINDOW_BYTES`] of padding.
     bits: Box<[u8]>,
@@ -35,7 +35,7 @@ fn values(row: &[u8]) -> impl Iterator<Item = u32> {
     row.as_chunks::<COLUMN_BYTES>().0.iter().map(|bytes| u32::from_le_bytes(*bytes))
 }
 
-fn layout_of(rows: &[u8], row_bytes: usize) -> Box<[Column]> {
+fn layout_of(rows: &[u8], row_bytes: usize) -> Box<[PackedColumn]> {
     let mut ranges = vec![(u32::MAX, 0_u32); row_bytes / COLUMN_BYTES];
     for row in rows.chunks_exact(row_bytes) {
         for ((min, max), value) in ranges.iter_mut().zip(values(row)) {
@@ -44,12 +44,12 @@ fn layout_of(rows: &[u8], row_bytes: usize) -> Box<[Column]> {
     }
     let column = |(min, max): (u32, u32)| {
         let width = u32::BITS - max.saturating_sub(min).leading_zeros();
-        Column { min, width: width.to_le_bytes()[0] }
+        PackedColumn { min, width: width.to_le_bytes()[0] }
     };
     ranges.into_iter().map(column).collect()
 }
 
-impl Columns {
+impl PackedRows {
     /// Packs consecutive rows of `row_bytes` each, which must be a positive multiple of [`COLUMN_BYTES`].
     pub(super) fn pack(rows: &[u8], row_bytes: usize) -> Self {
         assert!(row_bytes.is_multiple_of(COLUMN_BYTES), "a row consists of whole columns");
@@ -103,7 +103,7 @@ mod tests {
             let max = u32::MAX.checked_shr(32 - width).unwrap_or(0);
             let row = |n: u32| [n % 2, u32::MAX - (n.wrapping_mul(0x9e37_79b9) & max), 7, max * (n % 2)];
             let rows: Vec<[u32; 4]> = (0..67).map(row).collect();
-            let columns = Columns::pack(rows.as_bytes(), 16);
+            let columns = PackedRows::pack(rows.as_bytes(), 16);
             assert!(columns.row_bits <= usize::try_from(1 + 2 * width).unwrap());
             for (number, expected) in rows.iter().enumerate() {
                 let mut actual = [9_u32; 4];

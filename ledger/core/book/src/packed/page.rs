@@ -5,7 +5,7 @@
 
 #![allow(clippy::arithmetic_side_effects, reason = "positions and counts are bounded by the size of a page")]
 
-use super::columns::{COLUMN_BYTES, Columns};
+use super::columns::{COLUMN_BYTES, PackedRows};
 use std::sync::OnceLock;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
@@ -30,7 +30,7 @@ enum Location {
 pub(crate) struct PackedPage<T> {
     groups: Box<[Group]>,
     hot: Box<[T]>,
-    cold: Columns,
+    cold: PackedRows,
     cold_len: usize,
     unpacked: OnceLock<Box<[T]>>,
     /// Whether `unpacked` may differ from `cold`.
@@ -56,7 +56,7 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
         for (record, is_cold) in records.iter().zip(is_cold) {
             if *is_cold { cold.push(*record) } else { hot.push(*record) }
         }
-        let (hot, cold) = (hot.into_boxed_slice(), Columns::pack(cold.as_bytes(), size_of::<T>()));
+        let (hot, cold) = (hot.into_boxed_slice(), PackedRows::pack(cold.as_bytes(), size_of::<T>()));
         Self { groups, hot, cold, cold_len, unpacked: OnceLock::new(), is_modified: false }
     }
 
@@ -117,7 +117,7 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     pub(crate) fn release_unpacked(&mut self) {
         let is_modified = core::mem::take(&mut self.is_modified);
         if let Some(unpacked) = self.unpacked.take().filter(|_| is_modified) {
-            self.cold = Columns::pack(unpacked.as_bytes(), size_of::<T>());
+            self.cold = PackedRows::pack(unpacked.as_bytes(), size_of::<T>());
         }
     }
 
