@@ -18,7 +18,7 @@ const LOST: u32 = 1;
 const HEALTHY: u32 = 2;
 /// The timeout of a request that must succeed, and of one that cannot.
 const LONG: Duration = Duration::from_secs(20);
-const SHORT: Duration = Duration::from_millis(500);
+const SHORT: Duration = Duration::from_secs(3);
 
 /// Returns the short ids, from `first`, whose home slot is on a shard.
 pub(crate) fn ids_on(cluster: &TestCluster, shard: u32, first: u128) -> impl Iterator<Item = u128> + use<> {
@@ -28,18 +28,21 @@ pub(crate) fn ids_on(cluster: &TestCluster, shard: u32, first: u128) -> impl Ite
     })
 }
 
-/// Stops two of a shard's three replicas, and leaves their nodes running.
+/// Stops two of a shard's three replicas for good, and leaves their nodes running.
 pub(crate) async fn stop_shard(cluster: &TestCluster, shard: u32) {
-    // A change of the cluster directory would restart the replicas. Identifying the nodes is the last one.
-    for node in cluster.nodes.iter().flatten() {
-        let is_settled = |directory: &fen_cluster::directory::Directory| {
-            directory.nodes.keys().all(|node| directory.is_identified(fen_net::NodeId(*node)))
+    for (node, config) in cluster.nodes.iter().flatten().zip(&cluster.configs).take(2) {
+        let stop = async || {
+            if let Some(proposer) = node.context().router.remove(GroupId(shard)) {
+                proposer.group().stop().await;
+            }
         };
-        let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
-        assert!(node.context().router.wait_for_directory(is_settled, deadline).await);
-    }
-    for node in cluster.nodes.iter().flatten().take(2) {
-        node.context().router.remove(GroupId(shard)).unwrap().group().stop().await;
+        stop().await;
+        // A node restarts its replicas whenever the cluster directory changes. A file in place of the shard's
+        // data directory makes that fail.
+        let path = config.data.join(format!("shards/{shard}"));
+        std::fs::rename(&path, config.data.join(format!("lost-{shard}"))).unwrap();
+        std::fs::write(&path, "").unwrap();
+        stop().await;
     }
 }
 
@@ -216,7 +219,6 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     failing.extend(
         unaffected.reports().into_iter().filter(|(_, is_global)| *is_global).map(|(request, _)| request),
     );
-    // A timeout this short could also expire on a healthy shard, but the lost one is always named first.
     let outcomes = join_all(failing.iter().map(|request| send(&cluster, 2, request, SHORT))).await;
     for (request, outcome) in failing.iter().zip(outcomes) {
         assert_eq!(outcome, Err(LOST), "{request}");
