@@ -213,11 +213,13 @@ fn invariants_hold_for_regression_seeds() {
     }
 }
 
-/// The open defect that `docs/loans.md` lists. When it is fixed, move its seed to the regression seeds.
+/// The open defects that `docs/loans.md` lists. When one is fixed, move its seed to the regression seeds.
 #[test]
-fn invariants_detect_the_documented_defect() {
-    let failure = random_failure(30_862).unwrap_or_default();
-    assert!(failure.starts_with("L3"), "{failure}");
+fn invariants_detect_the_documented_defects() {
+    for (seed, invariant) in [(30_862, "L3"), (107_349, "L3"), (107_540, "L1")] {
+        let failure = random_failure(seed).unwrap_or_default();
+        assert!(failure.starts_with(invariant), "seed {seed}: {failure}");
+    }
 }
 
 /// The steps that lead to each state: current, paid ahead, overdue and non-accrual.
