@@ -3,6 +3,7 @@
 
 use super::locate::{Wanted, locates_by_home, uncontested_runs};
 use super::{Call, Gateway, malformed_response, not_bootstrapped};
+use crate::clock::ProposalClock as _;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
