@@ -290,7 +290,7 @@ fn invariants_detect_the_defects_of_behaviour_version_5() {
     }
 }
 
-/// The random sequences find those defects without being told which events to try.
+/// Random sequences alone detect those defects, without hand-written event lists.
 #[test]
 fn random_sequences_violate_the_invariants_under_behaviour_version_5() {
     let mut unviolated = vec!["L2", "L3", "L4", "L5", "L6", "L7", "L8"];
