@@ -6,6 +6,7 @@
 //! `examples/lender.rs` follows a loan from its product to its first instalment.
 
 mod methods;
+mod quotes;
 mod requests;
 
 pub use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
@@ -13,13 +14,15 @@ pub use fen_book::loan::classes::Classes;
 pub use fen_book::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
 pub use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 pub use fen_book::loan::day_end::DayEndReply;
-pub use fen_book::loan::event::{ChargeKind, EventId};
+pub use fen_book::loan::event::{ChargeKind, DebtKind, EventId};
 pub use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 pub use fen_book::loan::holidays::{Holidays, Roll};
 pub use fen_book::loan::money::{MONEY_MAX, Money};
 pub use fen_book::loan::order::{DUE, Facts, LoanAction, LoanId, LoanOrder, Opening, Reschedule};
+pub use fen_book::loan::pricing::{Floating, Points, Pricing, Repricing};
 pub use fen_book::loan::product::{Band, Funder, Limits, LineKind, Product, ProductId, SpecifiedTerms};
 pub use fen_book::loan::product_status::ProductStatus;
+pub use fen_book::loan::quote::{LoanPricing, PayoffQuote};
 pub use fen_book::loan::status::LoanStatus;
 pub use fen_book::loan::subsidy::{Compensation, Subsidy};
 pub use fen_book::loan::view::{LoanState, LoanView};

@@ -11,7 +11,7 @@ use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
 
 /// Event names, indexed by operation number.
-const EVENT_NAMES: [&str; 14] = [
+const EVENT_NAMES: [&str; 16] = [
     "line opened",
     "disbursed",
     "repaid",
@@ -26,6 +26,8 @@ const EVENT_NAMES: [&str; 14] = [
     "written off",
     "recovered",
     "sold",
+    "debt waived",
+    "settled",
 ];
 
 /// Returns the name of the loan event or day-end that posted a transfer, or `None` if the transfer is

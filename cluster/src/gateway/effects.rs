@@ -276,11 +276,18 @@ impl VisibleState {
         let owed = loan.map(owed_today);
         if let Some(payment) = operation.act.operation().spec().payment {
             let change = if payment == LoanPayment::Collected { amount.saturating_neg() } else { amount };
-            return self.balances(&[(account, change)].into());
+            let mut effects = self.balances(&[(account, change)].into());
+            let settled = owed.filter(|_| matches!(operation.act, LoanAction::Settle { .. }));
+            effects.extend(settled.map(|owed| ProposalEffect {
+                what: format!("amount waived on loan {}", operation.loan_id),
+                before: format_amount(ledger, 0),
+                after: format_amount(ledger, owed.saturating_sub(amount)),
+            }));
+            return effects;
         }
         #[allow(clippy::wildcard_enum_match_arm, reason = "the other events change no amount")]
         match &operation.act {
-            LoanAction::Charge { .. } | LoanAction::Waive { .. } => {
+            LoanAction::Charge { .. } | LoanAction::Waive { .. } | LoanAction::WaiveDebt { .. } => {
                 let Some(owed) = owed else { return Vec::new() };
                 let change = if matches!(operation.act, LoanAction::Charge { .. }) {
                     amount
@@ -300,7 +307,10 @@ impl VisibleState {
                     (format!("credit line of {}", account_label(account)), format_amount(ledger, 0));
                 vec![ProposalEffect { what: subject, before: zero, after: format_amount(ledger, amount) }]
             }
-            LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. } => {
+            LoanAction::WriteOff
+            | LoanAction::ChargeOff
+            | LoanAction::Sell { .. }
+            | LoanAction::SellAt { .. } => {
                 let Some(owed) = owed else { return Vec::new() };
                 let (subject, zero) =
                     (format!("amount owed on loan {}", operation.loan_id), format_amount(ledger, 0));
@@ -599,8 +609,14 @@ impl VisibleState {
             format!(" of {} {}", unsigned_money(ledger, amount.get()), currency(ledger))
         };
         let owed = self.loans.get(&event.loan_id).map(owed_today);
-        let is_disposal =
-            matches!(event.act, LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. });
+        let is_disposal = matches!(
+            event.act,
+            LoanAction::WriteOff
+                | LoanAction::ChargeOff
+                | LoanAction::Sell { .. }
+                | LoanAction::SellAt { .. }
+                | LoanAction::Settle { .. }
+        );
         let owed = owed
             .filter(|_| is_disposal)
             .map(|owed| format!(", of which {} is owed", format_amount(ledger, owed)));

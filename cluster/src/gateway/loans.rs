@@ -185,9 +185,7 @@ impl Gateway {
         orders: &[LoanOrder],
         call: &Call,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let required =
-            |order: &LoanOrder| order.act.opening().map_or(Behaviour::FIRST, |opening| opening.terms.needs());
-        let required = orders.iter().map(required).max().unwrap_or_default();
+        let required = orders.iter().map(|order| order.act.needs()).max().unwrap_or_default();
         let directory = self.directory_supporting(required, call).await?;
         let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());
         // A shard would choose the same date, but only for itself.

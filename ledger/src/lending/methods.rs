@@ -4,7 +4,7 @@
 use super::requests::{LendingError, LoanNumber, LoanRequest, NewLoan, ProductNumber};
 use crate::{Actor, AsyncLedger, Ledger, LedgerResult};
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::event::ChargeKind;
+use fen_book::loan::event::{ChargeKind, DebtKind};
 use fen_book::loan::order::{DUE, LoanAction, Reschedule};
 use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus;
@@ -203,5 +203,17 @@ lending_methods! {
     /// Sells the loan to a buyer, identified by the bank's own numbering.
     sell_loan(buyer: u128) {
         LoanAction::Sell { owner: buyer }
+    }
+    /// Sells the loan for a price, and posts the gain or loss.
+    sell_loan_at(buyer: u128, price: Amount) {
+        LoanAction::SellAt { owner: buyer, price }
+    }
+    /// Waives billed interest, or principal.
+    waive_debt(kind: DebtKind, amount: Amount) {
+        LoanAction::WaiveDebt { kind, amount }
+    }
+    /// Closes the loan for an agreed payment from its account, and waives the rest of the payoff amount.
+    settle_loan(payment: Amount) {
+        LoanAction::Settle { account_id: OWN_ACCOUNT, amount: payment }
     }
 }

@@ -260,7 +260,7 @@ impl HeldRole {
 }
 
 /// Operations scoped by product: loan operations, and those that reveal all activity in a currency.
-const PRODUCT_SCOPED: [Operation; 18] = [
+const PRODUCT_SCOPED: [Operation; 20] = [
     Operation::PutProduct,
     Operation::ReadLoans,
     Operation::Export,
@@ -279,10 +279,12 @@ const PRODUCT_SCOPED: [Operation; 18] = [
     Operation::ChargeOff,
     Operation::WriteOff,
     Operation::SellLoan,
+    Operation::WaiveDebt,
+    Operation::SettleLoan,
 ];
 
 /// Operations that move an amount or approve one.
-const AMOUNT_LIMITED: [Operation; 14] = [
+const AMOUNT_LIMITED: [Operation; 16] = [
     Operation::CreateTransfers,
     Operation::OpenLine,
     Operation::Disburse,
@@ -293,6 +295,8 @@ const AMOUNT_LIMITED: [Operation; 14] = [
     Operation::Waive,
     Operation::Chargeback,
     Operation::Refund,
+    Operation::WaiveDebt,
+    Operation::SettleLoan,
     Operation::ConfirmReceivable,
     Operation::PassReceivable,
     Operation::SellReceivable,

@@ -8,7 +8,7 @@ use fen_book::decision::{DecisionCause, DecisionOutcome, ScoreScale};
 use fen_book::loan::allocation::{Direction, InAdvance, Target};
 use fen_book::loan::classes::Class;
 use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment};
-use fen_book::loan::event::ChargeKind;
+use fen_book::loan::event::{ChargeKind, DebtKind};
 use fen_book::loan::holidays::{Roll, WEEKDAYS};
 use fen_book::loan::product::LineKind;
 use fen_book::loan::product_status::ProductStatus;
@@ -71,6 +71,7 @@ pub fn choices() -> Vec<Enumeration> {
         "ChargedOverdraft" ChargedOverdraft,
         "Compounding" Compounding,
         "CustomerState" CustomerState,
+        "DebtKind" DebtKind,
         "DayCount" DayCount,
         "DecisionCause" DecisionCause,
         "DecisionOutcome" DecisionOutcome,

@@ -27,6 +27,7 @@ mod line;
 pub mod loan_reply;
 pub mod loans;
 mod parse;
+mod pricing;
 pub mod product_reply;
 pub mod product_values;
 pub mod products;

@@ -4,12 +4,13 @@ use super::reply::JsonResponse;
 use crate::products::rate_per;
 use crate::responses::{Minor, ToResponse as _, responses};
 use crate::write_text;
-use fen_book::Outcome;
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::money::{Money, Parts};
+use fen_book::loan::order::LoanId;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::row::Row;
 use fen_book::loan::view::LoanView;
+use fen_book::{Book, Outcome};
 use fen_terms::Day;
 use std::fmt::Write as _;
 
@@ -113,6 +114,16 @@ responses! {
             = loan.given_up.as_ref().map(|given_up| given_up.parts.to_response()),
         recovered: Option<Minor> [skip_serializing_if = "Option::is_none"]
             = loan.given_up.as_ref().map(|given_up| given_up.recovered.to_response()),
+        /// The reference of a floating rate, in percent a year.
+        reference_rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = None,
+        /// The margin over the reference rate, in percentage points. It may be negative.
+        margin: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = None,
+        /// The amortised disbursement fees that are not income yet.
+        unearned_fee: Option<Minor> [skip_serializing_if = "Option::is_none"] = None,
+        /// The price for which the loan was sold.
+        sale_price: Option<Minor> [skip_serializing_if = "Option::is_none"] = None,
+        /// The price less the carrying amount before provisions. A loss is negative.
+        sale_gain: Option<Minor> [skip_serializing_if = "Option::is_none"] = None,
     }
 
     /// A summary of a loan in a borrower's loan list. `lookup_loans` returns the details.
@@ -153,6 +164,21 @@ impl ComponentAmounts {
 }
 
 impl LoanResponse {
+    /// Returns a loan of a book with all its details, if it exists.
+    pub fn of(book: &Book, id: LoanId) -> Option<Self> {
+        let (loans, accounts) = (book.loans(), book.accounts());
+        let (view, pricing) = (loans.view(id, accounts)?, loans.pricing(id, accounts)?);
+        Some(Self {
+            rate_since: loans.rate_since(id, accounts).map(|day| day.to_string()),
+            reference_rate: pricing.reference.map(|rate| rate.to_string()),
+            margin: pricing.margin.map(|margin| margin.to_string()),
+            unearned_fee: pricing.unearned_fee.to_response(),
+            sale_price: pricing.sale_price.to_response(),
+            sale_gain: pricing.sale_gain.to_response(),
+            ..Self::from(&view)
+        })
+    }
+
     /// Formats the rate and annualised cost, as in `12 % a year; annualised cost 12.68 %`. Returns `None` if
     /// the response has no rate.
     pub fn format_pricing(&self) -> Option<String> {

@@ -6,7 +6,7 @@ use crate::terms::{Fields, PRODUCT_TERM_FIELDS, booking_date, day, percent, peri
 use crate::write::{append, write_date};
 use crate::{FieldError, Json, Path, boolean, id, integer, money, text};
 use fen_book::loan::allocation::InAdvance;
-use fen_book::loan::event::ChargeKind;
+use fen_book::loan::event::{ChargeKind, DebtKind};
 use fen_book::loan::order::{DUE, Facts, LoanAction, LoanOrder, Opening, Reschedule};
 use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, Amount, BusinessDate, EVENTS_MAX};
@@ -78,12 +78,23 @@ fn parse_action(op: WriteOperation, fields: &Fields) -> Result<LoanAction, Field
         WriteOperation::Reverse => LoanAction::Reverse { event_id },
         WriteOperation::Chargeback => LoanAction::Chargeback { account_id, amount },
         WriteOperation::Refund => LoanAction::Refund { account_id, amount },
-        WriteOperation::Reschedule => reschedule(fields)?,
+        WriteOperation::Reschedule => LoanAction::Reschedule(reschedule(fields)?),
         WriteOperation::ChargeOff => LoanAction::ChargeOff,
         WriteOperation::WriteOff => LoanAction::WriteOff,
         WriteOperation::Recover => LoanAction::Recover { account_id, amount },
         WriteOperation::SellLoan => {
-            LoanAction::Sell { owner: fields.optional("owner", id)?.unwrap_or_default() }
+            let owner = fields.optional("owner", id)?.unwrap_or_default();
+            match fields.optional("price", money)? {
+                Some(price) => LoanAction::SellAt { owner, price: Amount::new(price) },
+                None => LoanAction::Sell { owner },
+            }
+        }
+        WriteOperation::WaiveDebt => {
+            LoanAction::WaiveDebt { kind: fields.required("kind", debt_kind)?, amount }
+        }
+        // An omitted amount must not forgive the whole loan.
+        WriteOperation::SettleLoan => {
+            LoanAction::Settle { account_id, amount: Amount::new(fields.required("amount", money)?) }
         }
         _ => return Err(fields.path_of("op").error(NOT_A_LOAN_EVENT)),
     })
@@ -112,21 +123,21 @@ fn opening(fields: &Fields, account_id: AccountId, amount: Amount) -> Result<Ope
     })
 }
 
-fn reschedule(fields: &Fields) -> Result<LoanAction, FieldError> {
+pub(crate) fn reschedule(fields: &Fields) -> Result<Reschedule, FieldError> {
     let shift = match (fields.optional("from", day)?, fields.optional("to", day)?) {
         (Some(from), Some(to)) => Some((business_date(from), business_date(to))),
         (None, None) => None,
         (Some(from), None) => Some((business_date(from), business_date(fields.required("to", day)?))),
         (None, Some(to)) => Some((business_date(fields.required("from", day)?), business_date(to))),
     };
-    Ok(LoanAction::Reschedule(Reschedule {
+    Ok(Reschedule {
         shift,
         rate: fields.optional("rate", percent)?,
         periods: fields.optional("periods", integer)?,
         first_due_on: fields.optional("first_due_on", day)?.map(business_date),
         period: fields.optional("period", period)?,
         is_reamortisation: fields.optional("reamortise", boolean)?.unwrap_or_default(),
-    }))
+    })
 }
 
 /// Parses how an advance repayment is allocated.
@@ -141,6 +152,12 @@ fn charge_kind(json: &Json, path: &Path) -> Result<ChargeKind, FieldError> {
         "penalty" => Ok(ChargeKind::Penalty),
         _ => Err(path.error("must be fee or penalty")),
     }
+}
+
+fn debt_kind(json: &Json, path: &Path) -> Result<DebtKind, FieldError> {
+    let name = text(json, path)?;
+    let kind = DebtKind::ALL.into_iter().find(|kind| kind.name() == name);
+    kind.ok_or_else(|| path.error("must be interest or principal"))
 }
 
 /// Converts a calendar day to the ledger's business date.
@@ -189,7 +206,10 @@ pub(crate) fn write_loan_command(out: &mut String, order: &LoanOrder) {
         LoanAction::Waive { forgive: Some((kind, _)), .. } => append!(out, ",\"kind\":\"{}\"", kind.name()),
         LoanAction::Reschedule(change) => write_reschedule(out, change),
         LoanAction::Sell { owner } => append!(out, ",\"owner\":\"{owner}\""),
+        LoanAction::SellAt { owner, price } => append!(out, ",\"owner\":\"{owner}\",\"price\":\"{price}\""),
+        LoanAction::WaiveDebt { kind, .. } => append!(out, ",\"kind\":\"{}\"", kind.name()),
         LoanAction::OpenLine(_)
+        | LoanAction::Settle { .. }
         | LoanAction::Disburse(_)
         | LoanAction::Repay { .. }
         | LoanAction::Prepay { .. }
@@ -203,7 +223,10 @@ pub(crate) fn write_loan_command(out: &mut String, order: &LoanOrder) {
     }
 }
 
-fn write_reschedule(out: &mut String, change: &Reschedule) {
+pub(crate) fn write_reschedule(out: &mut String, change: &Reschedule) {
+    if let Some(rate) = change.rate {
+        append!(out, ",\"rate\":\"{rate}\"");
+    }
     if let Some((from, to)) = change.shift {
         write_date(out, "from", from);
         write_date(out, "to", to);
@@ -247,6 +270,8 @@ mod tests {
             let extra_fields = match op {
                 "charge" => r#","kind":"penalty","due_on":"2026-04-01","amount":"5""#,
                 "reschedule" => r#","from":"2026-04-01","to":"2026-04-15""#,
+                "waive_debt" => r#","kind":"interest","amount":"5""#,
+                "settle" => r#","amount":"0""#,
                 "disburse" => {
                     r#","product_id":1,"amount":"5","rounding":{"mode":"half_up","to":"1"},"score":600"#
                 }
@@ -257,6 +282,7 @@ mod tests {
             assert!(read(op, &line).is_ok(), "{op}");
             assert_eq!(read(op, &line.replace("loan_id", "lone_id")), Err("lone_id".into()), "{op}");
         }
+        assert_eq!(read("settle", r#"{"id":1,"loan_id":2}"#), Err("amount".into()));
         assert_eq!(read("charge", r#"{"kind":"tax"}"#), Err("kind".into()));
         assert_eq!(read("reschedule", r#"{"from":"2026-04-01"}"#), Err("to".into()));
     }

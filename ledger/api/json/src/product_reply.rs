@@ -181,6 +181,7 @@ fn rules(product: &Product) -> Vec<(&'static str, Option<Value>)> {
     ];
     rules.extend(classification_rules(&product.classes));
     rules.extend(parties(product));
+    rules.extend(crate::pricing::pricing_rules(&product.pricing));
     rules
 }
 

@@ -18,7 +18,7 @@ use fen_terms::{Currency, Percent, RateBasis};
 use std::sync::Arc;
 
 /// The fields of a product other than its terms.
-const RULE_FIELDS: [&str; 34] = [
+const RULE_FIELDS: [&str; 37] = [
     "op",
     "id",
     "ledger",
@@ -53,6 +53,9 @@ const RULE_FIELDS: [&str; 34] = [
     "subsidy",
     "compensation",
     "watch",
+    "floating",
+    "repricing",
+    "amortise_disbursement_fee",
 ];
 
 /// The default penalty interest multiple: 1.5 times the loan's rate.
@@ -107,6 +110,7 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
         // An explicit default is normalised to `None`, so that a product returned term by term parses to the
         // same product.
         watch: fields.optional("watch", watch)?.filter(|watch| *watch != Watch::default()),
+        pricing: crate::pricing::pricing(&fields)?,
     })
 }
 

@@ -275,6 +275,9 @@ fn loan_request(operation: Operation, subject: Subject) -> Option<OperationReque
             .command(&format!("loan write-off {loan}"))
             .form(subject, form("write_off"), ""),
         Op::SellLoan => loan_line("sell", ",\"owner\":\"7\"").command(&format!("loan sell {loan} 7")),
+        Op::WaiveDebt => loan_line("waive_debt", &format!(",\"kind\":\"principal\"{sum}"))
+            .command(&format!("loan waive {loan} {major} --kind principal")),
+        Op::SettleLoan => loan_line("settle", &sum).command(&format!("loan settle {loan} {major}")),
         _other_group => return None,
     })
 }
@@ -417,6 +420,8 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
         | Op::Reschedule
         | Op::ChargeOff
         | Op::WriteOff
+        | Op::WaiveDebt
+        | Op::SettleLoan
         | Op::SellLoan => loan_request(operation, subject).unwrap_or_default(),
     }
 }

@@ -117,6 +117,8 @@ acts! {
     Prepay: Repays,
     /// A recovery on a loan that was written off.
     Recover: Repays,
+    /// A negotiated settlement, of which she pays the agreed part.
+    SettleLoan: Repays,
     OpenLine: Agrees,
     Charge: Agrees,
     Waive: Agrees,
@@ -124,6 +126,7 @@ acts! {
     ChargeOff: Agrees,
     WriteOff: Agrees,
     SellLoan: Agrees,
+    WaiveDebt: Agrees,
     OpenAccount: Agrees,
     SetLimit: Agrees,
     OpenDeposit: Agrees,
@@ -505,7 +508,9 @@ fn expected_changes(operation: Act, condition: Condition) -> Observation {
         Act::Lend | Act::LendLate | Act::ChargeBack | Act::Refund | Act::TakeBackRepayment => {
             Observation { anna: S, ..none }
         }
-        Act::Repay | Act::RepayLate | Act::Prepay | Act::Recover => Observation { anna: -S, ..none },
+        Act::Repay | Act::RepayLate | Act::Prepay | Act::Recover | Act::SettleLoan => {
+            Observation { anna: -S, ..none }
+        }
         Act::PassPart => Observation { parts: -S, ..none },
         Act::OpenLine
         | Act::Charge
@@ -514,6 +519,7 @@ fn expected_changes(operation: Act, condition: Condition) -> Observation {
         | Act::ChargeOff
         | Act::WriteOff
         | Act::SellLoan
+        | Act::WaiveDebt
         | Act::OpenAccount
         | Act::SetLimit
         | Act::OpenDeposit

@@ -130,4 +130,8 @@ rules! {
     writes_off_amount_owed since SIXTH;
     /// A due date that is rolled onto or before the previous one moves to the next free business day.
     separates_rolled_due_dates since SIXTH;
+    /// Interest and principal can be waived, a loan can be settled by agreement, and a sale can have a price.
+    supports_waivers_and_sale_prices since SIXTH;
+    /// A product can have a floating rate, reprice its loans and amortise its disbursement fee.
+    supports_pricing_rules since SIXTH;
 }

@@ -170,9 +170,15 @@ impl Loans {
         let is_repost_pending = compact.is_none()
             && !loan.behaviour.separates_funder_interest()
             && self.behaviour.separates_funder_interest();
+        // A repricing wakes the loan earlier, and still does if a later product version withdrew it.
+        let wakes_in_time = |wakes_on| {
+            let (expected, stored) = (self.wake_for_repricing(slot, wakes_on, accounts), record.wakes_on());
+            let is_early = stored.is_some_and(|stored| expected.is_none_or(|expected| stored < expected));
+            stored == expected || (is_early && self.may_reprice(slot))
+        };
         let is_consistent = outlook.as_ref().is_ok_and(|outlook| {
             outlook.position == loan.posted
-                && (outlook.wakes_on == record.wakes_on() || is_repost_pending)
+                && (wakes_in_time(outlook.wakes_on) || is_repost_pending)
                 && outlook.compact == compact
         });
         if !is_consistent {

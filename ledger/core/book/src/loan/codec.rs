@@ -4,7 +4,7 @@
 use super::allocation::{Direction, InAdvance};
 use super::classes::Class;
 use super::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
-use super::event::ChargeKind;
+use super::event::{ChargeKind, DebtKind};
 use super::holidays::Roll;
 use super::money::{MONEY_MAX, Money};
 use super::order::{DISBURSE, Facts, LoanAction, LoanOrder, OPEN_LINE, Opening};
@@ -53,6 +53,7 @@ indexed_choices! {
     settlement_day: SettlementDay;
     down_payment_from: DownPaymentFrom;
     charge_kind: ChargeKind;
+    debt_kind: DebtKind;
     line_kind: LineKind;
     roll: Roll;
     class: Class;
@@ -63,7 +64,7 @@ impl Writer {
         self.u128(value.or_zero().to_amount().get());
     }
 
-    fn rate(&mut self, value: Rate) {
+    pub(super) fn rate(&mut self, value: Rate) {
         self.rate_basis(value.basis);
         self.percent(value.percent);
     }
@@ -130,7 +131,7 @@ impl Reader<'_> {
             .and_then(|minor| Money::from_amount(Amount::new(minor)))
     }
 
-    fn rate(&mut self) -> Option<Rate> {
+    pub(super) fn rate(&mut self) -> Option<Rate> {
         Some(Rate { basis: self.rate_basis()?, percent: self.percent()? })
     }
 

@@ -11,8 +11,8 @@ use crate::quantity::BusinessDate;
 /// a product.
 pub const CHUNK_LOANS: usize = 16_384;
 
-/// Maximum number of timestamps per unit: a loan's collection, its automatic write-off, and its product's
-/// transfers if the chunk has no other loan of that product.
+/// Maximum number of timestamps per unit: a loan's repricing, collection and automatic write-off, and its
+/// product's transfers if the chunk has no other loan of that product.
 const TIMESTAMPS_PER_UNIT: usize = 128;
 
 /// [`TIMESTAMPS_PER_EVENT`] as a count.
@@ -21,7 +21,7 @@ const EVENT_TIMESTAMPS: usize = 32;
 const _: () = assert!(TIMESTAMPS_PER_EVENT == 32, "the two constants must be equal");
 
 const _: () =
-    assert!(2 * EVENT_TIMESTAMPS + ROLES <= TIMESTAMPS_PER_UNIT, "a loan's timestamps must fit in one unit");
+    assert!(3 * EVENT_TIMESTAMPS + ROLES <= TIMESTAMPS_PER_UNIT, "a loan's timestamps must fit in one unit");
 
 /// Number of product accruals, at one timestamp each, that use as much of a chunk as one loan.
 pub(crate) const PRODUCTS_PER_UNIT: usize = 64;

@@ -1,7 +1,7 @@
 //! Loan events, as read by the fold.
 
 use super::allocation::InAdvance;
-use super::money::Money;
+use super::money::{Component, Money};
 use fen_terms::{Day, Percent, Period};
 
 /// The id of a loan event. It is chosen by the client and shares one namespace with transfer ids.
@@ -25,6 +25,35 @@ impl ChargeKind {
         match self {
             Self::Fee => "fee",
             Self::Penalty => "penalty",
+        }
+    }
+}
+
+/// The part of a debt that is waived.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum DebtKind {
+    /// Interest that was billed and is unpaid.
+    Interest,
+    /// Principal, whether or not it is due.
+    Principal,
+}
+
+impl DebtKind {
+    /// All variants.
+    pub const ALL: [Self; 2] = [Self::Interest, Self::Principal];
+
+    /// Returns the name used in APIs and output.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Interest => "interest",
+            Self::Principal => "principal",
+        }
+    }
+
+    pub(super) const fn component(self) -> Component {
+        match self {
+            Self::Interest => Component::Interest,
+            Self::Principal => Component::Principal,
         }
     }
 }
@@ -138,6 +167,25 @@ pub enum EventKind {
         /// The buyer.
         owner: u128,
     },
+    /// The loan was sold for a price.
+    SellAt {
+        /// The buyer.
+        owner: u128,
+        /// The price.
+        price: Money,
+    },
+    /// Interest or principal was waived, oldest first.
+    WaiveDebt {
+        /// Whether interest or principal is waived.
+        kind: DebtKind,
+        /// The amount waived.
+        amount: Money,
+    },
+    /// The loan was closed for an agreed payment, and the rest of the payoff amount was waived.
+    Settle {
+        /// The payment.
+        amount: Money,
+    },
 }
 
 impl Event {
@@ -161,6 +209,9 @@ impl Event {
             | EventKind::ChargeOff
             | EventKind::WriteOff
             | EventKind::Recover { .. }
+            | EventKind::SellAt { .. }
+            | EventKind::WaiveDebt { .. }
+            | EventKind::Settle { .. }
             | EventKind::Sell { .. } => self.effective_on,
         }
     }
@@ -189,6 +240,9 @@ pub(super) fn is_contractual(event: &Event, events: &[Event]) -> bool {
         | EventKind::ChargeOff
         | EventKind::WriteOff
         | EventKind::Recover { .. }
+        | EventKind::SellAt { .. }
+        | EventKind::WaiveDebt { .. }
+        | EventKind::Settle { .. }
         | EventKind::Sell { .. } => false,
     }
 }

@@ -18,15 +18,19 @@
 
 use super::allocation::InAdvance;
 use super::bullet::BulletInterest;
+use super::concession::Concessions;
 use super::contract::{Contract, InterestOn, Prepayment};
 use super::conversion::from_terms;
+use super::deferred_fee::FeeSchedule;
 use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::event_behaviours::EventBehaviours;
 use super::money::{Component, Money, Parts};
 use super::row::{Row, RowKind};
+use super::sale::SalePrice;
 use super::status::LoanStatus;
+use crate::bank_ids::is_bank_id;
 use crate::behaviour::Behaviour;
-use fen_terms::{Day, Draw, Rate, Span, Terms};
+use fen_terms::{Day, Draw, Percent, Rate, Span, Terms};
 use std::collections::BTreeMap;
 
 /// The effect of one event.
@@ -175,6 +179,14 @@ pub struct LoanLifecycle<'a> {
     pub(super) waived_penalties: Vec<(u32, Money)>,
     /// The amount that would have settled the loan when it was written off.
     pub(crate) owed_at_write_off: Money,
+    /// The interest and principal that were forgiven.
+    pub(super) concessions: Concessions,
+    /// The price and its result, if the loan was sold for a price.
+    pub(super) sale_price: Option<SalePrice>,
+    /// The disbursement fees since the loan was last fully repaid.
+    pub(super) fee_schedules: Vec<FeeSchedule>,
+    /// The first day that a row's `interest_settled` covers, by row key, where its subsidy depends on that.
+    pub(super) accrued_since: BTreeMap<u32, Day>,
     pub(super) next_key: u32,
 }
 
@@ -242,6 +254,10 @@ impl<'a> LoanLifecycle<'a> {
             penalty_marks: BTreeMap::new(),
             waived_penalties: Vec::new(),
             owed_at_write_off: Money::ZERO,
+            concessions: Concessions::default(),
+            sale_price: None,
+            fee_schedules: Vec::new(),
+            accrued_since: BTreeMap::new(),
             next_key: 0,
         }
     }
@@ -253,6 +269,9 @@ impl<'a> LoanLifecycle<'a> {
         if self.draws.is_empty() && !matches!(event.kind, EventKind::Disburse { .. }) {
             return Err(LoanStatus::EventMustNotPrecedeDisbursement);
         }
+        if self.concessions.is_negotiated {
+            return Err(LoanStatus::LoanClosed);
+        }
         self.accrue_late_charges_to(on);
         self.reprice_on_balance(on);
         self.fix_instalments_before(on);
@@ -260,17 +279,7 @@ impl<'a> LoanLifecycle<'a> {
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;
         match event.kind {
-            EventKind::Disburse { amount } => {
-                self.check_drawable()?;
-                if !self.outstanding().principal.is_positive() {
-                    self.watched = None;
-                }
-                self.watch_after_concession(on, self.days_past_due(on));
-                self.draw(amount, on)?;
-                self.subsidise();
-                let withheld = self.withhold(amount, on);
-                effect.parts = self.use_overpaid(on) + withheld;
-            }
+            EventKind::Disburse { amount } => effect.parts = self.disburse(amount, on)?,
             EventKind::Repay { amount, in_advance } => {
                 let rest =
                     self.repay(amount, on, in_advance.unwrap_or(self.contract.in_advance), &mut effect);
@@ -292,7 +301,7 @@ impl<'a> LoanLifecycle<'a> {
             EventKind::ShiftDueDate { from, to } => {
                 self.amend(&mut effect, |state| state.shift_due_date(from, to, on))?;
             }
-            EventKind::ChangeRate { rate } => self.amend(&mut effect, |state| state.change_rate(rate, on))?,
+            EventKind::ChangeRate { rate } => self.apply_rate(rate, &mut effect)?,
             EventKind::ChangePeriods { periods } => {
                 self.amend(&mut effect, |state| state.change_periods(periods, on))?;
             }
@@ -315,19 +324,42 @@ impl<'a> LoanLifecycle<'a> {
                     credited: self.rows.iter().map(|row| row.credited).sum(),
                 });
             }
-            EventKind::WriteOff => {
-                effect.parts = self.write_off(on);
-            }
+            EventKind::WriteOff => effect.parts = self.write_off(on),
             EventKind::Recover { amount } => self.recovered += amount,
-            EventKind::Sell { owner } => {
-                let (earned, accrued) = (earned(self, on), self.accrued_by(on));
-                self.sold = Some(Sold { owner, on, earned, accrued });
-            }
+            EventKind::Sell { owner } => self.sell(owner, None, on),
+            EventKind::SellAt { owner, price } => self.sell(owner, Some(price), on),
+            EventKind::WaiveDebt { kind, amount } => self.waive_debt(kind, amount, &mut effect)?,
+            EventKind::Settle { amount } => self.settle_by_agreement(amount, &mut effect)?,
         }
         effect.overpaid = self.overpaid - overpaid_before;
         self.effects.push(effect);
         self.reprice_on_balance(on);
         self.subsidise();
+        Ok(())
+    }
+
+    /// Applies a draw, and returns the amounts that were withheld from it or paid from an overpayment.
+    fn disburse(&mut self, amount: Money, on: Day) -> Result<Parts, LoanStatus> {
+        self.check_drawable()?;
+        if !self.outstanding().principal.is_positive() {
+            self.watched = None;
+            self.fee_schedules.clear();
+        }
+        self.watch_after_concession(on, self.days_past_due(on));
+        self.draw(amount, on)?;
+        self.subsidise();
+        let withheld = self.withhold(amount, on);
+        self.schedule_fee(withheld.fees, on);
+        Ok(self.use_overpaid(on) + withheld)
+    }
+
+    /// Applies a new rate. A lower rate for the whole product is no concession to this borrower.
+    fn apply_rate(&mut self, rate: Percent, effect: &mut Effect) -> Result<(), LoanStatus> {
+        let (on, watched) = (effect.on, self.watched);
+        self.amend(effect, |state| state.change_rate(rate, on))?;
+        if is_bank_id(effect.event) {
+            self.watched = watched;
+        }
         Ok(())
     }
 
@@ -391,11 +423,12 @@ impl<'a> LoanLifecycle<'a> {
         self.rows.sort_by_key(|row| (row.due_on, row.kind, row.key));
     }
 
-    fn reprice_on_balance(&mut self, as_of: Day) {
+    pub(super) fn reprice_on_balance(&mut self, as_of: Day) {
         // Nothing is billed on a written-off loan. Before behaviour version 5, billing continued.
         let is_written_off =
             self.written_off_on.is_some() && self.contract.behaviour.stops_billing_after_write_off();
-        if self.contract.interest_on == InterestOn::Balance && !self.is_settled_early && !is_written_off {
+        let is_final = self.is_settled_early || is_written_off || self.concessions.is_negotiated;
+        if self.contract.interest_on == InterestOn::Balance && !is_final {
             self.reprice(0, Some(self.repricing_cutoff(as_of)));
         }
     }

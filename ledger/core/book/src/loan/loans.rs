@@ -43,6 +43,8 @@ pub(crate) struct ProductVersions {
     pub(crate) subsidies: BTreeMap<u128, Money>,
     /// The interest that the loans have accrued but not billed.
     pub(crate) accruals: Accruals,
+    /// Whether any version has a floating rate or a repricing. Derived from the versions.
+    pub(crate) announces_rates: bool,
 }
 
 impl ProductVersions {
@@ -327,7 +329,9 @@ impl Loans {
             borrowers: 0,
             subsidies: BTreeMap::new(),
             accruals: Accruals::default(),
+            announces_rates: false,
         });
+        entry.announces_rates |= product.pricing.floating.is_some() || product.pricing.repricing.is_some();
         entry.versions.push(product.clone());
         Some(())
     }
@@ -521,6 +525,7 @@ impl Loans {
     }
 
     fn update_totals(&mut self, slot: LoanSlot, before: &LoanRecord, change: &Position, accounts: &Accounts) {
+        self.advance_wake_date(slot, accounts);
         let borrowers = self.register.update_indexes(slot, before, accounts);
         let owed = self.register.record(slot).owed();
         let product_id = self.register.agreement(slot).product_id;

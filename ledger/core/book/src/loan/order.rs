@@ -1,10 +1,11 @@
 //! Loan operations that clients submit, one per event, and their log encoding.
 
 use super::allocation::InAdvance;
-use super::event::{ChargeKind, EventId, EventKind};
+use super::event::{ChargeKind, DebtKind, EventId, EventKind};
 use super::money::Money;
 use super::product::{ProductId, SpecifiedTerms};
 use super::status::LoanStatus;
+use crate::behaviour::Behaviour;
 use crate::codec::{Reader, Writer};
 use crate::quantity::{AccountId, Amount, BusinessDate};
 use fen_terms::{Day, Percent, Period};
@@ -19,6 +20,9 @@ pub const DUE: Amount = Amount::new(u128::MAX - 1);
 /// The numbers of the operations that open a line or loan. See [`LoanAction::number`].
 pub(super) const OPEN_LINE: u16 = 1;
 pub(super) const DISBURSE: u16 = 2;
+
+/// The log tag of a sale for a price. Every other action is tagged with its number.
+const SELL_AT: u16 = 0x800e;
 
 /// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -141,6 +145,27 @@ pub enum LoanAction {
         /// The buyer.
         owner: u128,
     },
+    /// Sells the loan for a price, with a gain or loss.
+    SellAt {
+        /// The buyer.
+        owner: u128,
+        /// The price.
+        price: Amount,
+    },
+    /// Waives billed interest, or principal.
+    WaiveDebt {
+        /// Whether interest or principal is waived.
+        kind: DebtKind,
+        /// The amount.
+        amount: Amount,
+    },
+    /// Closes the loan for an agreed payment, and waives the rest of the payoff amount.
+    Settle {
+        /// The account to debit.
+        account_id: AccountId,
+        /// The payment, which may be zero.
+        amount: Amount,
+    },
 }
 
 /// A change to exactly one of a schedule's due dates, rate or number of instalments. With a first due date,
@@ -179,8 +204,19 @@ impl LoanAction {
             Self::ChargeOff => 11,
             Self::WriteOff => 12,
             Self::Recover { .. } => 13,
-            Self::Sell { .. } => 14,
+            Self::Sell { .. } | Self::SellAt { .. } => 14,
+            Self::WaiveDebt { .. } => 15,
+            Self::Settle { .. } => 16,
         }
+    }
+
+    /// Returns the earliest behaviour version that supports the action. A mixed-release cluster accepts only
+    /// what its oldest replica can read.
+    pub fn needs(&self) -> Behaviour {
+        if matches!(self, Self::SellAt { .. } | Self::WaiveDebt { .. } | Self::Settle { .. }) {
+            return Behaviour::since(Behaviour::supports_waivers_and_sale_prices);
+        }
+        self.opening().map_or(Behaviour::FIRST, |opening| opening.terms.needs())
     }
 
     /// Returns the requested amount, if the action moves money or sets an amount.
@@ -192,6 +228,9 @@ impl LoanAction {
             | Self::Charge { amount, .. }
             | Self::Chargeback { amount, .. }
             | Self::Refund { amount, .. }
+            | Self::SellAt { price: amount, .. }
+            | Self::WaiveDebt { amount, .. }
+            | Self::Settle { amount, .. }
             | Self::Recover { amount, .. } => Some(*amount),
             Self::Waive { forgive, .. } => match forgive {
                 Some((_, amount)) => Some(*amount),
@@ -213,8 +252,11 @@ impl LoanAction {
             | Self::Prepay { account_id, .. }
             | Self::Chargeback { account_id, .. }
             | Self::Refund { account_id, .. }
+            | Self::Settle { account_id, .. }
             | Self::Recover { account_id, .. } => Some(*account_id),
             Self::Charge { .. }
+            | Self::SellAt { .. }
+            | Self::WaiveDebt { .. }
             | Self::Waive { .. }
             | Self::Reverse { .. }
             | Self::Reschedule(_)
@@ -262,6 +304,9 @@ impl LoanAction {
             | Self::ChargeOff
             | Self::WriteOff
             | Self::Recover { .. }
+            | Self::SellAt { .. }
+            | Self::WaiveDebt { .. }
+            | Self::Settle { .. }
             | Self::Sell { .. } => None,
         }
     }
@@ -298,13 +343,13 @@ impl LoanAction {
             (Self::Charge { kind, .. }, Self::Charge { kind: new, .. }) if kind == new => {
                 Status::ExistsWithDifferentDueOn
             }
-            (Self::Charge { .. }, _) => Status::ExistsWithDifferentKind,
+            (Self::Charge { .. } | Self::WaiveDebt { .. }, _) => Status::ExistsWithDifferentKind,
             (Self::Waive { event_id, .. }, Self::Waive { event_id: new, .. }) if event_id == new => {
                 Status::ExistsWithDifferentKind
             }
             (Self::Waive { .. } | Self::Reverse { .. }, _) => Status::ExistsWithDifferentEventId,
             (Self::Reschedule(_), _) => Status::ExistsWithDifferentSchedule,
-            (Self::Sell { .. }, _) => Status::ExistsWithDifferentOwner,
+            (Self::Sell { .. } | Self::SellAt { .. }, _) => Status::ExistsWithDifferentOwner,
             _ => Status::ExistsWithDifferentFields,
         })
     }
@@ -329,6 +374,9 @@ pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind
         LoanAction::WriteOff => EventKind::WriteOff,
         LoanAction::Recover { .. } => EventKind::Recover { amount },
         LoanAction::Sell { owner } => EventKind::Sell { owner: *owner },
+        LoanAction::SellAt { owner, .. } => EventKind::SellAt { owner: *owner, price: amount },
+        LoanAction::WaiveDebt { kind, .. } => EventKind::WaiveDebt { kind: *kind, amount },
+        LoanAction::Settle { .. } => EventKind::Settle { amount },
         LoanAction::OpenLine(_) | LoanAction::Reverse { .. } => return None,
     })
 }
@@ -355,7 +403,7 @@ impl Writer {
         self.u128(order.id);
         self.u128(order.loan_id);
         self.date(order.effective_on);
-        self.u16(order.act.number());
+        self.u16(if matches!(order.act, LoanAction::SellAt { .. }) { SELL_AT } else { order.act.number() });
         match &order.act {
             LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.opening(opening),
             LoanAction::Repay { account_id, amount, in_advance } => {
@@ -366,6 +414,7 @@ impl Writer {
             LoanAction::Prepay { account_id, amount }
             | LoanAction::Chargeback { account_id, amount }
             | LoanAction::Refund { account_id, amount }
+            | LoanAction::Settle { account_id, amount }
             | LoanAction::Recover { account_id, amount } => {
                 self.u128(account_id.get());
                 self.amount(*amount);
@@ -396,6 +445,14 @@ impl Writer {
             }
             LoanAction::ChargeOff | LoanAction::WriteOff => {}
             LoanAction::Sell { owner } => self.u128(*owner),
+            LoanAction::SellAt { owner, price } => {
+                self.u128(*owner);
+                self.amount(*price);
+            }
+            LoanAction::WaiveDebt { kind, amount } => {
+                self.debt_kind(*kind);
+                self.amount(*amount);
+            }
         }
     }
 }
@@ -433,6 +490,9 @@ impl Reader<'_> {
             12 => LoanAction::WriteOff,
             13 => LoanAction::Recover { account_id: self.account()?, amount: self.amount()? },
             14 => LoanAction::Sell { owner: self.u128()? },
+            SELL_AT => LoanAction::SellAt { owner: self.u128()?, price: self.amount()? },
+            15 => LoanAction::WaiveDebt { kind: self.debt_kind()?, amount: self.amount()? },
+            16 => LoanAction::Settle { account_id: self.account()?, amount: self.amount()? },
             _ => return None,
         })
     }

@@ -237,7 +237,8 @@ impl LoanLifecycle<'_> {
     fn outstanding_principal(&self) -> Money {
         let credited: Money = self.rows.iter().map(|row| row.credited - row.credited_open()).sum();
         let settled: Money = self.rows.iter().map(|row| row.paid.principal + row.written_off.principal).sum();
-        self.drawn() + credited - settled
+        let waived = |row: &Row| row.principal_scheduled_cleared() - row.principal_scheduled_paid();
+        self.drawn() + credited - settled - self.rows.iter().map(waived).sum::<Money>()
     }
 
     /// Returns an instalment's interest on the actual balance, up to a date within or before its period.
@@ -297,7 +298,8 @@ impl LoanLifecycle<'_> {
     /// Returns the interest that was paid on future instalments but has not accrued if the loan is settled on
     /// a date, by row key. Loans under earlier behaviour versions do not refund it.
     pub(super) fn unearned_interest_by_row(&self, on: Day) -> Vec<(u32, Money)> {
-        if !self.contract.behaviour.refunds_unearned_interest() || self.written_off_on.is_some() {
+        let is_final = self.written_off_on.is_some() || self.concessions.is_negotiated;
+        if !self.contract.behaviour.refunds_unearned_interest() || is_final {
             return Vec::new();
         }
         let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
@@ -350,7 +352,7 @@ impl LoanLifecycle<'_> {
     /// Returns the amount that settles the loan by component, ignoring any overpayment. Only accrued interest
     /// is included.
     pub fn owed_on_settlement(&self, on: Day) -> Parts {
-        if self.written_off_on.is_some() {
+        if self.written_off_on.is_some() || self.concessions.is_negotiated {
             return self.outstanding();
         }
         if !self.dues_reduce_interest(on) {
@@ -391,7 +393,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the unpaid interest of the current period up to a date.
     pub fn accrued(&self, on: Day) -> Money {
-        self.interest_to_date(on).1
+        if self.concessions.is_negotiated { Money::ZERO } else { self.interest_to_date(on).1 }
     }
 
     /// Returns the instalment whose period contains a date, and its unpaid interest up to that date.
@@ -470,7 +472,7 @@ impl LoanLifecycle<'_> {
 
     /// Settles the loan with interest to date. Interest on later instalments is never billed. This is
     /// automatic when interest accrues on the balance, unless it was fixed at origination.
-    fn settle(&mut self, mut amount: Money, on: Day, effect: &mut Effect) -> Money {
+    pub(super) fn settle(&mut self, mut amount: Money, on: Day, effect: &mut Effect) -> Money {
         if self.dues_reduce_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
         }
@@ -569,6 +571,9 @@ impl LoanLifecycle<'_> {
             && (keeps_accrued || paid.interest == interest)
         {
             current.from = counts_from.min(current.due_on);
+            if paid.interest == interest {
+                self.accrued_since.remove(&current.key);
+            }
             if keeps_accrued {
                 // The instalment keeps the interest accrued so far that this row does not take over, whether
                 // or not it has been paid.
@@ -582,7 +587,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the unpaid principal of future instalments that a prepayment can replace.
-    fn principal_in_advance(&self, on: Day) -> Money {
+    pub(super) fn principal_in_advance(&self, on: Day) -> Money {
         let future = |row: &&Row| row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance;
         let is_scheduled_only = self.event_behaviour.prepays_only_scheduled_principal();
         let unpaid = |row: &Row| {

@@ -78,6 +78,7 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
     };
     position[Role::Overpaid] = -state.overpaid;
     position[Role::Recovery] -= state.recovered;
+    position[Role::Waived] += state.concessions.principal_expensed;
     compensate(&mut position, product);
     if product.funders.is_empty() {
         // The bank holds the entire loan.
@@ -90,7 +91,9 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
         let accrued =
             if state.posting_behaviour.keeps_interest_before_sale() { sold.accrued } else { Money::ZERO };
         transfer_to_buyer(&mut position, state, (sold.earned, accrued), as_of);
+        state.post_sale_result(&mut position);
     }
+    state.defer_fees(&mut position, product, as_of);
     apply_provision(&mut position, product, classify(state, product, as_of).class);
     position
 }
@@ -237,6 +240,7 @@ pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> 
         .chain(late_fee)
         .chain(write_off_on)
         .chain(aged)
+        .chain(state.next_fee_release(product, as_of))
         .filter(|day| *day > as_of)
         .min()
 }

@@ -10,6 +10,7 @@ use super::contract::{Contract, DownPaymentFrom, InterestOn, Prepayment, Settlem
 use super::fees::Fees;
 use super::holidays::Holidays;
 use super::money::{MONEY_MAX, Money};
+use super::pricing::Pricing;
 use super::status::LoanStatus;
 use super::subsidy::{Compensation, Subsidy};
 use crate::behaviour::Behaviour;
@@ -182,6 +183,8 @@ pub struct Product {
     /// How a restructured loan is classified. Defaults to [`Watch::default`]. Loans under the first behaviour
     /// version have no watch period.
     pub watch: Option<Watch>,
+    /// The floating rate, the repricing of open loans and the amortisation of fees.
+    pub pricing: Pricing,
 }
 
 named! {
@@ -222,6 +225,9 @@ impl SpecifiedTerms {
 impl Product {
     /// Returns the earliest behaviour version that supports the product, like [`SpecifiedTerms::needs`].
     pub fn needs(&self) -> Behaviour {
+        if self.pricing != Pricing::default() {
+            return Behaviour::since(Behaviour::supports_pricing_rules);
+        }
         let has_extended_fields = self.rate_per.is_some() || self.watch.is_some();
         if has_extended_fields { Behaviour::SECOND } else { self.terms.needs() }
     }
@@ -291,7 +297,7 @@ impl Product {
         }
         let terms = Terms {
             principal: fen_terms::Money::ZERO,
-            rate: merge_term(product.rate, loan_terms.rate)?.unwrap_or(Rate::annual(Percent::ZERO)),
+            rate: self.loan_rate(loan_terms)?,
             amortisation: merge_term(product.amortisation, loan_terms.amortisation)?
                 .unwrap_or(Amortisation::EqualInstalment),
             interest: merge_term(product.interest, loan_terms.interest)?.unwrap_or(InterestMethod::Declining),
@@ -330,6 +336,16 @@ impl Product {
             },
             behaviour,
         })
+    }
+
+    /// Returns a new loan's rate. A floating rate is annual, and defaults to the reference plus the margin.
+    fn loan_rate(&self, loan_terms: &SpecifiedTerms) -> Result<Rate, LoanStatus> {
+        let specified = merge_term(self.terms.rate, loan_terms.rate)?;
+        let Some(floating) = self.pricing.floating else {
+            return Ok(specified.unwrap_or(Rate::annual(Percent::ZERO)));
+        };
+        let rate = specified.or_else(|| floating.rate()).ok_or(LoanStatus::TermMissing)?;
+        if rate.basis == RateBasis::Annual { Ok(rate) } else { Err(LoanStatus::RateOutsideProduct) }
     }
 
     fn timing(&self, loan_terms: &SpecifiedTerms) -> Result<Timing, LoanStatus> {

@@ -8,6 +8,7 @@ use super::allocation::{Allocation, TARGETS, Target};
 use super::classes::{Classes, Watch};
 use super::fees::{FeeRule, Fees, LateFee};
 use super::holidays::{HOLIDAYS_MAX, Holidays, WEEKDAYS};
+use super::pricing::{Floating, Pricing, Repricing};
 use super::product::{Band, FUNDERS_MAX, Funder, Limits, Product, REGIONS_MAX};
 use super::subsidy::{Compensation, Subsidy};
 use crate::codec::{Reader, Writer};
@@ -21,7 +22,10 @@ const HAS_EXTENSIONS: u8 = 2;
 /// The presence bits of the extension fields.
 const HAS_RATE_PER: u16 = 1;
 const HAS_WATCH: u16 = 2;
-const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH;
+const HAS_FLOATING: u16 = 4;
+const HAS_REPRICING: u16 = 8;
+const AMORTISES_FEE: u16 = 16;
+const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH | HAS_FLOATING | HAS_REPRICING | AMORTISES_FEE;
 
 impl Writer {
     pub(crate) fn product(&mut self, product: &Product) {
@@ -92,9 +96,12 @@ impl Writer {
     }
 
     fn product_extensions(&mut self, product: &Product) {
-        let Product { rate_per, watch, .. } = product;
+        let Product { rate_per, watch, pricing, .. } = product;
         let present = if rate_per.is_some() { HAS_RATE_PER } else { 0 };
         let present = present | if watch.is_some() { HAS_WATCH } else { 0 };
+        let present = present | if pricing.floating.is_some() { HAS_FLOATING } else { 0 };
+        let present = present | if pricing.repricing.is_some() { HAS_REPRICING } else { 0 };
+        let present = present | if pricing.amortises_fee { AMORTISES_FEE } else { 0 };
         let collects_in_full = if product.collects_in_full { COLLECTS_IN_FULL } else { 0 };
         if present == 0 {
             return self.u8(collects_in_full);
@@ -108,6 +115,15 @@ impl Writer {
             self.u16(*months);
             self.class(*class);
             self.u8(*stage);
+        }
+        if let Some(Floating { reference, from, margin }) = pricing.floating {
+            self.percent(reference);
+            self.day(from);
+            self.optional(margin, Self::percent);
+        }
+        if let Some(Repricing { rate, from }) = pricing.repricing {
+            self.rate(rate);
+            self.day(from);
         }
     }
 
@@ -182,6 +198,7 @@ impl Reader<'_> {
             collects_in_full: false,
             rate_per: None,
             watch: None,
+            pricing: Pricing::default(),
         };
         self.product_extensions(&mut product)?;
         Some(product)
@@ -206,6 +223,14 @@ impl Reader<'_> {
             product.watch = Some(Watch { months, class, stage }).filter(|_| (1..=3).contains(&stage));
             product.watch?;
         }
+        if present & HAS_FLOATING != 0 {
+            let (reference, from, margin) = (self.percent()?, self.day()?, self.optional(Self::percent)?);
+            product.pricing.floating = Some(Floating { reference, from, margin });
+        }
+        if present & HAS_REPRICING != 0 {
+            product.pricing.repricing = Some(Repricing { rate: self.rate()?, from: self.day()? });
+        }
+        product.pricing.amortises_fee = present & AMORTISES_FEE != 0;
         Some(())
     }
 

@@ -368,7 +368,7 @@ impl LoanLifecycle<'_> {
         }
         let is_open = |index: &&usize| {
             self.rows.get(**index).is_some_and(|row| {
-                row.principal_scheduled_paid() + row.paid.interest + row.subsidised
+                row.principal_scheduled_cleared() + row.paid.interest + row.waived.interest + row.subsidised
                     < row.principal_scheduled() + row.due.interest
             })
         };

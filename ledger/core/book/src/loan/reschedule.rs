@@ -28,7 +28,8 @@ impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment still to be paid as scheduled. One due on that day counts if
     /// it is unpaid.
     fn first_open_on(&self, on: Day) -> usize {
-        let is_past = |row: &Row| row.due_on < on || (row.due_on == on && row.is_settled());
+        let is_past =
+            |row: &Row| row.due_on < on || (row.due_on == on && (row.is_settled() || row.has_waived_debt()));
         self.instalments().filter(|index| self.rows.get(*index).is_some_and(is_past)).count()
     }
 
@@ -52,7 +53,8 @@ impl LoanLifecycle<'_> {
         let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
         let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
         // Principal that was paid on its due date stays paid on that date, as on an overdue instalment.
-        let is_past = from < on || (from == on && row.is_some_and(|row| row.paid.principal.is_positive()));
+        let is_billed = |row: &Row| row.paid.principal.is_positive() || row.has_waived_debt();
+        let is_past = from < on || (from == on && row.is_some_and(is_billed));
         if keeps_past {
             if from <= on && row.is_some_and(Row::is_settled) {
                 return Err(LoanStatus::NoInstalmentDueThatDay);
@@ -68,22 +70,45 @@ impl LoanLifecycle<'_> {
         if keeps_past && is_past {
             return self.defer_overdue((first, from), moved, on);
         }
-        if keeps_past && from == on {
-            self.keep_billed_interest(first, on);
+        if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
+            self.keep_settled_interest(on);
+        } else if keeps_past && (from == on || moved.first() == Some(&on)) {
+            self.keep_cost_of_past_days(first, on);
         }
         self.move_instalments(first, &old, &moved)
     }
 
-    /// Keeps the interest that an instalment billed today, before its due date moves. If principal was paid in
-    /// advance, a settlement would otherwise charge those days again on the lower actual principal.
-    fn keep_billed_interest(&mut self, ordinal: usize, on: Day) {
+    /// Fixes the interest up to today of an instalment whose due date moves from or to today. If principal was
+    /// paid in advance, a due instalment bills those days on the scheduled principal, while a settlement
+    /// charges a future one on the lower actual principal. The move must not switch between the two.
+    fn keep_cost_of_past_days(&mut self, ordinal: usize, on: Day) {
         let Some(index) = self.instalments().nth(ordinal) else { return };
         let [scheduled, actual] =
             [None, Some(on)].map(|as_of| self.interest_exact(index, on, as_of).round(self.contract));
         let follows_schedule = self.as_of_for_plan().is_none();
-        if let Some(row) = self.rows.get_mut(index).filter(|_| follows_schedule && actual < scheduled) {
-            (row.from, row.interest_settled) = (on, scheduled);
+        if follows_schedule && actual < scheduled {
+            let is_billed = self.rows.get(index).is_some_and(|row| row.due_on == on);
+            self.close_accrued_days(index, on, if is_billed { scheduled } else { actual });
         }
+    }
+
+    /// Fixes the interest and subsidy that an early settlement charged for the current period, which would
+    /// otherwise be prorated again.
+    fn keep_settled_interest(&mut self, on: Day) {
+        let Some(index) = self.current(on) else { return };
+        let Some(row) = self.rows.get(index) else { return };
+        let (charged, is_started) = (row.due.interest - row.interest_carried, row.from < on);
+        self.fixed_subsidies.insert(row.key, row.subsidised);
+        if is_started && self.as_of_for_plan().is_none() && !self.is_interest_fixed() {
+            self.close_accrued_days(index, on, charged);
+        }
+    }
+
+    /// Fixes the interest of an instalment's days before `until`, from which day it accrues anew.
+    pub(super) fn close_accrued_days(&mut self, index: usize, until: Day, interest: Money) {
+        let Some(row) = self.rows.get_mut(index) else { return };
+        self.accrued_since.entry(row.key).or_insert(row.from);
+        (row.from, row.interest_settled) = (until.min(row.due_on), interest);
     }
 
     /// Gives the instalments from index `first` new due dates, and recalculates their interest.
@@ -96,7 +121,9 @@ impl LoanLifecycle<'_> {
         };
         self.remember_period(from);
         if prorates {
-            self.fixed_subsidies.remove(&key);
+            if !self.is_settled_early {
+                self.fixed_subsidies.remove(&key);
+            }
             // Arrears are due together with their instalment.
             for row in self.rows.iter_mut().filter(|row| row.kind == RowKind::Arrears) {
                 let dates = replaced.iter().zip(moved).find(|(before, _)| **before == row.due_on);

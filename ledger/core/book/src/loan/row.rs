@@ -195,6 +195,27 @@ impl Row {
         }
     }
 
+    /// Returns whether interest or principal of the row was waived.
+    pub(super) fn has_waived_debt(&self) -> bool {
+        (self.waived.principal + self.waived.interest).is_positive()
+    }
+
+    /// Returns the scheduled principal that was paid or waived.
+    pub(super) fn principal_scheduled_cleared(&self) -> Money {
+        let paid = self.principal_scheduled_paid();
+        paid + self.waived.principal.min(self.principal_scheduled() - paid).or_zero()
+    }
+
+    /// Removes part of a payment that was made on a day.
+    pub(super) fn undo_payment(&mut self, component: Component, amount: Money, on: Day) {
+        self.paid[component] -= amount;
+        match self.age(on) {
+            Age::PastDue => self.paid_late[component] -= amount,
+            Age::Due => {}
+            Age::InAdvance => self.paid_early[component] -= amount,
+        }
+    }
+
     /// Pays up to `limit` of one component on a day, and returns the amount paid.
     pub fn pay(&mut self, component: Component, limit: Money, on: Day) -> Money {
         let amount = self.outstanding()[component].or_zero().min(limit);

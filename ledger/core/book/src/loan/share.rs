@@ -124,18 +124,21 @@ pub(super) fn share_with_funders(
         compensation.of(lost + written_off - recovered)
     });
     let stake = position[Role::Principal];
-    let [stakes, losses, interest, recoveries, compensations] =
-        [stake, lost, collected, recovered, compensated].map(|total| split(total.or_zero(), funders));
+    let forgiven = state.concessions.principal_expensed;
+    let [stakes, losses, waivers, interest, recoveries, compensations] =
+        [stake, lost, forgiven, collected, recovered, compensated]
+            .map(|total| split(total.or_zero(), funders));
     let part = |parts: &[Money], index: usize| parts.get(index).copied().unwrap_or_default();
     for index in 0..funders.len() {
         let Some(role) = Role::funder(index) else { continue };
         let funder_part = |parts: &[Money]| part(parts, index);
-        position[role] = funder_part(&stakes) + funder_part(&losses)
+        position[role] = funder_part(&stakes) + funder_part(&losses) + funder_part(&waivers)
             - funder_part(&interest)
             - funder_part(&recoveries)
             - funder_part(&compensations);
         position[Role::Principal] -= funder_part(&stakes);
         position[Role::WrittenOff] -= funder_part(&losses) - funder_part(&compensations);
+        position[Role::Waived] -= funder_part(&waivers);
         position[Role::Recovery] += funder_part(&recoveries);
     }
 }

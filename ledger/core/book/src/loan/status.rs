@@ -58,6 +58,8 @@ named! {
         DateOutOfRange = 80, "date_out_of_range";
         /// The effective date is in the future.
         EffectiveOnMustNotFollowBusinessDate = 90, "effective_on_must_not_follow_business_date";
+        /// A payoff quote is for a date before the business date.
+        QuoteMustNotPrecedeBusinessDate = 92, "quote_must_not_precede_business_date";
         /// The accounting month or quarter is closed.
         PeriodIsClosed = 95, "period_is_closed";
         /// The product does not exist.
@@ -115,6 +117,8 @@ named! {
         ChargeAlreadyPaid = 290, "charge_already_paid";
         /// The amount exceeds what is owed for that component.
         ExceedsOwed = 295, "exceeds_owed";
+        /// A waiver must leave some of the future principal. A negotiated settlement can waive all of it.
+        WaiverMustLeavePrincipal = 296, "waiver_must_leave_principal";
         /// The amount exceeds the overpaid balance.
         ExceedsOverpaid = 300, "exceeds_overpaid";
         /// The amount exceeds the total repaid.

@@ -94,6 +94,9 @@ impl LoanLifecycle<'_> {
     pub(super) fn recognised_rows(&self, classes: &Classes, until: Day) -> impl Iterator<Item = Recognised> {
         self.rows.iter().map(move |row| {
             let mut interest = recognised(row, until);
+            let cancelled = self.concessions.cancelled_interest(row.key, classes);
+            interest.earned -= cancelled;
+            interest.waived -= cancelled;
             if self.is_interest_held(row, classes) {
                 if row.kind == RowKind::Arrears && row.due_on > until {
                     // These arrears were billed before they were rescheduled, and remain a receivable.

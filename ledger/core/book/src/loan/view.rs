@@ -161,7 +161,11 @@ impl Loans {
 
     /// Returns the loan with this id as of the business date, if it exists.
     pub fn view(&self, id: LoanId, accounts: &Accounts) -> Option<LoanView> {
-        let loan = &*self.loan(id, accounts)?;
+        self.loan(id, accounts).map(|loan| self.view_of(&loan))
+    }
+
+    /// Returns a loan as of the business date.
+    pub(crate) fn view_of(&self, loan: &Loan) -> LoanView {
         let folded = self.life(loan);
         let as_of = self.today();
         let outstanding = folded.outstanding();
@@ -182,8 +186,8 @@ impl Loans {
         } else {
             LoanState::Active
         };
-        Some(LoanView {
-            id,
+        LoanView {
+            id: loan.id,
             product_id: loan.product_id,
             product_version: loan.product_version,
             collects_in_full: self.product_of(loan).collects_in_full,
@@ -208,7 +212,7 @@ impl Loans {
             facts: loan.facts,
             effects: folded.effects.iter().map(|effect| (effect.event, *effect)).collect(),
             rows: if loan.events.is_empty() { planned_rows(loan) } else { folded.rows },
-        })
+        }
     }
 }
 

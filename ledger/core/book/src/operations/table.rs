@@ -121,10 +121,28 @@ LoanAction {
     }
     /// Sells a loan.
     SellLoan "sell" Lend Always {
-        action: LoanAction::Sell { .. } => 0,
+        action: LoanAction::Sell { .. } | LoanAction::SellAt { .. } => 0,
         area: Loans, routing: Loan,
-        fields: &["owner"],
+        fields: &["owner", "price"],
         example: r#""id":114,"loan_id":100,"owner":9"#,
+        note: "without a price, the loan is sold at its carrying amount",
+    }
+    /// Waives interest or principal.
+    WaiveDebt "waive_debt" Lend Always {
+        action: LoanAction::WaiveDebt { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        fields: &["kind", "amount"],
+        example: r#""id":115,"loan_id":100,"kind":"principal","amount":"100""#,
+        note: "kind is interest or principal",
+    }
+    /// Closes a loan for an agreed payment, and waives the rest.
+    SettleLoan "settle" Lend Always {
+        action: LoanAction::Settle { amount, .. } => amount.get(),
+        area: Loans, routing: Loan,
+        fields: &["account_id", "amount"],
+        example: r#""id":116,"loan_id":100,"amount":"1000""#,
+        payment: Some(LoanPayment::Collected),
+        rejects_closed_customers: true,
     }
 }
 

@@ -18,6 +18,8 @@ const BACKDATED_CASES: &[(Act, &str, &str)] = &[
     (Act::ChargeOff, "created", "the loan existed"),
     (Act::WriteOff, "created", "the loan existed"),
     (Act::SellLoan, "created", "the loan existed"),
+    (Act::WaiveDebt, "created", "the loan existed"),
+    (Act::SettleLoan, "created", "the loan existed"),
 ];
 
 fn backdated(operation: Act) -> String {

@@ -88,7 +88,9 @@ fn of_loan_event(operation: &LoanAction) -> &'static [Act] {
         LoanAction::ChargeOff => &[Act::ChargeOff],
         LoanAction::WriteOff => &[Act::WriteOff],
         LoanAction::Recover { .. } => &[Act::Recover],
-        LoanAction::Sell { .. } => &[Act::SellLoan],
+        LoanAction::Sell { .. } | LoanAction::SellAt { .. } => &[Act::SellLoan],
+        LoanAction::WaiveDebt { .. } => &[Act::WaiveDebt],
+        LoanAction::Settle { .. } => &[Act::SettleLoan],
     }
 }
 
@@ -116,6 +118,8 @@ pub(super) fn prerequisites(operation: Act) -> Vec<String> {
         | Act::Reschedule
         | Act::ChargeOff
         | Act::WriteOff
+        | Act::WaiveDebt
+        | Act::SettleLoan
         | Act::SellLoan => vec![disbursement()],
         Act::RepayAhead => vec![disbursement().replacen('{', r#"{"first_due_on":"2027-01-05","#, 1)],
         Act::TakeBackRepayment | Act::ChargeBack => vec![disbursement(), repaid()],
@@ -190,6 +194,8 @@ pub(super) fn request_for(operation: Act) -> String {
         Act::Reschedule => return loan(NOW, "reschedule", r#""periods":8"#),
         Act::ChargeOff => return loan(NOW, "charge_off", ""),
         Act::WriteOff => return loan(NOW, "write_off", ""),
+        Act::WaiveDebt => return loan(NOW, "waive_debt", r#""kind":"principal","amount":"5""#),
+        Act::SettleLoan => return loan(NOW, "settle", hundred),
         Act::SellLoan => return loan(NOW, "sell", r#""owner":"4""#),
         Act::ConfirmClaim => return claim(72, "ANNA", "SHOP"),
         Act::Lend => {
@@ -271,6 +277,7 @@ pub(super) fn reversal_request(operation: Act) -> Option<String> {
         | Act::RepayLate
         | Act::RepayAhead
         | Act::Prepay
+        | Act::SettleLoan
         | Act::Recover => loan(3_001, "reverse", r#""event_id":"2000""#),
         // A backdated entry is corrected by another entry, a reservation is released, a reversal is final,
         // and an operation that moves no money is undone by a new command.

@@ -198,6 +198,7 @@ impl Book {
             self.day_end_item = Some(DayEndItem::Loan(*slot));
             #[cfg(feature = "planted")]
             crate::planted::fail_at_loan(self.loans.register.record(*slot).id);
+            self.reprice_by_product(*slot, day, timestamp, prefetch);
             self.collect(*slot, day, timestamp, prefetch);
             self.write_off_by_rule(*slot, day, timestamp, prefetch);
             let product_id = self.loans.register.agreement(*slot).product_id;

@@ -4,6 +4,8 @@ mod day_end;
 mod look_ahead;
 mod payer;
 mod posting;
+mod preview;
+mod repricing;
 
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
@@ -81,6 +83,7 @@ impl Book {
         }
         let registered = self.loans.register_product(product, &self.accounts);
         registered.expect("an activated product has its control accounts");
+        self.loans.schedule_repricing(product, &self.accounts);
         self.record_product(product, last);
         ProductStatus::Created
     }

@@ -40,7 +40,10 @@ impl Book {
     ) -> Option<VoluntaryPayment> {
         let repays = matches!(
             operation.act,
-            LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. }
+            LoanAction::Repay { .. }
+                | LoanAction::Prepay { .. }
+                | LoanAction::Recover { .. }
+                | LoanAction::Settle { .. }
         );
         let (payer, moved) = plan.external.filter(|_| repays && initiator == Originator::Client)?;
         let account = self.accounts.get(payer);

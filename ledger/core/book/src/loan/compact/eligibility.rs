@@ -75,6 +75,8 @@ impl CompactTerms {
             subsidy: _,
             compensation: _,
             watch: _,
+            // A repricing is an event, and a loan with fees is folded.
+            pricing: _,
         } = product;
         let Contract {
             terms,

@@ -7,6 +7,7 @@
 use super::eligibility::{CompactTerms, PRINCIPAL_MAX, PenaltyRate};
 use super::{CompactState, interest_of, principal_days, principal_of};
 use crate::loan::accrual;
+use crate::loan::concession::Concessions;
 use crate::loan::contract::Contract;
 use crate::loan::conversion::from_terms;
 use crate::loan::lifecycle::LoanLifecycle;
@@ -60,6 +61,11 @@ impl CompactState {
             penalty_marks: _,
             waived_penalties: _,
             owed_at_write_off: _,
+            concessions,
+            // The next three are set only with a sale, a fee, or a change of the terms or the rows.
+            sale_price: _,
+            fee_schedules: _,
+            accrued_since: _,
             next_key: _,
         } = lifecycle;
         let [draw] = draws.as_slice() else { return None };
@@ -72,6 +78,7 @@ impl CompactState {
             && sold.is_none()
             && !is_settled_early
             && watched.is_none()
+            && *concessions == Concessions::default()
             && !lifecycle.depends_on_marks(&compact_terms.classes, as_of)
             && *terms == contract.terms;
         let principal = from_terms(draw.amount);

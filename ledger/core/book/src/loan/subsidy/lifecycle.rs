@@ -19,7 +19,7 @@ impl LoanLifecycle<'_> {
         let planned = |row: &Row| match self.fixed_subsidies.get(&row.key) {
             Some(fixed) => *fixed,
             None if self.has_earlier_rate(row) => {
-                part_of(row.due.interest, &self.fraction_by_day(&subsidy, row.from, row.due_on))
+                part_of(row.due.interest, &self.fraction_by_day(&subsidy, self.first_day_of(row), row.due_on))
             }
             None => part_of(row.due.interest, &latest),
         };
@@ -37,7 +37,13 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether some of a row's days are subsidised at another rate than the latest.
     fn has_earlier_rate(&self, row: &Row) -> bool {
-        self.subsidises_by_day && !self.is_interest_fixed() && self.rates.iter().any(|(on, _)| *on > row.from)
+        let from = self.first_day_of(row);
+        self.subsidises_by_day && !self.is_interest_fixed() && self.rates.iter().any(|(on, _)| *on > from)
+    }
+
+    /// Returns the first day whose interest a row bills.
+    fn first_day_of(&self, row: &Row) -> Day {
+        self.accrued_since.get(&row.key).copied().unwrap_or(row.from)
     }
 
     /// Returns the subsidised fraction of the interest for a range of days, weighted by each day's rate.
@@ -93,7 +99,7 @@ impl LoanLifecycle<'_> {
                     SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
                     SettlementDay::BearsToNextDueDay => row.due_on,
                 };
-                self.fraction_by_day(&subsidy, row.from, until.max(row.from))
+                self.fraction_by_day(&subsidy, self.first_day_of(row), until.max(row.from))
             }
             None => subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days()),
         };

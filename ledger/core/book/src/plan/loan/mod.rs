@@ -8,7 +8,7 @@ mod state;
 
 use crate::account::AccountFlags;
 use crate::accounts::Accounts;
-use crate::bank_ids::Originator;
+use crate::bank_ids::{Originator, is_bank_id};
 use crate::behaviour::Behaviour;
 use crate::loan::allocation::InAdvance;
 use crate::loan::compact::CompactState;
@@ -150,8 +150,9 @@ impl Planner<'_> {
     }
 
     fn plan_new(&self, operation: &LoanOrder) -> Result<LoanPlan, Status> {
+        let may_be_zero = matches!(operation.act, LoanAction::Settle { .. });
         let amount = match operation.act.amount() {
-            Some(amount) if amount.is_zero() => return Err(Status::AmountMustNotBeZero),
+            Some(amount) if amount.is_zero() && !may_be_zero => return Err(Status::AmountMustNotBeZero),
             Some(amount) => Money::from_amount(amount).ok_or(Status::AmountTooLarge)?,
             None => Money::ZERO,
         };
@@ -166,7 +167,7 @@ impl Planner<'_> {
         if is_client_dated && self.purposes.closed_through >= Some(on) {
             return Err(Status::PeriodIsClosed);
         }
-        if matches!(operation.act, LoanAction::Sell { owner: 0 })
+        if matches!(operation.act, LoanAction::Sell { owner: 0 } | LoanAction::SellAt { owner: 0, .. })
             && self.loans.behaviour.requires_loan_buyer()
         {
             return Err(Status::IdMustNotBeZero);
@@ -234,7 +235,9 @@ impl Planner<'_> {
         if matches!(reversed.act, LoanAction::OpenLine(_)) && !loan.events.is_empty() {
             return Err(Status::LineDrawn);
         }
-        if matches!(reversed.act, LoanAction::Reverse { .. }) {
+        // The day-end would repeat a repricing. Staff set another rate instead.
+        let is_repricing = matches!(reversed.act, LoanAction::Reschedule(_)) && is_bank_id(event_id);
+        if is_repricing || matches!(reversed.act, LoanAction::Reverse { .. }) {
             return Err(Status::EventNotReversible);
         }
         let direction =

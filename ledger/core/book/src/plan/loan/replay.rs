@@ -26,6 +26,14 @@ impl Planner<'_> {
     pub(super) fn check_replay(&self, operation: &LoanOrder, plan: &LoanPlan) -> Result<(), Status> {
         let is_balanced = plan.is_balanced();
         let is_reversal = matches!(operation.act, LoanAction::Reverse { .. });
+        // Any other change would alter the amount that an approved settlement forgave.
+        let is_earlier_settlement =
+            |event: &Event| matches!(event.kind, EventKind::Settle { .. }) && event.id != operation.id;
+        if let RegisterUpdate::Folded { loan, .. } = &plan.entry
+            && loan.events.iter().any(is_earlier_settlement)
+        {
+            return Err(if is_reversal { Status::LaterEventsRestOnIt } else { Status::LoanClosed });
+        }
         if is_balanced && !self.loans.behaviour.checks_events_in_date_order() {
             return Ok(());
         }
@@ -77,7 +85,12 @@ impl ReplayState {
             EventKind::Recover { .. } => Err(Status::LoanNotWrittenOff),
             _ if self.is_written_off => Err(Status::LoanWrittenOff),
             EventKind::ChargeOff if self.is_charged_off => Err(Status::LoanAlreadyChargedOff),
-            EventKind::ChargeOff | EventKind::WriteOff | EventKind::Sell { .. } if self.is_sold => {
+            EventKind::ChargeOff
+            | EventKind::WriteOff
+            | EventKind::Sell { .. }
+            | EventKind::SellAt { .. }
+                if self.is_sold =>
+            {
                 Err(Status::LoanSold)
             }
             EventKind::ChargeOff => {
@@ -88,7 +101,7 @@ impl ReplayState {
                 self.is_written_off = true;
                 Ok(())
             }
-            EventKind::Sell { .. } => {
+            EventKind::Sell { .. } | EventKind::SellAt { .. } => {
                 self.is_sold = true;
                 Ok(())
             }

@@ -23,8 +23,8 @@ impl Planner<'_> {
         }
         let state = self.loans.life(loan);
         let action = &operation.act;
-        let derecognises =
-            matches!(action, LoanAction::ChargeOff | LoanAction::WriteOff | LoanAction::Sell { .. });
+        let is_sale = matches!(action, LoanAction::Sell { .. } | LoanAction::SellAt { .. });
+        let derecognises = is_sale || matches!(action, LoanAction::ChargeOff | LoanAction::WriteOff);
         if derecognises && state.draws.iter().any(|draw| draw.on > on) {
             return Err(Status::EventMustNotPrecedeDisbursement);
         }
@@ -53,12 +53,11 @@ impl Planner<'_> {
         if state.charged_off.is_some() && matches!(action, LoanAction::ChargeOff) {
             return Err(Status::LoanAlreadyChargedOff);
         }
-        if state.sold.is_some()
-            && matches!(action, LoanAction::Sell { .. } | LoanAction::ChargeOff | LoanAction::WriteOff)
-        {
+        let forgives = matches!(action, LoanAction::WaiveDebt { .. } | LoanAction::Settle { .. });
+        if state.sold.is_some() && (derecognises || forgives) {
             return Err(Status::LoanSold);
         }
-        if matches!(action, LoanAction::Sell { .. }) && !self.loans.product_of(loan).funders.is_empty() {
+        if is_sale && !self.loans.product_of(loan).funders.is_empty() {
             return Err(Status::LoanHasFunders);
         }
         self.check_waiver(loan, &state, action)?;

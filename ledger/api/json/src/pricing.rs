@@ -1,0 +1,55 @@
+//! A product's pricing rules in JSON: `floating`, `repricing` and `amortise_disbursement_fee`.
+
+use crate::terms::{Fields, day, percent};
+use crate::{FieldError, Json, Path, boolean};
+use fen_book::loan::pricing::{Floating, Pricing, Repricing};
+use fen_terms::Rate;
+use serde_json::{Value, json};
+
+/// Parses the pricing rules among a product's fields.
+pub(crate) fn pricing(fields: &Fields) -> Result<Pricing, FieldError> {
+    Ok(Pricing {
+        floating: fields.optional("floating", floating)?,
+        repricing: fields.optional("repricing", repricing)?,
+        amortises_fee: fields.optional("amortise_disbursement_fee", boolean)?.unwrap_or_default(),
+    })
+}
+
+fn floating(json: &Json, path: &Path) -> Result<Floating, FieldError> {
+    let fields = Fields::of(json, path, &["reference", "from", "margin"])?;
+    Ok(Floating {
+        reference: fields.required("reference", percent)?,
+        from: fields.required("from", day)?,
+        margin: fields.optional("margin", percent)?,
+    })
+}
+
+fn repricing(json: &Json, path: &Path) -> Result<Repricing, FieldError> {
+    let fields = Fields::of(json, path, &["annual_rate", "daily_rate", "from"])?;
+    let rate = match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
+        (Some(annual), None) => Rate::annual(annual),
+        (None, Some(daily)) => Rate::daily(daily),
+        (Some(_), Some(_)) | (None, None) => {
+            return Err(path.error("must have either annual_rate or daily_rate"));
+        }
+    };
+    Ok(Repricing { rate, from: fields.required("from", day)? })
+}
+
+/// Returns the pricing rules under their names in `put_product`. An unset rule is `None`.
+pub(crate) fn pricing_rules(pricing: &Pricing) -> [(&'static str, Option<Value>); 3] {
+    let floating = pricing.floating.map(|Floating { reference, from, margin }| {
+        let mut value = json!({"reference": reference.to_string(), "from": from.to_string()});
+        if let Some(margin) = margin {
+            value["margin"] = json!(margin.to_string());
+        }
+        value
+    });
+    let repricing = pricing.repricing.map(|Repricing { rate, from }| {
+        let mut value = json!({"from": from.to_string()});
+        value[rate.basis.name()] = json!(rate.percent.to_string());
+        value
+    });
+    let amortises_fee = pricing.amortises_fee.then_some(Value::Bool(true));
+    [("floating", floating), ("repricing", repricing), ("amortise_disbursement_fee", amortises_fee)]
+}

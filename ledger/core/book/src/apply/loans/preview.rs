@@ -1,0 +1,52 @@
+//! Shows a loan as a rescheduling would leave it. The event is planned like a real one, but not posted.
+
+use crate::bank_ids::Originator;
+use crate::book::Book;
+use crate::loan::order::{LoanAction, LoanId, LoanOrder, Reschedule};
+use crate::loan::status::LoanStatus;
+use crate::loan::view::LoanView;
+use crate::plan::loan::{Planner, RegisterUpdate};
+use crate::quantity::BusinessDate;
+use fen_terms::Day;
+
+/// The first id that is tried for the planned event.
+const PREVIEW_ID: u128 = 1 << 126;
+
+impl Book {
+    /// Returns a loan as it would be after a rescheduling that is effective on a date, by default the business
+    /// date. Nothing changes.
+    ///
+    /// # Errors
+    /// Returns the status with which the rescheduling would be rejected.
+    pub fn preview_reschedule(
+        &self,
+        loan_id: LoanId,
+        change: Reschedule,
+        effective_on: Option<Day>,
+    ) -> Result<LoanView, LoanStatus> {
+        let loans = &self.loans;
+        if !loans.holds(loan_id) {
+            return Err(LoanStatus::LoanNotFound);
+        }
+        let unused = (PREVIEW_ID..u128::MAX).find(|id| loans.register.events.find(*id).is_none());
+        let operation = LoanOrder {
+            id: unused.unwrap_or(PREVIEW_ID),
+            loan_id,
+            effective_on: BusinessDate::new(effective_on.unwrap_or(loans.today()).number()),
+            act: LoanAction::Reschedule(change),
+        };
+        let planner = Planner {
+            loans,
+            accounts: &self.accounts,
+            purposes: &self.purposes,
+            initiator: Originator::Client,
+            sequence: u64::MAX,
+        };
+        let plan = planner.plan(&operation).map_err(|(status, _)| status)?;
+        let RegisterUpdate::Folded { mut loan, .. } = plan.entry else {
+            unreachable!("a rescheduling folds the loan")
+        };
+        loan.behaviour = loans.behaviour;
+        Ok(loans.view_of(&loan))
+    }
+}

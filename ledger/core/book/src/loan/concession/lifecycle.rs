@@ -1,0 +1,136 @@
+//! The lifecycle steps that forgive debt.
+
+use super::WaivedInterest;
+use crate::loan::contract::SettlementDay;
+use crate::loan::event::DebtKind;
+use crate::loan::lifecycle::{Effect, LoanLifecycle};
+use crate::loan::money::{Component, Money, Parts};
+use crate::loan::row::{Level, Row, RowKind};
+use crate::loan::status::LoanStatus;
+use fen_terms::Day;
+
+/// The order in which a negotiated settlement forgives debt, so that the payment goes to principal first.
+const FORGIVEN_FIRST: [Component; 4] =
+    [Component::Penalty, Component::Fee, Component::Interest, Component::Principal];
+
+impl LoanLifecycle<'_> {
+    /// Waives billed interest, or principal, oldest first. Principal beyond what is due makes the remaining
+    /// instalments smaller.
+    pub(in crate::loan) fn waive_debt(
+        &mut self,
+        kind: DebtKind,
+        amount: Money,
+        effect: &mut Effect,
+    ) -> Result<(), LoanStatus> {
+        if self.sold.is_some() {
+            return Err(LoanStatus::LoanSold);
+        }
+        let (on, component) = (effect.on, kind.component());
+        let days_past_due = self.days_past_due(on);
+        self.fix_billed_subsidies(on);
+        let mut rest = amount;
+        for index in 0..self.rows.len() {
+            let is_billed = |row: &&Row| row.due_on <= on || row.kind == RowKind::Arrears;
+            let Some(row) = self.rows.get(index).filter(is_billed) else { continue };
+            let part = row.outstanding()[component].or_zero().min(rest);
+            self.waive_on_row(index, Parts::of(component, part), 0);
+            rest -= part;
+        }
+        if kind == DebtKind::Principal {
+            self.movements.push((on, amount - rest));
+        }
+        self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
+        if rest.is_positive() {
+            if kind == DebtKind::Interest {
+                return Err(LoanStatus::ExceedsOwed);
+            }
+            self.amend(effect, |state| state.waive_future_principal(rest, on))?;
+        }
+        effect.parts[component] += amount;
+        self.watch_after_concession(on, days_past_due);
+        Ok(())
+    }
+
+    /// Waives principal that is not due yet, in a row of its own, and recalculates the instalments.
+    fn waive_future_principal(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
+        let owed = self.principal_in_advance(on);
+        let Some(current) = self.current(on).filter(|_| amount <= owed) else {
+            return Err(LoanStatus::ExceedsOwed);
+        };
+        if amount == owed {
+            return Err(LoanStatus::WaiverMustLeavePrincipal);
+        }
+        let is_day_charged = self.contract.settlement_day == SettlementDay::BearsInterest;
+        let counts_from = on.plus_days(1).filter(|_| is_day_charged).unwrap_or(on);
+        let carried = self.rows.get(current).map_or(Money::ZERO, |row| row.interest_carried);
+        let accrued = (self.interest_to(current, on) - carried).or_zero();
+        self.close_accrued_days(current, counts_from, accrued);
+        self.movements.push((counts_from, amount));
+        let mut row = Row::new(self.next_key(), RowKind::Prepayment, on, on);
+        row.due.principal = amount;
+        row.level = Level::Principal(amount);
+        self.rows.push(row);
+        self.waive_on_row(self.rows.len().saturating_sub(1), Parts::of(Component::Principal, amount), 0);
+        self.sort_rows();
+        self.switch_bullet_to_daily();
+        let first = self.first_due_after(on);
+        self.solve_levels(first, self.rate_on(on))?;
+        self.reprice(first, self.as_of_for_plan());
+        Ok(())
+    }
+
+    /// Closes the loan for a payment of at most the payoff amount, and waives the difference.
+    pub(in crate::loan) fn settle_by_agreement(
+        &mut self,
+        payment: Money,
+        effect: &mut Effect,
+    ) -> Result<(), LoanStatus> {
+        if self.sold.is_some() {
+            return Err(LoanStatus::LoanSold);
+        }
+        let on = effect.on;
+        let (payoff, days_past_due) = (self.payoff(on), self.days_past_due(on));
+        if payment > payoff {
+            return Err(LoanStatus::ExceedsOwed);
+        }
+        let before = self.rows.clone();
+        // The loan is settled as if the payoff amount had arrived. The part that did not is then waived.
+        let unused = self.settle(payoff, on, effect);
+        self.reprice_on_balance(on);
+        self.subsidise();
+        let mut shortfall = payoff - unused - payment;
+        for component in FORGIVEN_FIRST {
+            for index in 0..self.rows.len() {
+                let Some(row) = self.rows.get_mut(index) else { continue };
+                let earlier = before.iter().find(|earlier| earlier.key == row.key);
+                let newly_paid = row.paid[component] - earlier.map_or(Money::ZERO, |row| row.paid[component]);
+                let part = newly_paid.min(shortfall).or_zero();
+                row.undo_payment(component, part, on);
+                effect.parts[component] -= part;
+                shortfall -= part;
+            }
+        }
+        for index in 0..self.rows.len() {
+            let unpaid = self.rows.get(index).map_or(Parts::ZERO, Row::outstanding);
+            self.waive_on_row(index, unpaid, days_past_due);
+        }
+        self.add_overpaid(-shortfall, on);
+        self.concessions.is_negotiated = true;
+        Ok(())
+    }
+
+    /// Waives amounts of a row. Its interest counts as having been at least `days_past_due` days overdue.
+    fn waive_on_row(&mut self, index: usize, parts: Parts, days_past_due: u32) {
+        let Some(row) = self.rows.get_mut(index).filter(|_| parts != Parts::ZERO) else { return };
+        row.waived += parts;
+        let row_key = row.key;
+        if parts.interest.is_positive() {
+            let mark = self.interest_marks.get(&row_key).copied().unwrap_or(0).max(days_past_due);
+            self.concessions.interest.push(WaivedInterest { row_key, mark, amount: parts.interest });
+        }
+        if self.charged_off.is_none() {
+            self.concessions.principal_expensed += parts.principal;
+        }
+        self.record_waived_penalty(row_key, parts.penalties);
+    }
+}

@@ -1,0 +1,73 @@
+//! Calculates and posts the unearned part of a loan's disbursement fees.
+
+use super::FeeSchedule;
+use crate::loan::control::{Position, Role};
+use crate::loan::lifecycle::LoanLifecycle;
+use crate::loan::money::Money;
+use crate::loan::product::Product;
+use crate::loan::rational::{exact, round_down};
+use crate::loan::row::RowKind;
+use fen_terms::Day;
+
+fn first_of_month(day: Day) -> Day {
+    let (year, month, _) = day.ymd();
+    Day::from_ymd(year, month, 1).unwrap_or(day)
+}
+
+impl LoanLifecycle<'_> {
+    /// Records the schedule over which the fee of the latest draw is earned.
+    pub(in crate::loan) fn schedule_fee(&mut self, fee: Money, on: Day) {
+        if fee.is_positive() {
+            let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
+            let instalments = future.map(|row| (row.due_on, row.outstanding().principal.or_zero())).collect();
+            self.fee_schedules.push(FeeSchedule { fee, drawn_on: on, instalments });
+        }
+    }
+
+    /// Returns the date and the principal of the loan's charge-off or write-off.
+    fn loss(&self) -> Option<(Day, Money)> {
+        let charged_off = self.charged_off.map(|snapshot| (snapshot.on, snapshot.outstanding.principal));
+        let written_off = |on| (on, self.rows.iter().map(|row| row.written_off.principal).sum::<Money>());
+        charged_off.or_else(|| self.written_off_on.map(written_off))
+    }
+
+    /// Returns the disbursement fees that are not income as of a day.
+    fn fee_not_earned(&self, product: &Product, as_of: Day) -> Money {
+        if !product.pricing.amortises_fee {
+            return Money::ZERO;
+        }
+        let loss = self.loss();
+        let (day, principal) = loss.unwrap_or_else(|| (as_of, self.outstanding().principal));
+        if !principal.is_positive() || (self.sold.is_some() && loss.is_none()) {
+            return Money::ZERO;
+        }
+        let scheduled: Money = self.fee_schedules.iter().map(|fee| fee.unearned(first_of_month(day))).sum();
+        // The marks outlast a restructuring, which therefore releases nothing.
+        let days_max = self.interest_marks.values().copied().fold(self.days_past_due(day), u32::max);
+        if loss.is_none() && !product.classes.is_non_accrual(days_max) {
+            return scheduled;
+        }
+        let fees: Money = self.fee_schedules.iter().map(|schedule| schedule.fee).sum();
+        let drawn = self.drawn();
+        scheduled.max(round_down(&(exact(fees) * exact(principal.min(drawn)) / exact(drawn))))
+    }
+
+    /// Returns the disbursement fees that are in suspense as of a day.
+    pub(in crate::loan) fn unearned_fee(&self, product: &Product, as_of: Day) -> Money {
+        if self.loss().is_some() { Money::ZERO } else { self.fee_not_earned(product, as_of) }
+    }
+
+    /// Takes the unearned fees out of a position's income.
+    pub(in crate::loan) fn defer_fees(&self, position: &mut Position, product: &Product, as_of: Day) {
+        let unearned = self.fee_not_earned(product, as_of);
+        if unearned.is_positive() {
+            position[Role::FeeIncome] += unearned;
+            position[if self.loss().is_some() { Role::WrittenOff } else { Role::Suspense }] -= unearned;
+        }
+    }
+
+    /// Returns the next day on which more of the fees can be earned.
+    pub(in crate::loan) fn next_fee_release(&self, product: &Product, as_of: Day) -> Option<Day> {
+        first_of_month(as_of).plus_months(1).filter(|_| self.unearned_fee(product, as_of).is_positive())
+    }
+}

@@ -1,0 +1,101 @@
+//! Queries that are not part of a loan's view: the payoff amount on a future date, and its pricing details.
+
+use super::event::{Event, EventKind};
+use super::loans::Loans;
+use super::money::{Money, Parts};
+use super::order::LoanId;
+use super::pricing::Points;
+use super::record::Loan;
+use super::status::LoanStatus;
+use crate::accounts::Accounts;
+use crate::bank_ids::bank_id;
+use crate::quantity::Timestamp;
+use fen_terms::{Day, Percent};
+
+/// The amount that settles a loan on a date, if nothing is paid or charged before then.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct PayoffQuote {
+    /// The settlement date.
+    pub on: Day,
+    /// The amount to pay: the total of `owed`, less `interest_paid_in_advance` and `overpaid`.
+    pub payoff: Money,
+    /// The amounts owed on that date, including penalty interest and late fees until then.
+    pub owed: Parts,
+    /// The interest that was paid for later days, which the settlement refunds.
+    pub interest_paid_in_advance: Money,
+    /// The overpaid balance.
+    pub overpaid: Money,
+}
+
+/// The pricing details of a loan. Each is `None` if it does not apply.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct LoanPricing {
+    /// The reference of a floating rate on the business date, in percent a year.
+    pub reference: Option<Percent>,
+    /// The margin over the reference, which may be negative.
+    pub margin: Option<Points>,
+    /// The amortised disbursement fees that are not income yet.
+    pub unearned_fee: Option<Money>,
+    /// The price for which the loan was sold.
+    pub sale_price: Option<Money>,
+    /// The price less the carrying amount before provisions. A loss is negative.
+    pub sale_gain: Option<Money>,
+}
+
+impl Loans {
+    /// Quotes the amount that settles a loan on a date, by default the business date. The quote includes the
+    /// rates that the product has announced.
+    ///
+    /// # Errors
+    /// Returns a status if the loan does not exist, was not drawn or was written off, or if the date is past.
+    pub fn quote(&self, id: LoanId, on: Option<Day>, accounts: &Accounts) -> Result<PayoffQuote, LoanStatus> {
+        let mut loan = self.loan(id, accounts).ok_or(LoanStatus::LoanNotFound)?.into_owned();
+        let on = on.unwrap_or(self.today());
+        if on < self.today() {
+            return Err(LoanStatus::QuoteMustNotPrecedeBusinessDate);
+        }
+        if loan.events.is_empty() {
+            return Err(LoanStatus::EventMustNotPrecedeDisbursement);
+        }
+        if self.register.slot_of(id).is_some_and(|slot| self.repricing_due(slot, accounts).is_some()) {
+            self.add_repricings(&mut loan, on);
+        }
+        let state = loan.fold(&loan.events, on)?;
+        if state.written_off_on.is_some() {
+            return Err(LoanStatus::LoanWrittenOff);
+        }
+        let (payoff, owed, overpaid) = (state.payoff(on), state.owed_today(on), state.overpaid);
+        let interest_paid_in_advance = (owed.total() - overpaid - payoff).or_zero();
+        Ok(PayoffQuote { on, payoff: payoff.or_zero(), owed, interest_paid_in_advance, overpaid })
+    }
+
+    /// Adds the changes of rate that the day-ends before a date will make.
+    fn add_repricings(&self, loan: &mut Loan, before: Day) {
+        // Each change is dated later than the previous one, so the loop ends.
+        while let Some(effective_on) = self.rate_path(loan).next_due(&loan.events).filter(|due| *due < before)
+        {
+            let Some(rate) = self.rate_path(loan).rate_on(effective_on, &loan.events) else { return };
+            let sequence = loan.events.last().map_or(0, |event| event.sequence.saturating_add(1));
+            let (id, kind) = (bank_id(Timestamp::ZERO).get(), EventKind::ChangeRate { rate });
+            loan.push_event(Event { id, effective_on, sequence, kind }, self.behaviour);
+        }
+    }
+
+    /// Returns a loan's pricing details as of the business date, if the loan exists.
+    pub fn pricing(&self, id: LoanId, accounts: &Accounts) -> Option<LoanPricing> {
+        let loan = &*self.loan(id, accounts)?;
+        let (product, path, today) = (self.product_of(loan), self.rate_path(loan), self.today());
+        let (reference, margin) = (path.reference_on(today), path.margin(&loan.events));
+        let mut pricing = LoanPricing { reference, margin, ..LoanPricing::default() };
+        let has_price = loan.events.iter().any(|event| matches!(event.kind, EventKind::SellAt { .. }));
+        if has_price || product.pricing.amortises_fee {
+            let state = self.life(loan);
+            pricing.unearned_fee = product.pricing.amortises_fee.then(|| state.unearned_fee(product, today));
+            pricing.sale_price = state.sale_price.map(|sale| sale.price);
+            pricing.sale_gain = state.sale_price.map(|sale| sale.gain);
+        }
+        Some(pricing)
+    }
+}

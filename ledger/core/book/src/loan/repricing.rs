@@ -1,0 +1,199 @@
+//! The repricing of a product's open loans, after a new reference rate or a new fixed rate.
+//!
+//! A product version states the new rate and its date. The day-end that closes that date, or the next one if
+//! the date is past, gives each affected loan an ordinary change of rate that is effective on that date.
+//!
+//! No progress is stored. A loan is due for a repricing if its last rate was set before that date and differs
+//! from the new one. A rate that staff set on or after the date therefore prevails, and for a floating rate it
+//! sets a new margin.
+//!
+//! **Invariant.** A loan that is due for a repricing is in the day-end calendar.
+//!
+//! **Limits.** The rate stays within the limits of the loan's own product version. Loans that were sold,
+//! charged off or written off are not repriced.
+
+use super::event::{Event, EventKind};
+use super::loans::Loans;
+use super::pricing::{Points, Repricing};
+use super::product::{Product, exceeds};
+use super::record::Loan;
+use super::register::{LoanSlot, to_usize};
+use crate::accounts::Accounts;
+use crate::bank_ids::is_bank_id;
+use fen_terms::{Day, Percent, Rate, RateBasis, Terms};
+
+/// Returns the rate that an event sets.
+fn rate_of(event: &Event) -> Option<Percent> {
+    if let EventKind::ChangeRate { rate } = event.kind {
+        Some(rate)
+    } else if let EventKind::Restructure { rate, .. } = event.kind {
+        rate
+    } else {
+        None
+    }
+}
+
+/// The rates that a product has announced for one loan.
+pub(crate) struct RatePath<'a> {
+    /// The loan's own product version.
+    product: &'a Product,
+    terms: &'a Terms,
+    /// The new references or fixed rates, in date order.
+    changes: Vec<(Day, Percent)>,
+}
+
+impl<'a> RatePath<'a> {
+    /// Collects the changes from the versions that follow the loan's. A change replaces those that do not
+    /// precede its date.
+    fn new(product: &'a Product, later: &[Product], terms: &'a Terms) -> Self {
+        let announced = |version: &Product| {
+            let floating = version.pricing.floating;
+            let reference =
+                floating.map(|new| Repricing { rate: Rate::annual(new.reference), from: new.from });
+            if product.pricing.floating.is_some() { reference } else { version.pricing.repricing }
+        };
+        let mut changes: Vec<(Day, Percent)> = Vec::new();
+        let mut previous = announced(product);
+        for change in later.iter().filter_map(announced) {
+            if previous.replace(change) != Some(change) && change.rate.basis == terms.rate.basis {
+                changes.retain(|(from, _)| *from < change.from);
+                changes.push((change.from, change.rate.percent));
+            }
+        }
+        Self { product, terms, changes }
+    }
+
+    fn announced_on(&self, day: Day) -> Option<Percent> {
+        self.changes.iter().rfind(|(from, _)| *from <= day).map(|(_, rate)| *rate)
+    }
+
+    /// Returns the reference rate on a day, if the loan's rate floats.
+    pub(crate) fn reference_on(&self, day: Day) -> Option<Percent> {
+        self.product.pricing.floating.map(|own| self.announced_on(day).unwrap_or(own.reference))
+    }
+
+    /// Returns the margin of a floating rate: the rate that was last agreed, less the reference at that time.
+    pub(crate) fn margin(&self, events: &[Event]) -> Option<Points> {
+        let agreed = last_rate(events.iter().filter(|event| !is_bank_id(event.id)));
+        let (rate, reference) = match agreed {
+            Some((event, rate)) => (rate, self.reference_on(event.effective_on)?),
+            None => (self.terms.rate.percent, self.product.pricing.floating?.reference),
+        };
+        Some(Points::of(rate).minus(Points::of(reference)))
+    }
+
+    /// Returns the rate that the product prescribes on a day.
+    pub(crate) fn rate_on(&self, day: Day, events: &[Event]) -> Option<Percent> {
+        let announced = self.announced_on(day)?;
+        let percent = match self.margin(events) {
+            Some(margin) => Points::of(announced).plus(margin).to_percent()?,
+            None => announced,
+        };
+        let basis = self.terms.rate.basis;
+        if !self.product.is_outside_band(Rate { basis, percent }, self.terms.day_count) {
+            return Some(percent);
+        }
+        // The limits are the floor and the cap. They may be stated in the other basis.
+        let year_days = self.terms.day_count.year_days();
+        let convert = |limit: Percent| match (self.product.rate_per.unwrap_or(basis), basis) {
+            (RateBasis::Daily, RateBasis::Annual) => {
+                Percent::new(limit.numerator().checked_mul(year_days)?, limit.denominator())
+            }
+            (RateBasis::Annual, RateBasis::Daily) => {
+                Percent::new(limit.numerator(), limit.denominator().checked_mul(year_days)?)
+            }
+            (RateBasis::Annual, RateBasis::Annual) | (RateBasis::Daily, RateBasis::Daily) => Some(limit),
+        };
+        let floor = self.product.rate.min.and_then(convert).filter(|floor| exceeds(*floor, percent));
+        floor.or_else(|| self.product.rate.max.and_then(convert).filter(|cap| exceeds(percent, *cap)))
+    }
+
+    /// Returns the date of the first change that a loan with these events has yet to receive.
+    pub(crate) fn next_due(&self, events: &[Event]) -> Option<Day> {
+        let last = last_rate(events.iter());
+        let current = last.map_or(self.terms.rate.percent, |(_, rate)| rate);
+        let is_open = |from: Day| {
+            // A change that was corrected after the day-end applied it is applied again.
+            last.is_none_or(|(event, _)| {
+                event.effective_on < from || (event.effective_on == from && is_bank_id(event.id))
+            })
+        };
+        let first_draw = events.iter().map(Event::takes_effect_on).min();
+        let mut dates = self.changes.iter().map(|(from, _)| first_draw.map_or(*from, |draw| draw.max(*from)));
+        dates.find(|from| is_open(*from) && self.rate_on(*from, events).is_some_and(|rate| rate != current))
+    }
+}
+
+fn last_rate<'e>(events: impl Iterator<Item = &'e Event>) -> Option<(&'e Event, Percent)> {
+    let rates = events.filter_map(|event| Some((event, rate_of(event)?)));
+    rates.max_by_key(|(event, _)| (event.effective_on, event.sequence))
+}
+
+impl Loans {
+    /// Returns the rates that a loan's product has announced since the loan's version.
+    pub(crate) fn rate_path<'a>(&'a self, loan: &'a Loan) -> RatePath<'a> {
+        let versions = self.products.get(&loan.product_id).map(|entry| entry.versions.as_slice());
+        let later = versions.and_then(|versions| versions.get(to_usize(loan.product_version)..));
+        RatePath::new(self.product_of(loan), later.unwrap_or_default(), &loan.contract.terms)
+    }
+
+    /// Returns whether any version of a loan's product announces a rate.
+    pub(crate) fn may_reprice(&self, slot: LoanSlot) -> bool {
+        let product_id = self.register.agreement(slot).product_id;
+        self.products.get(&product_id).is_some_and(|entry| entry.announces_rates)
+    }
+
+    /// Returns the effective date of a loan's next repricing.
+    pub(crate) fn repricing_due(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Day> {
+        if !self.may_reprice(slot) || !self.register.record(slot).owed().is_positive() {
+            return None;
+        }
+        let agreement = self.register.agreement(slot);
+        if self.product_version(agreement.product_id) == Some(agreement.version) {
+            return None;
+        }
+        let loan = self.loan_at(slot, accounts);
+        self.rate_path(&loan).next_due(&loan.events)
+    }
+
+    /// Returns the day on which the day-end must process a loan: `wakes_on`, or earlier to reprice it.
+    pub(crate) fn wake_for_repricing(
+        &self,
+        slot: LoanSlot,
+        wakes_on: Option<Day>,
+        accounts: &Accounts,
+    ) -> Option<Day> {
+        let Some(due) = self.repricing_due(slot, accounts) else { return wakes_on };
+        let as_of = self.today().max(self.register.record(slot).as_of());
+        due.max(as_of).plus_days(1).into_iter().chain(wakes_on).min()
+    }
+
+    /// Brings a loan's wake date forward to its next repricing. The caller updates the calendar.
+    pub(crate) fn advance_wake_date(&mut self, slot: LoanSlot, accounts: &Accounts) {
+        let current = self.register.record(slot).wakes_on();
+        let wakes_on = self.wake_for_repricing(slot, current, accounts);
+        if wakes_on != current {
+            self.register.records.get_mut(to_usize(slot)).set_wakes_on(wakes_on);
+        }
+    }
+
+    /// Enters the loans that a new product version reprices in the day-end calendar. Scans every record.
+    pub(crate) fn schedule_repricing(&mut self, product: &Product, accounts: &Accounts) {
+        let Some([.., previous, _]) = self.products.get(&product.id).map(|entry| entry.versions.as_slice())
+        else {
+            return;
+        };
+        let announced = |version: &Product| (version.pricing.floating, version.pricing.repricing);
+        if announced(previous) == announced(product) {
+            return;
+        }
+        let slots = self.register.served_slots();
+        let slots: Vec<LoanSlot> =
+            slots.filter(|slot| self.register.agreement(*slot).product_id == product.id).collect();
+        for slot in slots {
+            let before = *self.register.record(slot);
+            self.advance_wake_date(slot, accounts);
+            self.register.update_indexes(slot, &before, accounts);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The sale of a loan, and its postings.
+
+use super::SalePrice;
+use crate::loan::control::{Position, Role};
+use crate::loan::lifecycle::{LoanLifecycle, Sold, earned, fees_deferred, recognised};
+use crate::loan::money::Money;
+use fen_terms::Day;
+
+impl LoanLifecycle<'_> {
+    /// Sells the loan, at its carrying amount unless a price is given.
+    pub(in crate::loan) fn sell(&mut self, owner: u128, price: Option<Money>, on: Day) {
+        let (earned, accrued) = (earned(self, on), self.accrued_by(on));
+        self.sold = Some(Sold { owner, on, earned, accrued });
+        self.sale_price = price.map(|price| {
+            let outstanding = self.outstanding();
+            let interest: Money = self.rows.iter().map(|row| recognised(row, on).unpaid).sum();
+            let fees = outstanding.fees - fees_deferred(self, on).0;
+            let debt = outstanding.principal + interest + accrued + fees + outstanding.penalties;
+            let carrying_amount = if self.charged_off.is_some() { Money::ZERO } else { debt };
+            SalePrice { price, gain: price - carrying_amount, paid: self.net_payments() }
+        });
+    }
+
+    fn net_payments(&self) -> Money {
+        self.rows.iter().map(|row| row.paid.total() - row.credited).sum()
+    }
+
+    /// Adds the gain or loss to the position of a sold loan.
+    pub(in crate::loan) fn post_sale_result(&self, position: &mut Position) {
+        let Some(sale) = self.sale_price else { return };
+        position[Role::Sold] += sale.gain;
+        position[if sale.gain.is_positive() { Role::Recovery } else { Role::WrittenOff }] -= sale.gain;
+        if self.charged_off.is_some() {
+            // Later receipts belong to the buyer, and are no recoveries of the bank.
+            let collected = self.net_payments() - sale.paid;
+            position[Role::Recovery] += collected;
+            position[Role::Sold] -= collected;
+        }
+    }
+}
