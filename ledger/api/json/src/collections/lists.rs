@@ -1,0 +1,128 @@
+//! Work lists and collection cases.
+
+use super::queries::{DuesQuery, WorkListQuery, page_size};
+use crate::responses::{Date, Id, Minor, responses};
+use fen_book::Book;
+use fen_book::collections::{Case, CasePage, Cursor, Overdue, Promise, WorkOrder};
+use fen_terms::Day;
+
+/// The `sort` of a list of dues.
+const BY_DUE_DATE: &str = "due_on";
+
+responses! {
+    /// A borrower's promise to pay.
+    struct PaymentPromise of |promise: &Promise| {
+        id: Id,
+        made_on: Date = Date(promise.made_on),
+        /// The last day for the payment
+        due_on: Date = Date(promise.due_on),
+        amount: Minor,
+        /// The amount paid since the promise, while it was open
+        paid: Minor,
+        /// open, kept, broken or replaced
+        state: String = promise.state.name().to_owned(),
+    }
+
+    /// A loan as a collector sees it.
+    struct CollectionCase of |case: &Case| {
+        loan_id: Id,
+        account_id: Id,
+        product_id: Id,
+        ledger: u32,
+        /// Empty if the loan has none
+        officer: String,
+        /// Empty if the loan has none
+        branch: String,
+        /// The due date of the oldest past-due instalment
+        overdue_since: Option<Date> = case.overdue_since.map(Date),
+        days_past_due: u32,
+        /// The past-due amount, with fees and penalties
+        overdue: Minor,
+        /// The outstanding principal
+        principal: Minor,
+        /// The date of the next instalment that is not past due
+        next_due_on: Option<Date> = case.next_due.map(|(day, _)| Date(day)),
+        /// The unpaid amount of that instalment
+        next_due: Minor = Minor(case.next_due.map_or(0, |(_, amount)| amount.get())),
+        /// The date of the last reminder
+        reminded_on: Option<Date> = case.reminded_on.map(Date),
+        reminders: u32,
+        /// The most recent promises to pay, oldest first
+        promises: Vec<PaymentPromise>,
+    }
+
+    /// One page of a list of loans.
+    struct WorkList {
+        business_date: Option<Date>,
+        /// days, amount or due_on
+        sort: String,
+        /// The size of a full page
+        limit: u32,
+        /// The number of loans on all pages
+        total: u64,
+        loans: Vec<CollectionCase>,
+        /// The cursor of the next page, unless this is the last
+        next: Option<String>,
+    }
+}
+
+impl CollectionCase {
+    /// Returns the loan's position in a list with this order.
+    fn cursor(&self, sort: &str) -> Cursor {
+        if sort == WorkOrder::Amount.name() {
+            return Cursor::by_amount(self.principal.0, self.loan_id.0);
+        }
+        let date = if sort == BY_DUE_DATE { self.next_due_on } else { self.overdue_since };
+        Cursor::by_date(date.map_or(Day::MAX, |date| date.0), self.loan_id.0)
+    }
+}
+
+fn to_usize(limit: u32) -> usize {
+    usize::try_from(limit).unwrap_or(usize::MAX)
+}
+
+impl WorkList {
+    fn new(book: &Book, sort: &str, limit: u32, page: &CasePage) -> Self {
+        Self {
+            business_date: book.loans().business_date().and_then(Date::of),
+            sort: sort.to_owned(),
+            limit,
+            total: page.total,
+            loans: page.cases.iter().map(CollectionCase::from).collect(),
+            next: page.next.map(|cursor| cursor.to_string()),
+        }
+    }
+
+    /// Returns a page of a book's overdue loans.
+    pub fn overdue(book: &Book, query: &WorkListQuery) -> Self {
+        let WorkListQuery { days_min, amount_min, sort, .. } = *query;
+        let overdue = Overdue { days_min, days_max: query.days_max.unwrap_or(u32::MAX), amount_min, sort };
+        let limit = page_size(query.limit);
+        let page = book.collections().work_list(&query.filter, overdue, (query.after, to_usize(limit)));
+        Self::new(book, sort.name(), limit, &page)
+    }
+
+    /// Returns a page of a book's loans that have an instalment due soon.
+    pub fn dues(book: &Book, query: &DuesQuery) -> Self {
+        let limit = page_size(query.limit);
+        let page = book.collections().dues(&query.filter, query.days, (query.after, to_usize(limit)));
+        Self::new(book, BY_DUE_DATE, limit, &page)
+    }
+
+    /// Merges the same page of another shard.
+    pub(crate) fn merge(mut self, other: Self) -> Self {
+        self.loans.extend(other.loans);
+        self.loans.sort_by_key(|case| case.cursor(&self.sort));
+        let has_more = self.next.is_some() || other.next.is_some() || self.loans.len() > to_usize(self.limit);
+        self.loans.truncate(to_usize(self.limit));
+        self.next = self.loans.last().filter(|_| has_more).map(|case| case.cursor(&self.sort).to_string());
+        self.total = self.total.saturating_add(other.total);
+        self.business_date = earlier(self.business_date, other.business_date);
+        self
+    }
+}
+
+/// Returns the earlier business date of two shards.
+pub(super) fn earlier(one: Option<Date>, other: Option<Date>) -> Option<Date> {
+    one.into_iter().chain(other).min_by_key(|date| date.0)
+}

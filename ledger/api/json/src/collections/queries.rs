@@ -1,0 +1,269 @@
+//! The parameters of work lists and portfolio reports.
+
+use super::operations::label;
+use crate::line::{Field, values};
+use crate::report::request::{QueryParameter, ReportParameters, ReportRequest};
+use crate::terms::day;
+use crate::{FieldError, Json, Path, id, integer, parse_id, text, write_text};
+use fen_book::collections::{Cursor, GroupBy, LoanFilter, WorkOrder};
+use fen_terms::Day;
+
+/// The maximum number of loans on a page.
+pub const PAGE_LOANS_MAX: u32 = 500;
+/// The default number of loans on a page.
+const PAGE_LOANS_DEFAULT: u32 = 50;
+/// The maximum number of days that a list of dues looks ahead.
+pub const DUE_DAYS_MAX: u32 = 366;
+/// The maximum number of earlier month-ends in a report.
+pub const MONTHS_MAX: u32 = 600;
+
+const PRODUCTS: QueryParameter = QueryParameter::new("product_ids", "text", "Products, separated by commas");
+const OFFICER: QueryParameter = QueryParameter::new("officer", "text", "A loan officer; empty for none");
+const BRANCH: QueryParameter = QueryParameter::new("branch", "text", "A branch; empty for none");
+const LIMIT: QueryParameter = QueryParameter::new("limit", "u16:1..500", "Loans per page; defaults to 50");
+const AFTER: QueryParameter = QueryParameter::new("after", "text", "The `next` cursor of the previous page");
+
+/// A request for one page of the overdue loans.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct WorkListQuery {
+    /// The loans to consider.
+    pub filter: LoanFilter,
+    /// The minimum days past due.
+    pub days_min: u32,
+    /// The maximum days past due.
+    pub days_max: Option<u32>,
+    /// The minimum outstanding principal, in minor units.
+    pub amount_min: u64,
+    /// The order.
+    pub sort: WorkOrder,
+    /// The number of loans per page, or 0 for the default.
+    pub limit: u32,
+    /// The cursor of the page.
+    pub after: Option<Cursor>,
+}
+
+/// A request for one page of the loans with an instalment due soon.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct DuesQuery {
+    /// The loans to consider.
+    pub filter: LoanFilter,
+    /// The number of days after the business date to include.
+    pub days: u32,
+    /// The number of loans per page, or 0 for the default.
+    pub limit: u32,
+    /// The cursor of the page.
+    pub after: Option<Cursor>,
+}
+
+/// A request for a portfolio report.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct PortfolioQuery {
+    /// The loans to consider.
+    pub filter: LoanFilter,
+    /// The breakdown.
+    pub by: GroupBy,
+    /// A month-end, or `None` for the business date.
+    pub as_of: Option<Day>,
+    /// The number of earlier month-ends to include. Vintage curves always include all.
+    pub months: u32,
+}
+
+/// Returns the size of a page.
+pub(super) fn page_size(limit: u32) -> u32 {
+    if limit == 0 { PAGE_LOANS_DEFAULT } else { limit.min(PAGE_LOANS_MAX) }
+}
+
+/// Parses a field that may be absent or null.
+fn optional<T>(
+    json: Option<&Json>,
+    name: &str,
+    read: impl FnOnce(&Json, &Path) -> Result<T, FieldError>,
+) -> Result<Option<T>, FieldError> {
+    json.filter(|json| **json != Json::Null).map(|json| read(json, &Path::Root.field(name))).transpose()
+}
+
+/// Parses a number up to `max`. An absent field is zero.
+fn bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, FieldError> {
+    let number = optional(json, name, integer::<u32>)?.unwrap_or_default();
+    if number <= max {
+        Ok(number)
+    } else {
+        Err(Path::Root.field(name).error(format!("exceeds the maximum of {max}")))
+    }
+}
+
+/// Parses one id, or a text with any number of them.
+fn product_ids(json: &Json, path: &Path) -> Result<Vec<u128>, FieldError> {
+    let Json::Text(ids) = json else { return Ok(vec![id(json, path)?]) };
+    let ids = ids.split(',').map(str::trim).filter(|id| !id.is_empty());
+    ids.map(|id| parse_id(id).map_err(|reason| path.error(reason))).collect()
+}
+
+fn filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<LoanFilter, FieldError> {
+    Ok(LoanFilter {
+        product_ids: optional(products, "product_ids", product_ids)?,
+        officer: optional(officer, "officer", label)?,
+        branch: optional(branch, "branch", label)?,
+    })
+}
+
+fn cursor(json: &Json, path: &Path) -> Result<Cursor, FieldError> {
+    text(json, path)?.parse().map_err(|reason: String| path.error(reason))
+}
+
+fn work_order(json: &Json, path: &Path) -> Result<WorkOrder, FieldError> {
+    let name = text(json, path)?;
+    WorkOrder::ALL
+        .into_iter()
+        .find(|sort| sort.name() == name)
+        .ok_or_else(|| path.error("must be days or amount"))
+}
+
+fn group_by(json: &Json, path: &Path) -> Result<GroupBy, FieldError> {
+    let name = text(json, path)?;
+    let found = GroupBy::ALL.into_iter().find(|by| by.name() == name);
+    found.ok_or_else(|| path.error("must be total, product, officer or branch"))
+}
+
+fn month_end(json: &Json, path: &Path) -> Result<Day, FieldError> {
+    Some(day(json, path)?)
+        .filter(|day| day.is_month_end())
+        .ok_or_else(|| path.error("must be the last day of a month"))
+}
+
+/// Formats a filter and further fields, each as a string.
+fn json_fields(filter: &LoanFilter, further: &[(&str, Option<String>)]) -> String {
+    let joined = |ids: &Vec<u128>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let selection = [
+        ("product_ids", filter.product_ids.as_ref().map(joined)),
+        ("officer", filter.officer.clone()),
+        ("branch", filter.branch.clone()),
+    ];
+    let mut out = String::new();
+    for (name, value) in selection.iter().chain(further) {
+        if let Some(value) = value {
+            out.push(',');
+            write_text(&mut out, name);
+            out.push(':');
+            write_text(&mut out, value);
+        }
+    }
+    out
+}
+
+impl ReportRequest for WorkListQuery {
+    const FORM: ReportParameters = ReportParameters::Query(&[
+        PRODUCTS,
+        OFFICER,
+        BRANCH,
+        QueryParameter::new("days_min", "u32", "The minimum days past due"),
+        QueryParameter::new("days_max", "u32", "The maximum days past due"),
+        QueryParameter::new("amount_min", "money", "The minimum outstanding principal"),
+        QueryParameter::new("sort", "text", "days (the default) or amount; the largest comes first"),
+        LIMIT,
+        AFTER,
+    ]);
+
+    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+        let names = [
+            "product_ids",
+            "officer",
+            "branch",
+            "days_min",
+            "days_max",
+            "amount_min",
+            "sort",
+            "limit",
+            "after",
+        ];
+        let [products, officer, branch, days_min, days_max, amount_min, sort, limit, after] =
+            values(fields, names)?;
+        Ok(Self {
+            filter: filter([products, officer, branch])?,
+            days_min: bounded(days_min, "days_min", u32::MAX)?,
+            days_max: optional(days_max, "days_max", integer::<u32>)?,
+            amount_min: optional(amount_min, "amount_min", integer::<u64>)?.unwrap_or_default(),
+            sort: optional(sort, "sort", work_order)?.unwrap_or_default(),
+            limit: bounded(limit, "limit", PAGE_LOANS_MAX)?,
+            after: optional(after, "after", cursor)?,
+        })
+    }
+
+    fn to_json_fields(&self) -> String {
+        let further = [
+            ("days_min", Some(self.days_min.to_string())),
+            ("days_max", self.days_max.map(|days| days.to_string())),
+            ("amount_min", Some(self.amount_min.to_string())),
+            ("sort", Some(self.sort.name().to_owned())),
+            ("limit", Some(self.limit.to_string())),
+            ("after", self.after.map(|cursor| cursor.to_string())),
+        ];
+        json_fields(&self.filter, &further)
+    }
+}
+
+impl ReportRequest for DuesQuery {
+    const FORM: ReportParameters = ReportParameters::Query(&[
+        PRODUCTS,
+        OFFICER,
+        BRANCH,
+        QueryParameter::new(
+            "days",
+            "u16:0..366",
+            "The number of days after the business date; defaults to 0",
+        ),
+        LIMIT,
+        AFTER,
+    ]);
+
+    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+        let [products, officer, branch, days, limit, after] =
+            values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
+        Ok(Self {
+            filter: filter([products, officer, branch])?,
+            days: bounded(days, "days", DUE_DAYS_MAX)?,
+            limit: bounded(limit, "limit", PAGE_LOANS_MAX)?,
+            after: optional(after, "after", cursor)?,
+        })
+    }
+
+    fn to_json_fields(&self) -> String {
+        let further = [
+            ("days", Some(self.days.to_string())),
+            ("limit", Some(self.limit.to_string())),
+            ("after", self.after.map(|cursor| cursor.to_string())),
+        ];
+        json_fields(&self.filter, &further)
+    }
+}
+
+impl ReportRequest for PortfolioQuery {
+    const FORM: ReportParameters = ReportParameters::Query(&[
+        PRODUCTS,
+        OFFICER,
+        BRANCH,
+        QueryParameter::new("by", "text", "The breakdown: total (the default), product, officer or branch"),
+        QueryParameter::new("as_of", "date", "A closed month-end; defaults to now"),
+        QueryParameter::new("months", "u16:0..600", "The number of earlier month-ends to include"),
+    ]);
+
+    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+        let [products, officer, branch, by, as_of, months] =
+            values(fields, ["product_ids", "officer", "branch", "by", "as_of", "months"])?;
+        Ok(Self {
+            filter: filter([products, officer, branch])?,
+            by: optional(by, "by", group_by)?.unwrap_or_default(),
+            as_of: optional(as_of, "as_of", month_end)?,
+            months: bounded(months, "months", MONTHS_MAX)?,
+        })
+    }
+
+    fn to_json_fields(&self) -> String {
+        let further = [
+            ("by", Some(self.by.name().to_owned())),
+            ("as_of", self.as_of.map(|day| day.to_string())),
+            ("months", Some(self.months.to_string())),
+        ];
+        json_fields(&self.filter, &further)
+    }
+}

@@ -1,0 +1,263 @@
+//! What one loan contributes to a month's totals.
+//!
+//! Balances come from the loan as it is. Flows are the difference from its [`CaseRecord`], which holds its
+//! figures at the previous month-end. A loan without a record is either new, so that everything about it is a
+//! flow of this month, or older than the recording, so that its flows are unknown and left out.
+
+use crate::accounts::Accounts;
+use crate::loan::loans::Loans;
+use crate::loan::money::Money;
+use crate::loan::performance::{Holding, LoanPerformance};
+use crate::loan::product::ProductId;
+use crate::loan::register::LoanSlot;
+use crate::quantity::Timestamp;
+use fen_terms::{Day, named};
+use std::collections::BTreeMap;
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+
+/// The buckets of days past due.
+pub const BUCKETS: [&str; 6] = ["current", "1-30", "31-60", "61-90", "91-180", "over 180"];
+
+/// The states of a roll rate: the [`BUCKETS`], then the ways of leaving the portfolio.
+pub const ROLL_STATES: [&str; 9] =
+    ["current", "1-30", "31-60", "61-90", "91-180", "over 180", "repaid", "written_off", "sold"];
+
+// Indexes in `ROLL_STATES`.
+const OVER_30: u16 = 2;
+const OVER_90: u16 = 4;
+const REPAID: u16 = 6;
+const WRITTEN_OFF: u16 = 7;
+const SOLD: u16 = 8;
+
+named! {
+    /// A total that is recorded for each month, product, officer and branch.
+    Measure: u16 {
+        /// The outstanding principal. The detail is an index in [`BUCKETS`].
+        Outstanding = 1, "outstanding";
+        /// The outstanding principal of restructured loans under observation.
+        Restructured = 2, "restructured";
+        /// The principal and interest that fell due for the first time.
+        Due = 3, "due";
+        /// The principal and interest received.
+        Collected = 4, "collected";
+        /// The principal disbursed.
+        Disbursed = 5, "disbursed";
+        /// The principal written off or charged off.
+        WrittenOff = 6, "written_off";
+        /// The principal at the previous month-end. The detail is `16 * from + to`, in [`ROLL_STATES`].
+        Roll = 7, "roll";
+        /// The change in a vintage's disbursements. From here on, the detail is a [`month_number`].
+        VintageDisbursed = 8, "vintage_disbursed";
+        /// The change in a vintage's write-offs.
+        VintageWrittenOff = 9, "vintage_written_off";
+        /// A vintage's outstanding principal.
+        VintageOutstanding = 10, "vintage_outstanding";
+        /// The part of it that is more than 30 days past due.
+        VintageOver30 = 11, "vintage_over_30";
+        /// The part of it that is more than 90 days past due.
+        VintageOver90 = 12, "vintage_over_90";
+    }
+}
+
+/// A number of loans and an amount.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct Tally {
+    /// The number of loans.
+    pub loans: i64,
+    /// The amount, in minor units.
+    pub amount: i128,
+}
+
+impl Tally {
+    /// Adds another tally.
+    pub fn add(&mut self, other: Self) {
+        self.loans = self.loans.saturating_add(other.loans);
+        self.amount = self.amount.saturating_add(other.amount);
+    }
+}
+
+/// The totals of one month, by product, team, measure and detail.
+pub(super) type Tallies = BTreeMap<(ProductId, u16, Measure, i32), Tally>;
+
+/// Returns the number of months from January of the year 0 to a day's month.
+pub fn month_number(day: Day) -> i32 {
+    let (year, month, _) = day.ymd();
+    year.saturating_mul(12).saturating_add_unsigned(month).saturating_sub(1)
+}
+
+/// Returns the first day of a day's month.
+pub(super) fn month_start(day: Day) -> Day {
+    let (year, month, _) = day.ymd();
+    Day::from_ymd(year, month, 1).unwrap_or(Day::MIN)
+}
+
+/// A loan's assignment and reminders, and its figures at the last month-end.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
+#[repr(C)]
+pub(super) struct CaseRecord {
+    /// See [`LoanPerformance::principal`].
+    principal: u64,
+    collected: u64,
+    drawn: u64,
+    reserved: u32,
+    /// The [`month_number`] of the figures, or zero if there are none.
+    pub(super) month: i32,
+    /// The [`month_number`] of the first draw.
+    vintage: i32,
+    /// The day number of the last reminder, if there is one.
+    pub(super) reminded_on: i32,
+    pub(super) reminders: u16,
+    /// The current officer and branch; zero means neither.
+    pub(super) team: u16,
+    /// The team at the last month-end.
+    reported_team: u16,
+    /// An index in [`ROLL_STATES`].
+    state: u16,
+}
+
+const _: () = assert!(size_of::<CaseRecord>() == 48);
+
+impl CaseRecord {
+    /// Returns whether the loan had left the portfolio by the last month-end.
+    pub(super) fn has_ended(&self) -> bool {
+        self.month != 0 && self.state >= REPAID
+    }
+
+    fn lost(&self) -> i128 {
+        if self.state == WRITTEN_OFF { self.principal.into() } else { 0 }
+    }
+
+    fn with_figures(&self, loan: &LoanPerformance, month: &Month) -> Self {
+        let stored = |money: Money| u64::try_from(money.or_zero().get()).unwrap_or(u64::MAX);
+        let state = match (loan.holding, loan.days_past_due(month.as_of)) {
+            (Holding::Open, 0) => 0,
+            (Holding::Open, 1..=30) => 1,
+            (Holding::Open, 31..=60) => OVER_30,
+            (Holding::Open, 61..=90) => 3,
+            (Holding::Open, 91..=180) => OVER_90,
+            (Holding::Open, _) => 5,
+            (Holding::Repaid, _) => REPAID,
+            (Holding::WrittenOff, _) => WRITTEN_OFF,
+            (Holding::Sold, _) => SOLD,
+        };
+        Self {
+            principal: stored(loan.principal),
+            collected: stored(loan.collected),
+            drawn: stored(loan.drawn),
+            month: month_number(month.first),
+            vintage: loan.first_drawn_on.map_or(0, month_number),
+            reported_team: self.team,
+            state,
+            ..*self
+        }
+    }
+}
+
+/// The month, or the month to date, that is being totalled.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Month {
+    pub(super) first: Day,
+    /// The day after the last one.
+    pub(super) as_of: Day,
+    /// When the previous month ended, if it was recorded.
+    pub(super) began_at: Option<Timestamp>,
+}
+
+/// Adds to the totals of one product.
+struct Contribution<'a> {
+    tallies: &'a mut Tallies,
+    product: ProductId,
+}
+
+impl Contribution<'_> {
+    fn add(&mut self, team: u16, (measure, detail): (Measure, i32), loans: i64, amount: i128) {
+        if loans != 0 || amount != 0 {
+            self.tallies
+                .entry((self.product, team, measure, detail))
+                .or_default()
+                .add(Tally { loans, amount });
+        }
+    }
+
+    fn balances(&mut self, now: &CaseRecord, is_restructured: bool) {
+        let measures = [
+            (Measure::Outstanding, i32::from(now.state), true),
+            (Measure::Restructured, 0, is_restructured),
+            (Measure::VintageOutstanding, now.vintage, true),
+            (Measure::VintageOver30, now.vintage, now.state >= OVER_30),
+            (Measure::VintageOver90, now.vintage, now.state >= OVER_90),
+        ];
+        for (measure, detail, applies) in measures {
+            if applies {
+                self.add(now.team, (measure, detail), 1, now.principal.into());
+            }
+        }
+    }
+
+    fn flows(&mut self, before: &CaseRecord, now: &CaseRecord, loan: &LoanPerformance) {
+        let change = |now: u64, before: u64| i128::from(now).saturating_sub(before.into());
+        self.add(now.team, (Measure::Disbursed, 0), 0, change(now.drawn, before.drawn));
+        self.add(now.team, (Measure::WrittenOff, 0), 0, now.lost().saturating_sub(before.lost()));
+        if before.state <= REPAID || now.state <= REPAID {
+            self.add(now.team, (Measure::Collected, 0), 0, change(now.collected, before.collected));
+        }
+        // A loan that is repaid early has nothing to collect later, so its remaining instalments count now.
+        let was_undrawn = before.drawn == 0;
+        if was_undrawn || !before.has_ended() || !now.has_ended() {
+            self.add(now.team, (Measure::Due, 0), 0, (loan.due + loan.due_later).get());
+        }
+        if before.month != 0 && !before.has_ended() {
+            let detail = i32::from(before.state).saturating_mul(16).saturating_add(now.state.into());
+            self.add(now.team, (Measure::Roll, detail), 1, before.principal.into());
+        }
+    }
+
+    /// Replaces the loan's share of its vintage, which moves with it to another team.
+    fn vintage(&mut self, before: &CaseRecord, now: &CaseRecord) {
+        let share = |record: &CaseRecord| (record.reported_team, record.vintage, record.drawn, record.lost());
+        if share(before) == share(now) {
+            return;
+        }
+        for (record, sign) in [(before, -1_i64), (now, 1)] {
+            let (team, vintage, drawn, lost) = share(record);
+            if drawn > 0 {
+                let signed = |amount: i128| amount.saturating_mul(sign.into());
+                self.add(team, (Measure::VintageDisbursed, vintage), sign, signed(drawn.into()));
+                self.add(team, (Measure::VintageWrittenOff, vintage), 0, signed(lost));
+            }
+        }
+    }
+}
+
+impl Month {
+    /// Adds a loan to the month's totals, and returns its record with the figures of this month. Returns
+    /// `None` if the loan had left the portfolio before and has not changed since.
+    pub(super) fn measure(
+        &self,
+        (loans, accounts): (&Loans, &Accounts),
+        slot: LoanSlot,
+        before: &CaseRecord,
+        tallies: &mut Tallies,
+    ) -> Option<CaseRecord> {
+        if before.has_ended() && self.began_at.is_some_and(|began_at| loans.changed_at(slot) <= began_at) {
+            return None;
+        }
+        let loan = loans.performance(slot, (self.first, self.as_of), accounts)?;
+        let now = before.with_figures(&loan, self);
+        let has_baseline = before.month != 0
+            || loan.first_drawn_on.is_none_or(|day| day >= self.first)
+            || self.began_at.is_some_and(|began_at| loans.opened_at(slot) > began_at);
+        let mut contribution = Contribution { tallies, product: loans.register.agreement(slot).product_id };
+        if !now.has_ended() {
+            contribution.balances(&now, loan.is_restructured);
+        }
+        if has_baseline {
+            contribution.flows(before, &now, &loan);
+        }
+        // The first recorded month brings the older loans forward into their vintages.
+        if has_baseline || self.began_at.is_none() {
+            contribution.vintage(before, &now);
+        }
+        Some(now)
+    }
+}

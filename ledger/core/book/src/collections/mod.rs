@@ -1,0 +1,28 @@
+//! Collections and portfolio reporting: who is responsible for a loan, promises to pay, reminders, and the
+//! portfolio at each month-end.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `order` | the operations and their log encoding |
+//! | `register` | the state, and its checkpoint form |
+//! | `measures` | what one loan contributes to a month's totals |
+//! | `month_end` | the day-end pass that records those totals |
+//! | `view` | the queries |
+//!
+//! **Invariants.** A recorded month-end never changes, and reading it needs no loan: a backdated event counts
+//! in the month in which it is booked, as in the general ledger. All totals are sums, so the totals of shards
+//! add up to those of one book. After a split, the parent keeps the recorded months.
+//!
+//! **Not included, by design.** Contact details and notes are personal data, and live in the customer file.
+
+mod measures;
+mod month_end;
+mod order;
+mod register;
+mod view;
+
+pub use measures::{BUCKETS, Measure, ROLL_STATES, Tally, month_number};
+pub use order::{CollectionAction, CollectionOrder, LABEL_BYTES_MAX, is_valid_label};
+pub(crate) use register::CollectionTables;
+pub use register::{Collections, Promise, PromiseState};
+pub use view::{Case, CasePage, CollectionsView, Cursor, Figure, GroupBy, LoanFilter, Overdue, WorkOrder};

@@ -1,0 +1,97 @@
+//! The operations of collections and their log encoding.
+
+use crate::codec::{Reader, Writer};
+use crate::loan::order::LoanId;
+use crate::quantity::Amount;
+use fen_terms::Day;
+
+/// The maximum length of the name of an officer or a branch, in bytes.
+pub const LABEL_BYTES_MAX: usize = 64;
+
+// The tags of the actions in the log.
+const ASSIGN: u8 = 1;
+const PROMISE: u8 = 2;
+const REMIND: u8 = 3;
+
+/// An operation on the collection case of a loan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CollectionOrder {
+    /// The loan, which must belong to the operation's account.
+    pub loan_id: LoanId,
+    /// The action to perform.
+    pub act: CollectionAction,
+}
+
+/// The action of a [`CollectionOrder`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum CollectionAction {
+    /// Sets who is responsible for the loan. `None` keeps a value, and an empty text removes it.
+    Assign {
+        /// The loan officer.
+        officer: Option<String>,
+        /// The branch.
+        branch: Option<String>,
+    },
+    /// Records the borrower's promise to pay. It replaces the loan's open promise, if there is one.
+    Promise {
+        /// The idempotency key, unique among the loan's promises.
+        id: u128,
+        /// The amount promised.
+        amount: Amount,
+        /// The last day for the payment.
+        due_on: Day,
+    },
+    /// Records a reminder, which the change feed publishes. A loan has at most one per business day.
+    Remind,
+}
+
+/// Returns whether a text can name an officer or a branch. The empty text means none.
+pub fn is_valid_label(label: &str) -> bool {
+    label.len() <= LABEL_BYTES_MAX && label.trim() == label && !label.chars().any(char::is_control)
+}
+
+impl Writer {
+    pub(super) fn collection_label(&mut self, label: &str) {
+        self.list(label.as_bytes(), |writer, byte| writer.u8(*byte));
+    }
+
+    pub(crate) fn collection_order(&mut self, order: &CollectionOrder) {
+        self.u128(order.loan_id);
+        match &order.act {
+            CollectionAction::Assign { officer, branch } => {
+                self.u8(ASSIGN);
+                self.optional(officer.as_deref(), Self::collection_label);
+                self.optional(branch.as_deref(), Self::collection_label);
+            }
+            CollectionAction::Promise { id, amount, due_on } => {
+                self.u8(PROMISE);
+                self.u128(*id);
+                self.amount(*amount);
+                self.day(*due_on);
+            }
+            CollectionAction::Remind => self.u8(REMIND),
+        }
+    }
+}
+
+impl Reader<'_> {
+    pub(super) fn collection_label(&mut self) -> Option<String> {
+        String::from_utf8(self.list(LABEL_BYTES_MAX, Self::u8)?).ok()
+    }
+
+    pub(crate) fn collection_order(&mut self) -> Option<CollectionOrder> {
+        let loan_id = self.u128()?;
+        let act = match self.u8()? {
+            ASSIGN => CollectionAction::Assign {
+                officer: self.optional(Self::collection_label)?,
+                branch: self.optional(Self::collection_label)?,
+            },
+            PROMISE => {
+                CollectionAction::Promise { id: self.u128()?, amount: self.amount()?, due_on: self.day()? }
+            }
+            REMIND => CollectionAction::Remind,
+            _ => return None,
+        };
+        Some(CollectionOrder { loan_id, act })
+    }
+}

@@ -1,0 +1,418 @@
+//! The state of collections and its checkpoint form. Case records and monthly totals are paged, so that a
+//! checkpoint copies only what changed. A book that uses none of this stores and hashes nothing.
+
+use super::measures::{CaseRecord, Measure, Month, Tallies, Tally};
+use super::order::{CollectionAction, CollectionOrder, is_valid_label};
+use crate::accounts::Accounts;
+use crate::agreement::status::AgreementStatus as Status;
+use crate::codec::{Reader, Writer};
+use crate::loan::loans::Loans;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::register::{LoanSlot, to_usize};
+use crate::pages::{PageCopy, PagedTable, per_page};
+use crate::quantity::{AccountId, Amount, Timestamp};
+use crate::tables::{Table, TablePage};
+use fen_terms::{Day, named};
+use std::collections::{BTreeMap, BTreeSet};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+
+/// The number of promises that a loan keeps. The change feed has the older ones.
+const PROMISES_MAX: usize = 12;
+
+/// How far ahead a promise may be due, in days.
+const PROMISE_DAYS_MAX: i32 = 366;
+
+/// The first byte of the stored state. It is not zero, so that the state differs from page padding.
+const FORMAT: u8 = 1;
+
+named! {
+    /// The state of a promise to pay.
+    PromiseState {
+        /// The day of the promise is not closed yet.
+        Open = 1, "open";
+        /// The amount was paid in time, or the loan was repaid.
+        Kept = 2, "kept";
+        /// Less than the amount was paid in time.
+        Broken = 3, "broken";
+        /// A newer promise was made before the day of this one was closed.
+        Replaced = 4, "replaced";
+    }
+}
+
+/// A borrower's promise to pay.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Promise {
+    /// The idempotency key.
+    pub id: u128,
+    /// The business date on which it was recorded.
+    pub made_on: Day,
+    /// The last day for the payment.
+    pub due_on: Day,
+    /// The amount promised.
+    pub amount: Money,
+    /// The amount paid since the promise, while it was open.
+    pub paid: Money,
+    /// The state.
+    pub state: PromiseState,
+    /// Everything that the borrower had paid before the promise.
+    pub(super) paid_before: Money,
+}
+
+impl Promise {
+    /// Updates the amount paid, from everything that the borrower has paid on the loan.
+    pub(super) fn count_payments(&mut self, paid_in_total: Money) {
+        self.paid = (paid_in_total - self.paid_before).or_zero();
+    }
+}
+
+/// One total of a recorded month.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
+#[repr(C)]
+pub(super) struct TotalRecord {
+    pub(super) product: u128,
+    pub(super) amount: i128,
+    pub(super) loans: i64,
+    /// The day number of the month's last day.
+    pub(super) month_end: i32,
+    pub(super) detail: i32,
+    pub(super) team: u16,
+    pub(super) measure: u16,
+    pub(super) reserved: [u8; 12],
+}
+
+type CaseTable = PagedTable<CaseRecord, { per_page::<CaseRecord>() }>;
+type TotalTable = PagedTable<TotalRecord, { per_page::<TotalRecord>() }>;
+
+/// A month-end that is being recorded.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct MonthEndPass {
+    pub(super) month: Month,
+    /// When the month ended. Later events belong to the next month.
+    pub(super) ended_at: Timestamp,
+    /// The first loan that the pass has not reached.
+    pub(super) next_slot: LoanSlot,
+    pub(super) tallies: Tallies,
+}
+
+/// The collection cases and recorded month-ends of a book.
+#[derive(Default)]
+pub struct Collections {
+    /// The case records, by loan slot. The table may be shorter than the loan register.
+    records: CaseTable,
+    /// The totals of the recorded months, oldest first.
+    pub(super) totals: TotalTable,
+    /// The number of totals that were inherited in a shard split. The parent reports them.
+    pub(super) inherited_totals: usize,
+    /// The combinations of officer and branch. A team's number is its index plus one.
+    teams: Vec<(String, String)>,
+    team_numbers: BTreeMap<(String, String), u16>,
+    /// Each loan's promises, oldest first. Only the last can be open.
+    pub(super) promises: BTreeMap<LoanId, Vec<Promise>>,
+    /// The open promises by due date. Derived from `promises`.
+    pub(super) open_promises: BTreeSet<(Day, LoanId)>,
+    /// The day after the next month-end to record.
+    pub(super) next_month: Option<Day>,
+    /// When the last recorded month ended.
+    pub(super) last_ended_at: Option<Timestamp>,
+    pub(super) pass: Option<MonthEndPass>,
+}
+
+/// The pages of a checkpoint that hold [`Collections`].
+#[derive(Default)]
+pub(crate) struct CollectionTables {
+    bytes: Vec<u8>,
+    records: CaseTable,
+    totals: TotalTable,
+}
+
+impl CollectionTables {
+    pub(crate) fn restore_page(&mut self, table: Table, bytes: &[u8]) {
+        if table == Table::CollectionCases {
+            self.records.restore_page(bytes);
+        } else if table == Table::MonthEndTotals {
+            self.totals.restore_page(bytes);
+        } else {
+            self.bytes.extend_from_slice(bytes);
+        }
+    }
+}
+
+impl Collections {
+    /// Returns the case record of a loan.
+    #[inline]
+    pub(super) fn record(&self, slot: LoanSlot) -> CaseRecord {
+        if to_usize(slot) < self.records.len() {
+            self.records.read(to_usize(slot))
+        } else {
+            CaseRecord::default()
+        }
+    }
+
+    pub(super) fn store(&mut self, slot: LoanSlot, record: CaseRecord) {
+        while self.records.len() <= to_usize(slot) {
+            self.records.push(CaseRecord::default());
+        }
+        *self.records.get_mut(to_usize(slot)) = record;
+    }
+
+    /// Returns a team's officer and branch.
+    pub(super) fn team(&self, number: u16) -> (&str, &str) {
+        let team = usize::from(number).checked_sub(1).and_then(|index| self.teams.get(index));
+        team.map_or(("", ""), |(officer, branch)| (officer.as_str(), branch.as_str()))
+    }
+
+    /// Returns the numbers of all teams, including zero.
+    pub(super) fn team_numbers(&self) -> impl Iterator<Item = u16> + use<> {
+        0..=u16::try_from(self.teams.len()).unwrap_or(u16::MAX)
+    }
+
+    /// Returns a team's number, and adds the team if it is new. Returns `None` if there are too many.
+    fn intern(&mut self, team: (String, String)) -> Option<u16> {
+        if team.0.is_empty() && team.1.is_empty() {
+            return Some(0);
+        }
+        if let Some(number) = self.team_numbers.get(&team) {
+            return Some(*number);
+        }
+        let number = u16::try_from(self.teams.len()).ok()?.checked_add(1)?;
+        self.teams.push(team.clone());
+        self.team_numbers.insert(team, number);
+        Some(number)
+    }
+
+    /// Applies an operation on a loan of an account.
+    pub(crate) fn apply(
+        &mut self,
+        (loans, accounts): (&Loans, &Accounts),
+        account_id: AccountId,
+        order: &CollectionOrder,
+    ) -> Status {
+        let Some(account) = accounts.slot_of(account_id) else { return Status::AccountNotFound };
+        let slot = loans.register.slot_of(order.loan_id);
+        let Some(slot) = slot.filter(|slot| loans.register.account(*slot) == account) else {
+            return Status::AccountHasNoSuchLoan;
+        };
+        self.record_before_change((loans, accounts), order.loan_id);
+        let mut record = self.record(slot);
+        match &order.act {
+            CollectionAction::Assign { officer, branch } => {
+                let current = self.team(record.team);
+                let team = (officer.as_deref().unwrap_or(current.0), branch.as_deref().unwrap_or(current.1));
+                if !is_valid_label(team.0) || !is_valid_label(team.1) {
+                    return Status::OfficerOrBranchIsInvalid;
+                }
+                if team == current {
+                    return Status::Exists;
+                }
+                let team = (team.0.to_owned(), team.1.to_owned());
+                let Some(number) = self.intern(team) else { return Status::TooManyOfficers };
+                record.team = number;
+            }
+            CollectionAction::Promise { id, amount, due_on } => {
+                return self.promise((loans, accounts), slot, (*id, *amount, *due_on));
+            }
+            CollectionAction::Remind => {
+                if record.reminders > 0 && record.reminded_on == loans.today().number() {
+                    return Status::Exists;
+                }
+                if loans.first_unpaid_on(slot).is_none() {
+                    return Status::LoanHasNothingToCollect;
+                }
+                record.reminded_on = loans.today().number();
+                record.reminders = record.reminders.saturating_add(1);
+            }
+        }
+        self.store(slot, record);
+        Status::Created
+    }
+
+    fn promise(
+        &mut self,
+        (loans, accounts): (&Loans, &Accounts),
+        slot: LoanSlot,
+        (id, amount, due_on): (u128, Amount, Day),
+    ) -> Status {
+        let (loan_id, today) = (loans.register.record(slot).id, loans.today());
+        if id == 0 {
+            return Status::IdMustNotBeZero;
+        }
+        let Some(amount) = Money::from_amount(amount).filter(|amount| amount.is_positive()) else {
+            return Status::PromisedAmountOutOfRange;
+        };
+        if let Some(earlier) = self.promises.get(&loan_id).into_iter().flatten().find(|other| other.id == id)
+        {
+            let is_same = (earlier.amount, earlier.due_on) == (amount, due_on);
+            return if is_same { Status::Exists } else { Status::ExistsWithDifferentPromise };
+        }
+        if !(0..=PROMISE_DAYS_MAX).contains(&today.days_until(due_on)) {
+            return Status::PromisedDateOutOfRange;
+        }
+        let loan =
+            loans.first_unpaid_on(slot).and_then(|_| loans.performance(slot, (today, today), accounts));
+        let Some(loan) = loan else { return Status::LoanHasNothingToCollect };
+        let promises = self.promises.entry(loan_id).or_default();
+        if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
+            open.count_payments(loan.paid);
+            open.state = if open.paid >= open.amount { PromiseState::Kept } else { PromiseState::Replaced };
+            self.open_promises.remove(&(open.due_on, loan_id));
+        }
+        if promises.len() == PROMISES_MAX {
+            promises.remove(0);
+        }
+        let (paid, state) = (Money::ZERO, PromiseState::Open);
+        promises.push(Promise { id, made_on: today, due_on, amount, paid, state, paid_before: loan.paid });
+        self.open_promises.insert((due_on, loan_id));
+        Status::Created
+    }
+
+    /// Keeps only the promises of the loans that this shard serves after a split. The totals so far cannot be
+    /// divided, so they stay with the parent.
+    pub(crate) fn split(&mut self, loans: &Loans, is_parent: bool) {
+        self.promises.retain(|loan_id, _| loans.holds(*loan_id));
+        self.open_promises.retain(|(_, loan_id)| loans.holds(*loan_id));
+        if !is_parent {
+            self.inherited_totals = self.totals.len();
+            if let Some(pass) = &mut self.pass {
+                pass.tallies.clear();
+            }
+        }
+    }
+
+    pub(crate) fn freeze(&mut self) {
+        self.records.freeze();
+        self.totals.freeze();
+    }
+
+    pub(crate) fn has_frozen(&self) -> bool {
+        self.records.has_frozen() || self.totals.has_frozen()
+    }
+
+    pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
+        let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
+        let remaining = pages_max.saturating_sub(pages.len());
+        pages.extend(self.records.take_frozen(remaining).into_iter().map(to_page(Table::CollectionCases)));
+        let remaining = pages_max.saturating_sub(pages.len());
+        pages.extend(self.totals.take_frozen(remaining).into_iter().map(to_page(Table::MonthEndTotals)));
+    }
+
+    /// Passes the complete state to a callback as bytes. Equal books produce equal bytes on every replica.
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        sink(&self.to_bytes());
+        self.records.values().for_each(|record| sink(record.as_bytes()));
+        self.totals.values().for_each(|total| sink(total.as_bytes()));
+    }
+
+    /// Encodes everything except the paged tables.
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+        if self.records.is_empty() && self.promises.is_empty() && self.next_month.is_none() {
+            return Vec::new();
+        }
+        let mut writer = Writer::default();
+        writer.u8(FORMAT);
+        for count in [self.records.len(), self.totals.len(), self.inherited_totals] {
+            writer.u64(u64::try_from(count).unwrap_or(u64::MAX));
+        }
+        writer.list(&self.teams, |writer, (officer, branch)| {
+            writer.collection_label(officer);
+            writer.collection_label(branch);
+        });
+        writer.map(&self.promises, |writer, (loan_id, promises)| {
+            writer.u128(*loan_id);
+            writer.list(promises, write_promise);
+        });
+        writer.optional(self.next_month, Writer::day);
+        writer.optional(self.last_ended_at.map(Timestamp::get), Writer::u64);
+        writer.optional(self.pass.as_ref(), write_pass);
+        writer.bytes
+    }
+
+    /// Rebuilds the state from a checkpoint.
+    pub(crate) fn restore(tables: CollectionTables) -> Result<Self, String> {
+        Self::read(tables).ok_or_else(|| "the pages do not hold the collections register".to_owned())
+    }
+
+    fn read(tables: CollectionTables) -> Option<Self> {
+        let CollectionTables { bytes, mut records, mut totals } = tables;
+        let mut reader = Reader::new(&bytes);
+        if reader.has_only_zeros() {
+            return (records.restore_len(0) && totals.restore_len(0)).then(Self::default);
+        }
+        reader.u8().filter(|format| *format == FORMAT)?;
+        let mut count = || usize::try_from(reader.u64()?).ok();
+        let (record_count, total_count, inherited_totals) = (count()?, count()?, count()?);
+        let teams = reader.list(usize::from(u16::MAX), |reader| {
+            Some((reader.collection_label()?, reader.collection_label()?))
+        })?;
+        let promises =
+            reader.map(|reader| Some((reader.u128()?, reader.list(PROMISES_MAX, read_promise)?)))?;
+        let open_promises = promises.iter().filter_map(|(loan_id, promises)| {
+            let open = promises.last().filter(|last| last.state == PromiseState::Open)?;
+            Some((open.due_on, *loan_id))
+        });
+        let open_promises = open_promises.collect();
+        let next_month = reader.optional(Reader::day)?;
+        let last_ended_at = reader.optional(Reader::u64)?.map(Timestamp::new);
+        let pass = reader.optional(read_pass)?;
+        let is_complete =
+            reader.has_only_zeros() && records.restore_len(record_count) && totals.restore_len(total_count);
+        let team_numbers = teams.iter().cloned().zip(1..=u16::MAX).collect();
+        is_complete.then_some(Self {
+            records,
+            totals,
+            inherited_totals,
+            teams,
+            team_numbers,
+            promises,
+            open_promises,
+            next_month,
+            last_ended_at,
+            pass,
+        })
+    }
+}
+
+fn write_promise(writer: &mut Writer, promise: &Promise) {
+    writer.u128(promise.id);
+    writer.day(promise.made_on);
+    writer.day(promise.due_on);
+    for money in [promise.amount, promise.paid, promise.paid_before] {
+        writer.u128(money.get().cast_unsigned());
+    }
+    writer.u8(promise.state.number());
+}
+
+fn read_promise(reader: &mut Reader<'_>) -> Option<Promise> {
+    let (id, made_on, due_on) = (reader.u128()?, reader.day()?, reader.day()?);
+    let mut money = || reader.u128().map(|bits| Money::new(bits.cast_signed()));
+    let (amount, paid, paid_before) = (money()?, money()?, money()?);
+    let state = PromiseState::from_number(reader.u8()?)?;
+    Some(Promise { id, made_on, due_on, amount, paid, state, paid_before })
+}
+
+fn write_pass(writer: &mut Writer, pass: &MonthEndPass) {
+    writer.day(pass.month.first);
+    writer.day(pass.month.as_of);
+    writer.optional(pass.month.began_at.map(Timestamp::get), Writer::u64);
+    writer.u64(pass.ended_at.get());
+    writer.u32(pass.next_slot);
+    writer.map(&pass.tallies, |writer, ((product, team, measure, detail), tally)| {
+        writer.u128(*product);
+        writer.u16(*team);
+        writer.u16(measure.number());
+        writer.i32(*detail);
+        writer.u64(tally.loans.cast_unsigned());
+        writer.u128(tally.amount.cast_unsigned());
+    });
+}
+
+fn read_pass(reader: &mut Reader<'_>) -> Option<MonthEndPass> {
+    let (first, as_of) = (reader.day()?, reader.day()?);
+    let month = Month { first, as_of, began_at: reader.optional(Reader::u64)?.map(Timestamp::new) };
+    let (ended_at, next_slot) = (Timestamp::new(reader.u64()?), reader.u32()?);
+    let tallies = reader.map(|reader| {
+        let key = (reader.u128()?, reader.u16()?, Measure::from_number(reader.u16()?)?, reader.i32()?);
+        Some((key, Tally { loans: reader.u64()?.cast_signed(), amount: reader.u128()?.cast_signed() }))
+    })?;
+    Some(MonthEndPass { month, ended_at, next_slot, tallies })
+}

@@ -1,0 +1,419 @@
+//! The queries of collections: work lists, single cases, and the figures of portfolio reports.
+//!
+//! A list is one scan of the loan records that keeps only the best candidates for the page. Amounts that need
+//! a schedule are calculated for that page alone.
+
+use super::measures::{Measure, Month, Tallies, Tally, month_start};
+use super::register::{Collections, Promise, PromiseState};
+use crate::accounts::Accounts;
+use crate::loan::loans::Loans;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::performance::Holding;
+use crate::loan::product::ProductId;
+use crate::loan::register::LoanSlot;
+use crate::quantity::{AccountId, LedgerCode};
+use core::fmt;
+use core::str::FromStr;
+use fen_terms::Day;
+use std::collections::BTreeMap;
+
+/// A selection of loans. `None` selects all.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct LoanFilter {
+    /// The products.
+    pub product_ids: Option<Vec<ProductId>>,
+    /// The officer. An empty text selects the loans that have none.
+    pub officer: Option<String>,
+    /// The branch. An empty text selects the loans that have none.
+    pub branch: Option<String>,
+}
+
+/// The order of a work list.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub enum WorkOrder {
+    /// Most days past due first.
+    #[default]
+    DaysPastDue,
+    /// Largest outstanding principal first.
+    Amount,
+}
+
+impl WorkOrder {
+    /// All variants.
+    pub const ALL: [Self; 2] = [Self::DaysPastDue, Self::Amount];
+
+    /// Returns the name used in APIs.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::DaysPastDue => "days",
+            Self::Amount => "amount",
+        }
+    }
+}
+
+/// The breakdown of a report. Currencies are always kept apart.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub enum GroupBy {
+    /// No breakdown.
+    #[default]
+    Total,
+    /// By product.
+    Product,
+    /// By loan officer.
+    Officer,
+    /// By branch.
+    Branch,
+}
+
+impl GroupBy {
+    /// All variants.
+    pub const ALL: [Self; 4] = [Self::Total, Self::Product, Self::Officer, Self::Branch];
+
+    /// Returns the name used in APIs.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Total => "total",
+            Self::Product => "product",
+            Self::Officer => "officer",
+            Self::Branch => "branch",
+        }
+    }
+}
+
+/// A position in a list, which is sorted by ascending cursor. It is the same on every shard.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Cursor {
+    rank: i64,
+    loan_id: LoanId,
+}
+
+impl Cursor {
+    /// Returns a loan's position in a list by earliest date.
+    pub fn by_date(day: Day, loan_id: LoanId) -> Self {
+        Self { rank: day.number().into(), loan_id }
+    }
+
+    /// Returns a loan's position in a list by largest amount.
+    pub fn by_amount(amount: i128, loan_id: LoanId) -> Self {
+        Self { rank: i64::try_from(amount).unwrap_or(i64::MAX).saturating_neg(), loan_id }
+    }
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "c{}.{}", self.rank, self.loan_id)
+    }
+}
+
+impl FromStr for Cursor {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let parts = text.strip_prefix('c').and_then(|rest| rest.split_once('.'));
+        let cursor =
+            parts.and_then(|(rank, id)| Some(Self { rank: rank.parse().ok()?, loan_id: id.parse().ok()? }));
+        cursor.ok_or_else(|| "is not the `next` cursor of a previous page".to_owned())
+    }
+}
+
+/// The overdue loans that a work list includes, and their order.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Overdue {
+    /// The minimum days past due. A loan that is not past due is never included.
+    pub days_min: u32,
+    /// The maximum days past due.
+    pub days_max: u32,
+    /// The minimum outstanding principal, in minor units.
+    pub amount_min: u64,
+    /// The order.
+    pub sort: WorkOrder,
+}
+
+/// A loan as a collector sees it, as of the business date.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Case {
+    /// The loan.
+    pub loan_id: LoanId,
+    /// The borrower's account.
+    pub account_id: AccountId,
+    /// The loan's product.
+    pub product_id: ProductId,
+    /// The loan's currency.
+    pub ledger: LedgerCode,
+    /// The loan officer, or an empty text.
+    pub officer: String,
+    /// The branch, or an empty text.
+    pub branch: String,
+    /// The due date of the oldest past-due instalment.
+    pub overdue_since: Option<Day>,
+    /// The days since then.
+    pub days_past_due: u32,
+    /// The past-due amount, with fees and penalties.
+    pub overdue: Money,
+    /// The outstanding principal.
+    pub principal: Money,
+    /// The date and unpaid amount of the next instalment that is not past due.
+    pub next_due: Option<(Day, Money)>,
+    /// The date of the last reminder.
+    pub reminded_on: Option<Day>,
+    /// The number of reminders.
+    pub reminders: u32,
+    /// The most recent promises to pay, oldest first.
+    pub promises: Vec<Promise>,
+}
+
+/// One page of a list.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CasePage {
+    /// The number of loans on all pages.
+    pub total: u64,
+    /// The loans on this page.
+    pub cases: Vec<Case>,
+    /// The cursor of the next page, unless this is the last.
+    pub next: Option<Cursor>,
+}
+
+/// One total of a report.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Figure {
+    /// The currency.
+    pub ledger: LedgerCode,
+    /// The product's id, the officer or the branch. Empty for no breakdown and for unassigned loans.
+    pub group: String,
+    /// The last day of the month, or `None` for the current month to date.
+    pub month_end: Option<Day>,
+    /// What is totalled.
+    pub measure: Measure,
+    /// The bucket, transition or vintage; see [`Measure`].
+    pub detail: i32,
+    /// The total.
+    pub tally: Tally,
+}
+
+/// Read access to the collections of a book.
+#[derive(Clone, Copy)]
+pub struct CollectionsView<'a> {
+    pub(crate) register: &'a Collections,
+    pub(crate) loans: &'a Loans,
+    pub(crate) accounts: &'a Accounts,
+}
+
+/// A [`LoanFilter`] that is prepared for a scan.
+struct Selection<'a> {
+    product_ids: Option<&'a [ProductId]>,
+    /// Whether each team is selected, unless all are.
+    teams: Option<Vec<bool>>,
+}
+
+impl Selection<'_> {
+    fn has_product(&self, product: ProductId) -> bool {
+        self.product_ids.is_none_or(|ids| ids.contains(&product))
+    }
+
+    fn has_team(&self, team: u16) -> bool {
+        self.teams.as_ref().is_none_or(|teams| teams.get(usize::from(team)) == Some(&true))
+    }
+}
+
+impl<'a> CollectionsView<'a> {
+    /// Returns the state, for a digest.
+    pub fn register(self) -> &'a Collections {
+        self.register
+    }
+
+    fn select(self, filter: &LoanFilter) -> Selection<'_> {
+        let is_selected = |team: u16| {
+            let (officer, branch) = self.register.team(team);
+            filter.officer.as_deref().is_none_or(|wanted| wanted == officer)
+                && filter.branch.as_deref().is_none_or(|wanted| wanted == branch)
+        };
+        let has_team_filter = filter.officer.is_some() || filter.branch.is_some();
+        Selection {
+            product_ids: filter.product_ids.as_deref(),
+            teams: has_team_filter.then(|| self.register.team_numbers().map(is_selected).collect()),
+        }
+    }
+
+    #[inline]
+    fn is_selected(self, selection: &Selection<'_>, slot: LoanSlot) -> bool {
+        (selection.product_ids.is_none()
+            || selection.has_product(self.loans.register.agreement(slot).product_id))
+            && (selection.teams.is_none() || selection.has_team(self.register.record(slot).team))
+    }
+
+    /// Returns the case of a loan, if the loan exists.
+    pub fn case(self, loan_id: LoanId) -> Option<Case> {
+        self.case_at(self.loans.register.slot_of(loan_id)?)
+    }
+
+    fn case_at(self, slot: LoanSlot) -> Option<Case> {
+        let (today, loan_id) = (self.loans.today(), self.loans.register.record(slot).id);
+        let loan = self.loans.performance(slot, (today, today), self.accounts)?;
+        let record = self.register.record(slot);
+        let (officer, branch) = self.register.team(record.team);
+        let product_id = self.loans.register.agreement(slot).product_id;
+        let mut promises = self.register.promises.get(&loan_id).cloned().unwrap_or_default();
+        if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
+            open.count_payments(loan.paid);
+        }
+        Some(Case {
+            loan_id,
+            account_id: self.accounts.get(self.loans.register.account(slot)).id,
+            product_id,
+            ledger: self.loans.product(product_id)?.ledger,
+            officer: officer.to_owned(),
+            branch: branch.to_owned(),
+            overdue_since: loan.overdue_since,
+            days_past_due: loan.days_past_due(today),
+            overdue: loan.overdue,
+            principal: if loan.holding == Holding::Open { loan.principal } else { Money::ZERO },
+            next_due: loan.next_due,
+            reminded_on: Day::from_number(record.reminded_on).filter(|_| record.reminders > 0),
+            reminders: record.reminders.into(),
+            promises,
+        })
+    }
+
+    /// Returns up to `limit` overdue loans that follow a cursor.
+    pub fn work_list(
+        self,
+        filter: &LoanFilter,
+        overdue: Overdue,
+        (after, limit): (Option<Cursor>, usize),
+    ) -> CasePage {
+        let today = self.loans.today();
+        let days = i64::from(overdue.days_min.max(1))..=i64::from(overdue.days_max);
+        self.page(filter, (after, limit), |slot| {
+            let since = self.loans.first_unpaid_on(slot)?;
+            let record = self.loans.register.record(slot);
+            let principal = record.owed().get();
+            let is_included = days.contains(&i64::from(since.days_until(today)))
+                && principal >= i128::from(overdue.amount_min);
+            is_included.then(|| match overdue.sort {
+                WorkOrder::DaysPastDue => Cursor::by_date(since, record.id),
+                WorkOrder::Amount => Cursor::by_amount(principal, record.id),
+            })
+        })
+    }
+
+    /// Returns up to `limit` loans that follow a cursor and have an instalment due on the business date or
+    /// within `days` after it, earliest first.
+    pub fn dues(self, filter: &LoanFilter, days: u32, (after, limit): (Option<Cursor>, usize)) -> CasePage {
+        let today = self.loans.today();
+        let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
+        self.page(filter, (after, limit), |slot| {
+            let mut due_on = self.loans.first_unpaid_on(slot)?;
+            if due_on < today {
+                due_on = self.loans.performance(slot, (today, today), self.accounts)?.next_due?.0;
+            }
+            (due_on <= last).then(|| Cursor::by_date(due_on, self.loans.register.record(slot).id))
+        })
+    }
+
+    fn page(
+        self,
+        filter: &LoanFilter,
+        (after, limit): (Option<Cursor>, usize),
+        position: impl Fn(LoanSlot) -> Option<Cursor>,
+    ) -> CasePage {
+        let selection = self.select(filter);
+        let (mut total, mut remaining) = (0_u64, 0_usize);
+        // Whenever the candidates fill two pages, the worse half is dropped and its best becomes the bound.
+        let (mut candidates, mut bound) = (Vec::<(Cursor, LoanSlot)>::new(), None::<Cursor>);
+        for slot in self.loans.register.served_slots().filter(|slot| self.is_selected(&selection, *slot)) {
+            let Some(cursor) = position(slot) else { continue };
+            total = total.saturating_add(1);
+            if after.is_some_and(|after| cursor <= after) {
+                continue;
+            }
+            remaining = remaining.saturating_add(1);
+            if bound.is_none_or(|bound| cursor < bound) {
+                candidates.push((cursor, slot));
+                if candidates.len() > limit.saturating_mul(2) {
+                    bound = Some(candidates.select_nth_unstable(limit).1.0);
+                    candidates.truncate(limit);
+                }
+            }
+        }
+        candidates.sort_unstable();
+        candidates.truncate(limit);
+        CasePage {
+            total,
+            cases: candidates.iter().filter_map(|(_, slot)| self.case_at(*slot)).collect(),
+            next: candidates.last().map(|(cursor, _)| *cursor).filter(|_| remaining > limit),
+        }
+    }
+
+    /// Returns the totals of the month-ends from `first` to `last`, and of the current month to date if
+    /// `with_current` is set, ordered by currency, group and month. Only the current month reads loans.
+    pub fn figures(
+        self,
+        (filter, by): (&LoanFilter, GroupBy),
+        (first, last): (Day, Day),
+        with_current: bool,
+    ) -> Vec<Figure> {
+        let selection = self.select(filter);
+        let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), Tally> = BTreeMap::new();
+        let mut add =
+            |month_end: Day, (product, team, measure, detail): (ProductId, u16, Measure, i32), tally| {
+                let is_selected = selection.has_product(product) && selection.has_team(team);
+                let Some(terms) = self.loans.product(product).filter(|_| is_selected) else { return };
+                let group = match by {
+                    GroupBy::Total => String::new(),
+                    GroupBy::Product => product.to_string(),
+                    GroupBy::Officer => self.register.team(team).0.to_owned(),
+                    GroupBy::Branch => self.register.team(team).1.to_owned(),
+                };
+                sums.entry((terms.ledger, group, month_end, measure, detail)).or_default().add(tally);
+            };
+        let is_wanted = |day: &Day| (first..=last).contains(day);
+        for total in self.register.totals.values().skip(self.register.inherited_totals) {
+            let month_end = Day::from_number(total.month_end).filter(is_wanted);
+            if let (Some(month_end), Some(measure)) = (month_end, Measure::from_number(total.measure)) {
+                let tally = Tally { loans: total.loans, amount: total.amount };
+                add(month_end, (total.product, total.team, measure, total.detail), tally);
+            }
+        }
+        let (closing, current) = self.unrecorded(&selection, with_current);
+        if let Some((month_end, tallies)) = closing.filter(|(month_end, _)| is_wanted(month_end)) {
+            for (key, tally) in tallies {
+                add(month_end, key, tally);
+            }
+        }
+        // The largest date stands for the current month, which sorts last.
+        for (key, tally) in current {
+            add(Day::MAX, key, tally);
+        }
+        let sums = sums.into_iter().filter(|(_, tally)| *tally != Tally::default());
+        sums.map(|((ledger, group, day, measure, detail), tally)| Figure {
+            ledger,
+            group,
+            month_end: Some(day).filter(|day| *day != Day::MAX),
+            measure,
+            detail,
+            tally,
+        })
+        .collect()
+    }
+
+    /// Calculates the totals that are not stored yet: those of a month-end that day-end is still recording,
+    /// and optionally those of the current month.
+    fn unrecorded(self, selection: &Selection<'_>, with_current: bool) -> (Option<(Day, Tallies)>, Tallies) {
+        let (mut pass, mut current) = (self.register.pass.clone(), Tallies::new());
+        if pass.is_some() || with_current {
+            let (book, today) = ((self.loans, self.accounts), self.loans.today());
+            let month =
+                Month { first: month_start(today), as_of: today, began_at: self.register.last_ended_at };
+            for slot in self.loans.register.served_slots().filter(|slot| self.is_selected(selection, *slot)) {
+                let stored = self.register.record(slot);
+                let record =
+                    pass.as_mut().and_then(|pass| pass.measure(book, slot, &stored)).unwrap_or(stored);
+                if with_current {
+                    month.measure(book, slot, &record, &mut current);
+                }
+            }
+        }
+        (pass.map(|pass| (pass.month_end(), pass.tallies)), current)
+    }
+}

@@ -1,0 +1,181 @@
+//! What collections and portfolio reports read from a loan, whether it is compact or folded.
+
+use super::lifecycle::LoanLifecycle;
+use super::loans::Loans;
+use super::money::{Money, Parts};
+use super::position::watch_ends;
+use super::register::LoanSlot;
+use super::row::{Row, RowKind};
+use crate::accounts::Accounts;
+use crate::quantity::Timestamp;
+use fen_terms::Day;
+
+/// Whether a loan is part of the portfolio.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Holding {
+    /// The borrower owes the bank something.
+    Open,
+    /// Nothing is owed: the loan is repaid or undrawn.
+    Repaid,
+    /// The loan was written off or charged off.
+    WrittenOff,
+    Sold,
+}
+
+/// A loan's repayment performance at the start of a day.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LoanPerformance {
+    pub(crate) holding: Holding,
+    pub(crate) first_drawn_on: Option<Day>,
+    pub(crate) drawn: Money,
+    /// The outstanding principal or, for a loan that was written off, the principal lost.
+    pub(crate) principal: Money,
+    pub(crate) overdue_since: Option<Day>,
+    /// The past-due amount, with fees and penalties.
+    pub(crate) overdue: Money,
+    /// The date and unpaid amount of the next instalment that is not past due.
+    pub(crate) next_due: Option<(Day, Money)>,
+    /// Whether the loan was restructured and is still under observation.
+    pub(crate) is_restructured: bool,
+    /// All principal and interest paid, excluding recoveries.
+    pub(crate) collected: Money,
+    /// Everything that the borrower has paid.
+    pub(crate) paid: Money,
+    /// The principal and interest that fell due for the first time in the requested period.
+    pub(crate) due: Money,
+    /// For a repaid loan, the principal and interest that were scheduled after the period.
+    pub(crate) due_later: Money,
+}
+
+impl LoanPerformance {
+    /// Returns the days past due at the start of a day.
+    pub(crate) fn days_past_due(&self, as_of: Day) -> u32 {
+        self.overdue_since.map_or(0, |since| since.days_until(as_of).max(0).unsigned_abs())
+    }
+}
+
+fn principal_and_interest(parts: &Parts) -> Money {
+    parts.principal + parts.interest
+}
+
+impl LoanLifecycle<'_> {
+    fn holding(&self) -> Holding {
+        if self.charged_off.is_some() || self.written_off_on.is_some() {
+            Holding::WrittenOff
+        } else if self.sold.is_some() {
+            Holding::Sold
+        } else if self.outstanding().total().is_positive() {
+            Holding::Open
+        } else {
+            Holding::Repaid
+        }
+    }
+
+    /// Returns the due date of the oldest unsettled row, if the loan is an open asset of the bank.
+    pub(crate) fn first_unpaid_on(&self) -> Option<Day> {
+        let is_asset = self.charged_off.is_none() && self.written_off_on.is_none() && self.sold.is_none();
+        self.rows.iter().find(|row| is_asset && !row.is_settled()).map(|row| row.due_on)
+    }
+
+    /// Returns the principal and interest that the borrower was to pay from `first` up to, but excluding,
+    /// `end`. Rescheduled arrears have been due before, so they do not count again.
+    fn first_due_between(&self, first: Day, end: Day) -> Money {
+        let is_counted = |row: &&Row| row.kind != RowKind::Arrears && (first..end).contains(&row.due_on);
+        self.rows.iter().filter(is_counted).map(|row| principal_and_interest(&row.due) - row.subsidised).sum()
+    }
+
+    fn performance(&self, first: Day, as_of: Day, is_restructured: bool) -> LoanPerformance {
+        let holding = self.holding();
+        let paid: Parts = self.rows.iter().map(|row| row.paid).sum();
+        let principal = match (&self.charged_off, self.written_off_on) {
+            (Some(charged_off), _) => charged_off.outstanding.principal,
+            (None, Some(_)) => self.rows.iter().map(|row| row.written_off.principal).sum(),
+            (None, None) => self.outstanding().principal,
+        };
+        let left_on = [
+            self.charged_off.as_ref().map(|charged_off| charged_off.on),
+            self.written_off_on,
+            self.sold.as_ref().map(|sold| sold.on),
+        ];
+        let unpaid = || self.rows.iter().filter(|row| holding == Holding::Open && !row.is_settled());
+        let next_due_on = unpaid().map(|row| row.due_on).find(|due_on| *due_on >= as_of);
+        let unpaid_on = |day: Day| -> Money {
+            unpaid().filter(|row| row.due_on == day).map(|row| row.outstanding().total()).sum()
+        };
+        let due_later =
+            if holding == Holding::Repaid { self.first_due_between(as_of, Day::MAX) } else { Money::ZERO };
+        LoanPerformance {
+            holding,
+            first_drawn_on: self.draws.first().map(|draw| draw.on),
+            drawn: self.drawn(),
+            principal,
+            overdue_since: self.first_unpaid_on().filter(|due_on| *due_on < as_of),
+            overdue: unpaid().filter(|row| row.due_on < as_of).map(|row| row.outstanding().total()).sum(),
+            next_due: next_due_on.map(|day| (day, unpaid_on(day))),
+            is_restructured,
+            collected: principal_and_interest(self.charged_off.as_ref().map_or(&paid, |before| &before.paid)),
+            paid: paid.total() + self.overpaid,
+            due: self.first_due_between(first, left_on.into_iter().flatten().fold(as_of, Day::min)),
+            due_later,
+        }
+    }
+}
+
+impl Loans {
+    /// Returns the due date of an open loan's oldest unsettled instalment. It neither folds the loan nor
+    /// calculates its schedule, so that a work list can scan all loans.
+    #[inline]
+    pub(crate) fn first_unpaid_on(&self, slot: LoanSlot) -> Option<Day> {
+        match self.register.record(slot).compact() {
+            Some(compact) => compact.first_unpaid_on(self.register.agreement(slot).ordinary.as_ref()?),
+            None => self.register.folded.get(&slot)?.first_unpaid_on,
+        }
+    }
+
+    /// Returns when a loan's first command was accepted.
+    pub(crate) fn opened_at(&self, slot: LoanSlot) -> Timestamp {
+        let first = self.register.first_event(slot);
+        first.map_or(Timestamp::ZERO, |event| self.register.events.record(event).timestamp)
+    }
+
+    /// Returns when a loan's last command was accepted.
+    pub(crate) fn changed_at(&self, slot: LoanSlot) -> Timestamp {
+        let last = self.register.record(slot).last_event.checked_sub(1);
+        last.map_or(Timestamp::ZERO, |event| self.register.events.record(event).timestamp)
+    }
+
+    /// Returns a loan's performance at the start of `as_of`, or of the business date if that is later, with
+    /// the amounts that fell due since `first`. Returns `None` if its events cannot be folded.
+    pub(crate) fn performance(
+        &self,
+        slot: LoanSlot,
+        (first, as_of): (Day, Day),
+        accounts: &Accounts,
+    ) -> Option<LoanPerformance> {
+        let as_of = as_of.max(self.today());
+        let Some(mut run) = self.register.run(slot) else {
+            let loan = self.loan_at(slot, accounts);
+            let folded = loan.fold(&loan.events, as_of).ok()?;
+            let state = LoanLifecycle { posting_behaviour: loan.behaviour, ..folded };
+            let is_restructured = watch_ends(&state, self.product_of(&loan)).is_some_and(|end| as_of < end);
+            return Some(state.performance(first, as_of, is_restructured));
+        };
+        run.advance_to(as_of);
+        let (compact, is_closed) = (run.compact, run.is_closed());
+        let collected = compact.principal - compact.owed + compact.interest_paid;
+        Some(LoanPerformance {
+            holding: if is_closed { Holding::Repaid } else { Holding::Open },
+            first_drawn_on: Some(compact.disbursed_on),
+            drawn: compact.principal,
+            principal: compact.owed,
+            overdue_since: run.overdue_since(as_of),
+            overdue: as_of.plus_days(-1).map_or(Money::ZERO, |yesterday| run.due_through(yesterday)),
+            next_due: run.next_due(as_of),
+            is_restructured: false,
+            collected,
+            paid: collected + compact.settled_penalty_interest + compact.current_penalty_paid,
+            due: run.scheduled(first, as_of),
+            due_later: if is_closed { run.scheduled(as_of, Day::MAX) } else { Money::ZERO },
+        })
+    }
+}
