@@ -87,8 +87,8 @@ const TEST: &[&str] = &[
 ];
 
 /// The optional features that CI enables. The simulator's injected bugs are compiled so that they keep
-/// building; only the simulator activates one. Packages export traces, so CI tests that too.
-const CI_FEATURES: &str = "--features=fen-loadgen/chaos,fen-sim/planted,fen/traces,fen-relay/kafka";
+/// building; only the simulator activates one. Packages have S3 and traces, so CI tests those too.
+const CI_FEATURES: &str = "--features=fen-loadgen/chaos,fen-sim/planted,fen/s3,fen/traces,fen-relay/kafka";
 
 /// The tests of every package, with the optional features.
 const TEST_WITH_FEATURES: &[&str] = &["test", "--locked", "--workspace", CI_FEATURES];
@@ -396,7 +396,7 @@ fn pack(arguments: &[String]) -> Result<(), ExitCode> {
             "--package",
             "fen-relay",
             "--features",
-            "fen/traces",
+            "fen/s3,fen/traces",
         ])?;
     }
     let program = specified.map_or("target/dist/fen", String::as_str);
