@@ -31,7 +31,9 @@ WIDTHS = {"phone": 360, "tablet": 820, "desk": 1360}
 SCREENSHOTS = Path("target/screenshots")
 DOCS = Path("docs/console")
 # The pages whose screenshots appear in the manual.
-MANUAL_PAGES = ("loan", "portfolio")
+MANUAL_PAGES = ("loan", "dashboard", "collections")
+# A loan of the sample bank whose borrower has stopped paying.
+OVERDUE_LOAN = 7_000_087
 # The maximum number of clicks from the demo's link to the new loan in the portfolio.
 CLICKS_MAX = 6
 # The maximum number of Tab presses to reach an element.
@@ -171,7 +173,9 @@ def disburse(session: Session, amount: str) -> None:
     """Disburses a loan from the borrower's page."""
     form = session.page.locator("form[action$='/loans']")
     product = form.locator("[name=product]")
-    if not product.input_value():
+    if product.evaluate("field => field.tagName") == "SELECT":
+        product.select_option("1")
+    else:
         # The product list did not load in time, so type the id.
         product.fill("1")
     form.locator("[name=amount]").fill(amount)
@@ -197,7 +201,7 @@ def check_disbursement(session: Session, link: str) -> None:
     session.click(paid)
     page.wait_for_url(loan)
     assert session.clicks <= CLICKS_MAX, f"{session.clicks} clicks"
-    session.check_page("loan")
+    session.check_page("new-loan")
 
 
 def check_hold_and_payment(session: Session) -> None:
@@ -301,6 +305,12 @@ def check_every_page(session: Session) -> None:
     pages.append(("Schedule", "/console/schedule"))
     pages.append(("Product", "/console/products/1"))
     pages.append(("Accounts of a kind", "/console/trial-balance/156/1"))
+    pages.append(("Loan", f"/console/loans/{OVERDUE_LOAN}"))
+    pages.append(("Collection case", f"/console/collections/{OVERDUE_LOAN}"))
+    pages.append(("Payoff quote", f"/console/loans/{OVERDUE_LOAN}/quote"))
+    pages.append(("Falling due", "/console/collections?view=due"))
+    pages.append(("Roll rates", "/console/reports?report=roll-rates"))
+    pages.append(("Vintages", "/console/reports?report=vintages"))
     pages.append(("Nothing found", "/console/search?q=nobody"))
     for name, address in pages:
         session.open(str(address))

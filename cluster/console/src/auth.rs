@@ -170,7 +170,8 @@ async fn authenticate_and_run(State(site): State<Site>, mut request: Request, ne
             };
             request.extensions_mut().insert(Seed(seed.clone()));
             request.extensions_mut().insert(session.clone());
-            let response = fen_api::error::record_codes(next.run(request)).await;
+            let settings = site.settings.get(site.host.files_directory()).await;
+            let response = settings.scope(fen_api::error::record_codes(next.run(request))).await;
             names::fill(&session, wrap_error_page(&session, response)).await
         }
     };

@@ -1,9 +1,11 @@
 //! SVG charts, rendered on the server from integers. Each chart has a table of its values below it.
 //!
+//! If all labels are dates in ascending order, the x-axis is a time axis: equal times get equal widths.
 //! Colours come from the style sheet, by series index: `s0`, `s1`, and so on.
 
 use crate::i18n::MessageCatalog;
 use crate::layout::{TableColumn, table};
+use fen_terms::Day;
 use maud::{Markup, html};
 use std::fmt::Write as _;
 
@@ -17,6 +19,9 @@ const TICKS_MAX: i128 = 5;
 const LABELS_MAX: usize = 8;
 /// Maximum width of one label's bars, in hundredths.
 const BARS_MAX: i128 = WIDTH * 12;
+/// The number of series colours in the style sheet.
+const COLOURS: usize = 6;
+
 /// Maximum total characters of labels that fit on one line.
 const LINE_CHARS_MAX: usize = 36;
 
@@ -27,7 +32,7 @@ const VALUE_MAX: i128 = i128::MAX / 4;
 #[derive(Clone, Debug)]
 pub(crate) struct Series {
     pub(crate) name: String,
-    /// One value per label.
+    /// One value per label. A line with fewer values ends early.
     pub(crate) values: Vec<i128>,
 }
 
@@ -109,10 +114,39 @@ fn to_i128(number: usize) -> i128 {
     i128::try_from(number).unwrap_or(i128::MAX)
 }
 
-/// Returns the start and width of a label's column, in hundredths.
-fn column_bounds(chart: &Chart<'_>, index: usize) -> (i128, i128) {
-    let width = WIDTH * 100 / to_i128(chart.labels.len().max(1));
-    (width * to_i128(index), width)
+/// The start and width of a label's column, in hundredths.
+type Column = (i128, i128);
+
+/// Returns the column of each label. Dates are placed in proportion to the time between them, in columns as
+/// wide as the shortest interval. Other labels are evenly spaced.
+fn column_bounds(labels: &[String]) -> Vec<Column> {
+    let days: Option<Vec<i128>> =
+        labels.iter().map(|label| Day::parse(label).map(|day| i128::from(day.number()))).collect();
+    let days = days.filter(|days| days.is_sorted_by(|earlier, later| earlier < later));
+    let positions = days.unwrap_or_else(|| (0..labels.len()).map(to_i128).collect());
+    let (Some(first), Some(last)) = (positions.first(), positions.last()) else { return Vec::new() };
+    let interval = positions.windows(2).map(|pair| pair[1] - pair[0]).min().unwrap_or(1);
+    let scaled = |length: i128| length * WIDTH * 100 / (last - first + interval);
+    positions.iter().map(|position| (scaled(position - first), scaled(interval))).collect()
+}
+
+/// Selects the labels to show, so that they are far enough apart not to overlap.
+fn labelled_columns(columns: &[Column]) -> Vec<usize> {
+    // The margin allows for rounding in the columns' positions.
+    let distance_min = WIDTH * 100 / to_i128(LABELS_MAX) - 100;
+    let mut shown: Vec<usize> = Vec::new();
+    for (index, (x, _)) in columns.iter().enumerate() {
+        if shown.last().is_none_or(|last| x - columns[*last].0 >= distance_min) {
+            shown.push(index);
+        }
+    }
+    shown
+}
+
+/// Drops the decimals of a round amount, to shorten a label of the y-axis.
+fn without_zero_decimals(text: &str) -> String {
+    let (number, unit) = text.split_at(text.find(' ').unwrap_or(text.len()));
+    format!("{}{unit}", number.strip_suffix(".00").unwrap_or(number))
 }
 
 /// Splits a date label into its parts, such as `2026`, `03` and `02`. Returns `None` for other labels.
@@ -122,9 +156,9 @@ fn day_of(label: &str) -> Option<(&str, &str, &str)> {
     Some((year, month, day))
 }
 
-/// Returns every `every`-th label, shortened to fit. Over many months, dates are shown as year and month.
+/// Returns the labels at the `shown` indexes, shortened to fit. Over many months, dates are shown as year and month.
 /// Over a few, they are shown as month and day, with the year wherever it changes.
-fn axis_labels(labels: &[String], every: usize) -> Vec<(usize, String)> {
+fn axis_labels(labels: &[String], shown: &[usize]) -> Vec<(usize, String)> {
     const DAY_LABEL_MONTHS_MAX: u32 = 8;
     let month = |label: Option<&String>| {
         let (year, month, _) = day_of(label?)?;
@@ -134,7 +168,7 @@ fn axis_labels(labels: &[String], every: usize) -> Vec<(usize, String)> {
     let is_long = months.is_some_and(|(last, first)| last.saturating_sub(first) >= DAY_LABEL_MONTHS_MAX);
     let mut year_before = "";
     let mut out = Vec::new();
-    for (index, label) in labels.iter().enumerate().step_by(every) {
+    for (index, label) in shown.iter().map(|index| (*index, &labels[*index])) {
         let text = match day_of(label) {
             None => label.clone(),
             Some((year, month, _)) if is_long => format!("{year}-{month}"),
@@ -158,7 +192,7 @@ fn value(series: &Series, index: usize) -> i128 {
 }
 
 fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
-    let indexes = 0..chart.labels.len();
+    let (indexes, bounds) = (0..chart.labels.len(), column_bounds(chart.labels));
     // A line needs two points.
     let shape = if shape == Shape::Line && chart.labels.len() == 1 { Shape::Bars } else { shape };
     let sum = |index| chart.series.iter().map(|series| value(series, index)).fold(0, i128::saturating_add);
@@ -173,12 +207,12 @@ fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
             figcaption { (chart.title) }
             @if chart.series.len() > 1 {
                 ul.legend { @for (index, series) in chart.series.iter().enumerate() {
-                    li class=(format!("s{index}")) { (series.name) }
+                    li class=(format!("s{}", index % COLOURS)) { (series.name) }
                 } }
             }
             div.plot {
                 div.scale aria-hidden="true" {
-                    @for tick in (0..=scale.steps).rev() { span { ((chart.format_value)(scale.value_at(tick))) } }
+                    @for tick in (0..=scale.steps).rev() { span { (without_zero_decimals(&(chart.format_value)(scale.value_at(tick)))) } }
                 }
                 svg.area viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" role="img" aria-label=(chart.title) {
                     @for tick in 0..=scale.steps {
@@ -187,18 +221,17 @@ fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
                     }
                     @for (index, series) in chart.series.iter().enumerate() {
                         @match shape {
-                            Shape::Line => (curve(chart, (index, series), scale)),
-                            Shape::Bars | Shape::Stacked => (columns(chart, index, scale, shape)),
+                            Shape::Line => (curve(chart, &bounds, (index, series), scale)),
+                            Shape::Bars | Shape::Stacked => (columns(chart, &bounds, index, scale, shape)),
                         }
                     }
-                    @for index in indexes.clone() {
-                        @let (x, width) = column_bounds(chart, index);
+                    @for (index, (x, width)) in bounds.iter().copied().enumerate() {
                         rect.touch x=(hundredths(x)) y="0" width=(hundredths(width)) height=(HEIGHT) {
                             title { (tooltip(chart, index)) }
                         }
                     }
                 }
-                (x_axis(chart))
+                (x_axis(chart, &bounds))
             }
             @if !chart.has_table { details { summary { (MessageCatalog::current().frame.as_table) } (as_table(chart)) } }
         }
@@ -207,16 +240,16 @@ fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
 
 /// Renders the x-axis labels: a subset if there are many, or all of them on two lines if there are a few long
 /// ones.
-fn x_axis(chart: &Chart<'_>) -> Markup {
-    let every = chart.labels.len().div_ceil(LABELS_MAX).max(1);
-    let labels = axis_labels(chart.labels, every);
+fn x_axis(chart: &Chart<'_>, bounds: &[Column]) -> Markup {
+    let labels = axis_labels(chart.labels, &labelled_columns(bounds));
     let char_count: usize = labels.iter().map(|(_, label)| label.chars().count()).sum();
-    let uses_two_lines = every == 1 && char_count > LINE_CHARS_MAX;
+    let uses_two_lines =
+        labels.len() == bounds.len() && bounds.len() <= LABELS_MAX && char_count > LINE_CHARS_MAX;
     html! {
         svg.below.two[uses_two_lines] aria-hidden="true" {
-            @for (index, label) in &labels {
-                @let (x, width) = column_bounds(chart, *index);
-                @let is_other = index / every % 2 == 1;
+            @for (position, (index, label)) in labels.iter().enumerate() {
+                @let (x, width) = bounds[*index];
+                @let is_other = position % 2 == 1;
                 text class=[(is_other && !uses_two_lines).then_some("more")] x=(format!("{}%", hundredths((x + width / 2) / 10)))
                     y=(if is_other && uses_two_lines { "30" } else { "14" }) { (label) }
             }
@@ -225,22 +258,22 @@ fn x_axis(chart: &Chart<'_>) -> Markup {
 }
 
 /// Renders a series as a line. If it is the only series, the area under it is shaded.
-fn curve(chart: &Chart<'_>, (index, series): (usize, &Series), scale: Scale) -> Markup {
-    let line = path(chart, series, scale);
-    let (first, last) = (column_bounds(chart, 0), column_bounds(chart, chart.labels.len().saturating_sub(1)));
+fn curve(chart: &Chart<'_>, bounds: &[Column], (index, series): (usize, &Series), scale: Scale) -> Markup {
+    let line = path(bounds, series, scale);
+    let column = |index: usize| bounds.get(index).copied().unwrap_or_default();
+    let (first, last) = (column(0), column(series.values.len().min(bounds.len()).saturating_sub(1)));
     let (from, to, baseline) = (first.0 + first.1 / 2, last.0 + last.1 / 2, scale.y(0));
     html! {
         @if chart.series.len() == 1 && !line.is_empty() {
             path.under d=(format!("{line}L{} {baseline}L{} {baseline}Z", hundredths(to), hundredths(from))) {}
         }
-        path class=(format!("line s{index}")) d=(line) {}
+        path class=(format!("line s{}", index % COLOURS)) d=(line) {}
     }
 }
 
-fn path(chart: &Chart<'_>, series: &Series, scale: Scale) -> String {
+fn path(bounds: &[Column], series: &Series, scale: Scale) -> String {
     let mut out = String::new();
-    for (index, value) in series.values.iter().enumerate().take(chart.labels.len()) {
-        let (x, width) = column_bounds(chart, index);
+    for (index, (value, (x, width))) in series.values.iter().zip(bounds).enumerate() {
         let pen = if index == 0 { 'M' } else { 'L' };
         write!(out, "{pen}{} {}", hundredths(x + width / 2), scale.y(*value))
             .expect("writing to a string cannot fail");
@@ -249,16 +282,15 @@ fn path(chart: &Chart<'_>, series: &Series, scale: Scale) -> String {
 }
 
 /// Renders the bars of one series.
-fn columns(chart: &Chart<'_>, series: usize, scale: Scale, shape: Shape) -> Markup {
-    let (series_count, class) = (to_i128(chart.series.len().max(1)), format!("bar s{series}"));
+fn columns(chart: &Chart<'_>, bounds: &[Column], series: usize, scale: Scale, shape: Shape) -> Markup {
+    let (series_count, class) = (to_i128(chart.series.len().max(1)), format!("bar s{}", series % COLOURS));
     html! {
-        @for index in 0..chart.labels.len() {
-            @let (x, width) = column_bounds(chart, index);
+        @for (index, (x, width)) in bounds.iter().copied().enumerate() {
             @let value_here = value(&chart.series[series], index);
             @let base: i128 = if shape == Shape::Stacked {
                 chart.series[..series].iter().map(|base| value(base, index)).fold(0, i128::saturating_add)
             } else { 0 };
-            @let all = (width * 8 / 10).min(BARS_MAX);
+            @let all = (width * 7 / 10).min(BARS_MAX);
             @let x = x + (width - all) / 2;
             @let (x, width) = if shape == Shape::Stacked { (x, all) } else { (x + all * to_i128(series) / series_count, all / series_count) };
             @let (one, other) = (scale.y(base), scale.y(base.saturating_add(value_here)));
@@ -270,7 +302,7 @@ fn columns(chart: &Chart<'_>, series: usize, scale: Scale, shape: Shape) -> Mark
 /// Returns the tooltip text for a label.
 fn tooltip(chart: &Chart<'_>, index: usize) -> String {
     let mut out = chart.labels[index].clone();
-    for series in chart.series {
+    for series in chart.series.iter().filter(|series| index < series.values.len()) {
         write!(out, "\n{}: {}", series.name, (chart.format_value)(value(series, index)))
             .expect("writing to a string cannot fail");
     }
@@ -282,7 +314,7 @@ fn as_table(chart: &Chart<'_>) -> Markup {
     let columns: Vec<TableColumn<'_>> =
         [TableColumn::Text(MessageCatalog::current().frame.at)].into_iter().chain(headers).collect();
     let row = |index: usize| {
-        let values = chart.series.iter().map(|series| html! { ((chart.format_value)(value(series, index))) });
+        let values = chart.series.iter().map(|series| html! { @if let Some(value) = series.values.get(index) { ((chart.format_value)(*value)) } });
         [html! { (chart.labels[index]) }].into_iter().chain(values).collect()
     };
     table(&columns, &(0..chart.labels.len()).map(row).collect::<Vec<_>>())
@@ -309,7 +341,8 @@ mod tests {
     fn date_labels_show_the_year_when_it_changes() {
         let formatted = |labels: &[&str], every| {
             let labels: Vec<String> = labels.iter().map(|label| (*label).to_owned()).collect();
-            axis_labels(&labels, every).into_iter().map(|(_, label)| label).collect::<Vec<_>>()
+            let shown: Vec<usize> = (0..labels.len()).step_by(every).collect();
+            axis_labels(&labels, &shown).into_iter().map(|(_, label)| label).collect::<Vec<_>>()
         };
         let around_new_year = ["2026-12-30", "2026-12-31", "2027-01-01", "2027-01-02"];
         assert_eq!(formatted(&around_new_year, 1), ["2026-12-30", "12-31", "2027-01-01", "01-02"]);
@@ -319,6 +352,17 @@ mod tests {
             ["2026-03", "2026-10", "2027-03"]
         );
         assert_eq!(formatted(&["14:05", "special mention"], 1), ["14:05", "special mention"]);
+    }
+
+    #[test]
+    fn dates_are_placed_in_proportion_to_time() {
+        let bounds = |labels: [&str; 3]| column_bounds(&labels.map(str::to_owned));
+        let dated = bounds(["2026-01-01", "2026-01-02", "2026-01-10"]);
+        assert_eq!(dated, [(0, 10_000), (10_000, 10_000), (90_000, 10_000)]);
+        assert_eq!(labelled_columns(&dated), [0, 2], "the second label would overlap the first");
+        for labels in [["a", "b", "c"], ["2026-01-01", "2026-01-01", "2026-01-10"]] {
+            assert_eq!(bounds(labels), [(0, 33_333), (33_333, 33_333), (66_666, 33_333)]);
+        }
     }
 
     #[test]

@@ -6,7 +6,9 @@
 mod rejection_fields;
 
 pub(crate) use fen_messages::fill;
-pub(crate) use fen_messages::labels::{Errors, Frame, Operators, People, Staff, Template};
+pub(crate) use fen_messages::labels::{
+    Collections, Errors, Frame, Operators, People, Reports, Servicing, Staff, Template,
+};
 
 use fen_messages::Language;
 use std::sync::OnceLock;
@@ -25,6 +27,12 @@ pub(crate) struct MessageCatalog {
     pub(crate) staff: Staff,
     /// Customer records.
     pub(crate) people: People,
+    /// The work list, contact notes and promises to pay.
+    pub(crate) collections: Collections,
+    /// The dashboard, portfolio reports and financial statements.
+    pub(crate) reports: Reports,
+    /// Quotes, rescheduling, settlements, security and loans repaid from takings.
+    pub(crate) servicing: Servicing,
 }
 
 tokio::task_local! {
@@ -53,6 +61,9 @@ impl MessageCatalog {
             operators: Operators::of(language).clone(),
             staff: Staff::of(language).clone(),
             people: People::of(language).clone(),
+            collections: Collections::of(language).clone(),
+            reports: Reports::of(language).clone(),
+            servicing: Servicing::of(language).clone(),
         })
     }
 

@@ -1,5 +1,6 @@
 //! A user's job at the bank, inferred from their permissions. It determines what the start page shows.
 
+use crate::components::tabs;
 use crate::i18n::MessageCatalog;
 use crate::session::Session;
 use fen_access::role::Permission;
@@ -92,14 +93,7 @@ impl BankJob {
     pub(crate) fn switcher(session: &Session, current: Self) -> Markup {
         let all = Self::all_for(session);
         let messages = session.messages();
-        html! {
-            @if all.len() > 1 {
-                ul.jobs aria-label=(messages.people.jobs) { @for job in all {
-                    li { a href=(format!("/console/?as={}", job.name())) aria-current=[(job == current).then_some("true")] {
-                        (job.title(messages))
-                    } }
-                } }
-            }
-        }
+        let tab = |job: &Self| (format!("/console/?as={}", job.name()), job.title(messages), *job == current);
+        html! { @if all.len() > 1 { (tabs(messages.people.jobs, &all.iter().map(tab).collect::<Vec<_>>())) } }
     }
 }

@@ -9,21 +9,24 @@
 //! |---|---|
 //! | `auth` | authentication by connection, token or one-time link; CSRF protection |
 //! | `session`, `posted` | the user's session; a submitted form |
-//! | `layout`, `menu`, `charts` | page layout, tables, forms and metrics; SVG charts |
+//! | `layout`, `components`, `menu`, `charts` | page layout, tables, forms and metrics; badges and tabs; SVG charts |
+//! | `bank_settings` | product names and the chart of accounts |
 //! | `i18n` | the language of a request, and its messages |
 //! | `names` | inserts customer names into every page |
 //! | `jobs`, `recent_customers` | the user's job and recently viewed customers, for the start page |
 //! | `query`, `sum_cache` | ledger queries; cached totals over all accounts |
 //! | `error` | renders an error as a page with a remedy |
 //! | `operators` | the cluster: problems, nodes and shards, events |
-//! | `staff` | the bank: customers, accounts, loans, payment files, day-end, portfolio |
+//! | `staff` | the bank: customers, accounts, loans, collections, payment files, day-end, reports, accounting |
 //!
 //! **Invariants.** Templates escape all untrusted text. Nothing is loaded from other origins, and no page
 //! runs any script except `live.js`; everything works without it. A form is accepted only with its token, and
 //! its id makes resubmission a no-op.
 
 mod auth;
+mod bank_settings;
 mod charts;
+mod components;
 mod cookies;
 mod embedded;
 mod error;
@@ -78,8 +81,8 @@ const LIVE: &str = include_str!("assets/live.js");
 /// Returns all pages of the console, under `/console/`.
 pub fn routes(host: Arc<dyn Host>, logins: Arc<Logins>) -> Router {
     staff::clean_up_uploads(&host);
-    let (sums, lookups, recent_customers, done_forms) = Default::default();
-    let site = Site { host, logins, sums, lookups, recent_customers, done_forms };
+    let (sums, lookups, recent_customers, done_forms, settings) = Default::default();
+    let site = Site { host, logins, sums, lookups, recent_customers, done_forms, settings };
     let pages = Router::new()
         .merge(auth::routes())
         .merge(operators::routes())

@@ -5,147 +5,80 @@ use crate::session::Session;
 use fen_access::role::Permission;
 use maud::{Markup, html};
 
-/// A menu entry.
-struct MenuEntry {
-    /// The group that contains the entry.
-    group: MenuGroup,
-    path: &'static str,
-    name: fn(&MessageCatalog) -> &'static str,
-    /// The permission required to see the entry.
-    permission: Permission,
-}
-
-impl MenuEntry {
-    const fn new(
-        group: MenuGroup,
-        path: &'static str,
-        name: fn(&MessageCatalog) -> &'static str,
-        permission: Permission,
-    ) -> Self {
-        Self { group, path, name, permission }
-    }
-}
-
-/// The groups of the menu.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum MenuGroup {
-    /// Shown without a heading.
-    Start,
-    Operations,
-    Customers,
-    Books,
-    Control,
-}
-
-impl MenuGroup {
-    const ALL: [Self; 5] = [Self::Start, Self::Operations, Self::Customers, Self::Books, Self::Control];
-
-    fn name(self, messages: &MessageCatalog) -> &'static str {
-        match self {
-            Self::Start => "",
-            Self::Operations => messages.frame.operations,
-            Self::Customers => messages.frame.customers,
-            Self::Books => messages.frame.books,
-            Self::Control => messages.frame.control,
-        }
-    }
-}
+/// A menu entry: its path, its name, and the permissions that it requires.
+type MenuEntry = (&'static str, &'static str, &'static [Permission]);
 
 /// Pages that are not available for an embedded ledger.
 const CLUSTER_ONLY_PATHS: [&str; 5] =
     ["/console/cluster", "/console/nodes", "/console/events", "/console/proposals", "/console/audit"];
 
-/// All menu entries, in display order.
-const ENTRIES: [MenuEntry; 12] = [
-    MenuEntry::new(MenuGroup::Start, "/console/", |messages| messages.frame.home, Permission::Anyone),
-    MenuEntry::new(
-        MenuGroup::Operations,
-        "/console/cluster",
-        |messages| messages.operators.overview,
-        Permission::RunNodes,
-    ),
-    MenuEntry::new(
-        MenuGroup::Operations,
-        "/console/nodes",
-        |messages| messages.operators.nodes,
-        Permission::RunNodes,
-    ),
-    MenuEntry::new(
-        MenuGroup::Operations,
-        "/console/events",
-        |messages| messages.operators.events,
-        Permission::RunNodes,
-    ),
-    MenuEntry::new(
-        MenuGroup::Customers,
-        "/console/customers",
-        |messages| messages.staff.customers,
-        Permission::ReadCustomers,
-    ),
-    MenuEntry::new(
-        MenuGroup::Customers,
-        "/console/files",
-        |messages| messages.staff.files,
-        Permission::ReadFiles,
-    ),
-    MenuEntry::new(
-        MenuGroup::Customers,
-        "/console/day-end",
-        |messages| messages.staff.day_end,
-        Permission::View,
-    ),
-    MenuEntry::new(
-        MenuGroup::Books,
-        "/console/portfolio",
-        |messages| messages.staff.portfolio,
-        Permission::ReadAggregates,
-    ),
-    MenuEntry::new(
-        MenuGroup::Books,
-        "/console/products",
-        |messages| messages.staff.products,
-        Permission::ReadAggregates,
-    ),
-    MenuEntry::new(
-        MenuGroup::Books,
-        "/console/trial-balance",
-        |messages| messages.staff.trial_balance,
-        Permission::ReadAggregates,
-    ),
-    MenuEntry::new(
-        MenuGroup::Control,
-        "/console/proposals",
-        |messages| messages.staff.proposals,
-        Permission::View,
-    ),
-    MenuEntry::new(
-        MenuGroup::Control,
-        "/console/audit",
-        |messages| messages.staff.audit,
-        Permission::ReadAccess,
-    ),
-];
+/// Returns the menu's groups with their entries, in display order. The first group has no heading.
+fn groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
+    const TOTALS: &[Permission] = &[Permission::ReadAggregates];
+    const CUSTOMERS: &[Permission] = &[Permission::ReadCustomers];
+    // Statements also read individual transfers, such as late entries.
+    const LEDGER: &[Permission] = &[Permission::ReadAggregates, Permission::ReadCustomers];
+    const NODES: &[Permission] = &[Permission::RunNodes];
+    const STAFF: &[Permission] = &[Permission::View];
+    let MessageCatalog { frame, staff, operators, reports, collections, .. } = messages;
+    let start: Vec<MenuEntry> = vec![
+        ("/console/", frame.home, &[Permission::Anyone]),
+        ("/console/dashboard", reports.dashboard, TOTALS),
+    ];
+    let customers: Vec<MenuEntry> = vec![
+        ("/console/customers", staff.customers, CUSTOMERS),
+        ("/console/files", staff.files, &[Permission::ReadFiles]),
+    ];
+    let lending = vec![
+        ("/console/collections", collections.title, CUSTOMERS),
+        ("/console/portfolio", staff.portfolio, TOTALS),
+        ("/console/reports", reports.portfolio_reports, TOTALS),
+        ("/console/products", staff.products, TOTALS),
+    ];
+    let accounting = vec![
+        ("/console/balance-sheet", reports.balance_sheet, LEDGER),
+        ("/console/income-statement", reports.income_statement, LEDGER),
+        ("/console/trial-balance", staff.trial_balance, TOTALS),
+        ("/console/journal", reports.journal, LEDGER),
+        ("/console/vouchers", reports.vouchers, LEDGER),
+        ("/console/day-end", staff.day_end, STAFF),
+    ];
+    let controls: Vec<MenuEntry> = vec![
+        ("/console/proposals", staff.proposals, STAFF),
+        ("/console/audit", staff.audit, &[Permission::ReadAccess]),
+    ];
+    let operations = vec![
+        ("/console/cluster", operators.overview, NODES),
+        ("/console/nodes", operators.nodes, NODES),
+        ("/console/events", operators.events, NODES),
+    ];
+    [
+        ("", start),
+        (frame.customers, customers),
+        (frame.lending, lending),
+        (frame.books, accounting),
+        (frame.control, controls),
+        (frame.operations, operations),
+    ]
+}
 
 pub(crate) fn menu(session: &Session) -> Markup {
     let messages = session.messages();
-    let is_visible = |entry: &&MenuEntry| {
-        (session.cluster.is_some() || !CLUSTER_ONLY_PATHS.contains(&entry.path))
-            && session.may(entry.permission)
-    };
-    let entries: Vec<&MenuEntry> = ENTRIES.iter().filter(is_visible).collect();
-    let entries_in = |group: MenuGroup| entries.iter().filter(move |entry| entry.group == group);
+    let mut groups = groups(messages);
+    for (_, entries) in &mut groups {
+        entries.retain(|(path, _, permissions)| {
+            (session.cluster.is_some() || !CLUSTER_ONLY_PATHS.contains(path))
+                && permissions.iter().all(|permission| session.may(*permission))
+        });
+    }
     html! {
         nav #menu aria-label=(messages.frame.menu) {
-            @for group in MenuGroup::ALL {
-                @if entries_in(group).next().is_some() {
-                    div {
-                        @if group != MenuGroup::Start { p { (group.name(messages)) } }
-                        ul { @for entry in entries_in(group) {
-                            li { a href=(entry.path) aria-current=[is_current(entry, &session.path).then_some("page")] {
-                                ((entry.name)(messages))
-                            } }
-                        } }
-                    }
+            @for (heading, entries) in groups.iter().filter(|(_, entries)| !entries.is_empty()) {
+                div {
+                    @if !heading.is_empty() { p { (heading) } }
+                    ul { @for (path, name, _) in entries {
+                        li { a href=(path) aria-current=[is_current(path, &session.path).then_some("page")] { (name) } }
+                    } }
                 }
             }
             a.close href="#main" { (messages.frame.close_menu) }
@@ -154,7 +87,7 @@ pub(crate) fn menu(session: &Session) -> Markup {
 }
 
 /// Returns whether `path` is the entry's page or one of its subpages.
-fn is_current(entry: &MenuEntry, path: &str) -> bool {
-    let suffix = path.strip_prefix(entry.path);
-    suffix.is_some_and(|rest| rest.is_empty() || (entry.path != "/console/" && rest.starts_with('/')))
+fn is_current(entry: &str, path: &str) -> bool {
+    let suffix = path.strip_prefix(entry);
+    suffix.is_some_and(|rest| rest.is_empty() || (entry != "/console/" && rest.starts_with('/')))
 }

@@ -3,13 +3,14 @@
 //! Any handler can take a [`Session`] as an extractor:
 //!
 //! ```ignore
-//! async fn account(session: Session, Path(id): Path<String>) -> Result<Markup, Fault> {
-//!     let found = session.ask(move |books| books.account(id)).await?;
+//! async fn account(session: Session, Path(id): Path<String>) -> Result<Markup, Error> {
+//!     let found = session.query(move |books| books.account(id)).await?;
 //!     ...
 //!     Ok(layout::page(&session, "Account", &body))
 //! }
 //! ```
 
+use crate::bank_settings::SettingsCache;
 use crate::cookies::hex;
 use crate::error::Error;
 use crate::host::Host;
@@ -41,6 +42,7 @@ pub(crate) struct Site {
     pub(crate) lookups: Arc<PageSums>,
     pub(crate) recent_customers: Arc<RecentCustomers>,
     pub(crate) done_forms: Arc<SubmittedForms>,
+    pub(crate) settings: Arc<SettingsCache>,
 }
 
 /// A logged-in user, for the duration of one request.
@@ -48,7 +50,7 @@ pub(crate) struct Site {
 pub(crate) struct Session {
     /// The principal's name in the cluster, such as `person/clerk-1`; empty if anonymous.
     pub(crate) principal: String,
-    /// The ledger connection, with the user's permissions. Calls block: see [`Session::ask`].
+    /// The ledger connection, with the user's permissions. Calls block: see [`Session::query`].
     pub(crate) books: Arc<dyn Connection>,
     /// The customer file, with the user's permissions; see [`Session::query_customers`].
     pub(crate) customers: Option<Arc<dyn CustomerFile>>,

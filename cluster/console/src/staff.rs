@@ -5,9 +5,11 @@
 
 mod access;
 mod account;
+mod accounting;
 mod agreements;
 mod background_jobs;
 mod cash;
+mod collections;
 mod customer;
 mod day_end;
 mod deposit_products;
@@ -19,6 +21,8 @@ mod home;
 mod lending;
 mod loan;
 mod loan_actions;
+mod loan_filter;
+mod loan_quotes;
 mod loan_view;
 mod opening_form;
 mod payee;
@@ -26,6 +30,7 @@ mod payment_forms;
 mod period;
 mod portfolio;
 mod products;
+mod reports;
 mod search;
 pub mod services;
 mod show;
@@ -69,6 +74,7 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/transfers/{transfer}/release", post(transfer::release))
         .route("/console/transfers/{transfer}/reverse", post(transfer::reverse))
         .route("/console/loans/{loan}", get(loan::page))
+        .route("/console/loans/{loan}/quote", get(loan_quotes::quote))
         .route(
             "/console/loans/{loan}/{act}",
             get(documents::loan_document).merge(post(loan_actions::handle_action)),
@@ -89,5 +95,8 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/proposals", get(access::proposals))
         .route("/console/proposals/{proposal}/{what}", post(access::decide))
         .route("/console/audit", get(access::audit))
+        .merge(accounting::routes())
+        .merge(collections::routes())
+        .merge(reports::routes())
         .layer(Extension(background_jobs::BackgroundJobs::default()))
 }

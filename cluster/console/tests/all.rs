@@ -7,6 +7,7 @@
 #[path = "../examples/small_bank/bank.rs"]
 mod bank;
 mod browser;
+mod lending;
 mod security;
 mod slow;
 mod staff;

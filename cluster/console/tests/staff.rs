@@ -10,7 +10,7 @@ use fen_ledger::{AccountId, Ledger, Timestamp};
 use std::sync::Arc;
 
 /// Creates a ledger with a cash account, two customers (1001 holds 1,000.00) and a loan product.
-fn bank() -> Arc<Ledger> {
+pub fn bank() -> Arc<Ledger> {
     // The clock is set to 2 March 2026.
     let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_772_409_600_000_000_000)));
     let connection: &dyn Connection = &*ledger;
@@ -28,13 +28,13 @@ fn bank() -> Arc<Ledger> {
     ledger
 }
 
-fn balance(ledger: &Ledger, account: u128) -> i128 {
+pub fn balance(ledger: &Ledger, account: u128) -> i128 {
     let record = ledger.lookup_accounts(&[AccountId::new(account)]).unwrap()[0].unwrap();
     let signed = |amount: fen_ledger::Amount| i128::try_from(amount.get()).unwrap();
     signed(record.credits_posted) - signed(record.debits_posted)
 }
 
-fn assert_shows(page: &Page, texts: &[&str]) {
+pub fn assert_shows(page: &Page, texts: &[&str]) {
     let page_text = page.visible_text();
     for text in texts {
         assert!(page_text.contains(text), "{text} in {page_text}");
@@ -42,7 +42,12 @@ fn assert_shows(page: &Page, texts: &[&str]) {
 }
 
 /// Submits a form and follows the redirect.
-async fn submit_and_follow(teller: &mut Browser, page: &Page, action: &str, fields: &[(&str, &str)]) -> Page {
+pub async fn submit_and_follow(
+    teller: &mut Browser,
+    page: &Page,
+    action: &str,
+    fields: &[(&str, &str)],
+) -> Page {
     let response = teller.submit(page, action, fields).await;
     assert_eq!(response.status, 303, "{}", response.visible_text());
     teller.open(&response.location.unwrap()).await

@@ -9,11 +9,14 @@ use std::{env, fs};
 type BuildResult<T> = Result<T, Box<dyn Error>>;
 
 /// The areas that have a struct, and its name.
-const STRUCTS: [(&str, &str); 6] = [
+const STRUCTS: [(&str, &str); 9] = [
+    ("console/collections", "Collections"),
     ("console/errors", "Errors"),
     ("console/frame", "Frame"),
     ("console/operators", "Operators"),
     ("console/people", "People"),
+    ("console/reports", "Reports"),
+    ("console/servicing", "Servicing"),
     ("console/staff", "Staff"),
     ("document", "DocumentLabels"),
 ];

@@ -9,6 +9,7 @@ mod cluster;
 mod crash;
 mod earmarking;
 mod load;
+mod sample_bank;
 
 use crate::connect::block_on;
 use crate::dev::{console_link, supervise, until_stopped};
@@ -30,10 +31,10 @@ use std::time::Instant;
 #[command(after_help = "Example:
   fen demo
 
-Takes a few seconds, in a temporary directory that is deleted afterwards. With --keep the cluster runs on until Ctrl-C, so that you can explore it
-in a browser.")]
+Takes a few seconds, in a temporary directory that is deleted afterwards. With --keep a sample bank then runs until Ctrl-C, so that you can
+explore it in a browser.")]
 pub(crate) struct Arguments {
-    /// Keep the tour's cluster running, and print a link to its console.
+    /// After the tour, run a cluster with a year of sample data, and print a link to its console.
     #[arg(long)]
     keep: bool,
 }
@@ -82,8 +83,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let ledger = open(&ledger_dir)?;
     let load = load::run(&ledger)?;
     narrate(&load.describe())?;
-    let cluster_dir = directory.path().join("town");
-    let (cluster_run, cluster) = cluster::run(&cluster_dir, arguments.keep)?;
+    let cluster_run = cluster::run(&directory.path().join("cluster"))?;
     narrate(&cluster_run.text())?;
     let tour = conclude(&ledger, &crash, &load, &cluster_run, started, narrate)?;
     if json {
@@ -95,7 +95,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         )?;
     }
     if arguments.keep {
-        block_on(keep(cluster, &cluster_dir, json))?;
+        narrate("\nSimulating a year of a small lender on three new nodes.\n")?;
+        let bank_dir = directory.path().join("bank");
+        block_on(keep(sample_bank::start(&bank_dir)?, &bank_dir, json))?;
     }
     let passed = tour.verified
         && [tour.lost, tour.doubled, tour.cluster_lost, tour.cluster_doubled].iter().all(|count| *count == 0);
@@ -173,7 +175,7 @@ fn next_steps(started: Instant) -> String {
          --help            import a bank's own CSV with a mapping\n  fen verify --help            \
          audit any data directory\n  fen schedule --help          loan terms in, instalments out\n  \
          fen dev --help               a local three-node cluster for calls and failure tests\n  fen \
-         demo --keep              keep the tour's nodes running and explore the console\n  fen bench \
+         demo --keep              explore a year of a sample bank in the console\n  fen bench \
          --help, fen cost   full benchmarks, and yuan per account and year\n  README.md, \
          ARCHITECTURE.md   how to embed it, and how it is built\n\nThe tour took {:.1} s and leaves \
          nothing behind.\n",

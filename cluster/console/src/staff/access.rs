@@ -205,8 +205,8 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
             (layout::optional(messages.user, "who", "text", query_param(&params, "who")))
             (layout::optional(messages.audit_subject, "about", "text", query_param(&params, "about")))
             (layout::choice(messages.operation, "op", &operations, query_param(&params, "op")))
-            (layout::optional(messages.from_day, "from", "text", query_param(&params, "from")))
-            (layout::optional(messages.to_day, "to", "text", query_param(&params, "to")))
+            (layout::optional(messages.from_day, "from", "date", query_param(&params, "from")))
+            (layout::optional(messages.to_day, "to", "date", query_param(&params, "to")))
             button.plain { (messages.show) }
         }
         p.quiet { (messages.audit_help) }

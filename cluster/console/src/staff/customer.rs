@@ -105,13 +105,13 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
         // The total cost including fees is shown on the loan's own page.
         vec![
             show::loan(number),
-            show::link(&format!("/console/products/{}", loan.product_id), &loan.product_id),
-            html! { (show::display_term(&loan.state)) },
+            show::product(&loan.product_id),
+            show::loan_status(loan),
             show::day(show::price(loan).split([';', '；']).next().unwrap_or_default()),
             money(loan.drawn.0),
             money(loan.balances.principal.0),
             money(loan.overdue.total().0),
-            html! { @if let Some((due_on, amount)) = super::loan::next_due(loan) {
+            html! { @if let Some((due_on, amount)) = super::loan_view::next_due(loan) {
                 (money(amount)) br; small.quiet { (fill!(strings.on_day, due_on)) }
             } },
         ]

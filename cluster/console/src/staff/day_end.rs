@@ -89,7 +89,7 @@ fn form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Markup
     let today = today.map(show::date).unwrap_or_default();
     let initial = if entered.is_empty() { &today } else { entered };
     let fields = html! {
-        (layout::field(strings.close_through, "through", "text", initial))
+        (layout::field(strings.close_through, "through", "date", initial))
         button { (strings.close_day) }
     };
     html! {

@@ -1,5 +1,6 @@
 //! Deposit products as presented for selection, by rate and term.
 
+use crate::bank_settings::BankSettings;
 use crate::i18n::{MessageCatalog, fill};
 use crate::session::Session;
 use crate::sum_cache::Freshness;
@@ -61,10 +62,12 @@ pub(super) fn choices(
     if !(1..=CHOICES_MAX).contains(&offered.len()) {
         return Vec::new();
     }
+    let settings = BankSettings::current();
     let line = |product: &&DepositProductResponse| {
         let term = term(product).unwrap_or_else(|| MessageCatalog::current().people.any_time.to_owned());
         let parts = [currency(product.ledger), format_rate_range(&product.terms), term];
-        (product.product_id.clone(), format!("{}: {}", product.product_id, parts.join(", ")))
+        let name = settings.deposit_product(&product.product_id).unwrap_or(&product.product_id);
+        (product.product_id.clone(), format!("{name}: {}", parts.join(", ")))
     };
     std::iter::once((String::new(), empty_label.to_owned())).chain(offered.iter().map(line)).collect()
 }

@@ -15,16 +15,11 @@ use fen_paper::{
     CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, StatementDays,
 };
 use fen_terms::Day;
-use maud::{Markup, html};
+use maud::Markup;
 
 /// Renders links to documents from (URL, label) pairs.
 pub(super) fn links(documents: &[(String, &str)]) -> Markup {
-    html! {
-        p { @for (index, (address, label)) in documents.iter().enumerate() {
-            @if index > 0 { " · " }
-            a href=(address) { (label) }
-        } }
-    }
+    crate::components::toolbar(documents)
 }
 
 fn page_error(cause: DocumentError) -> Error {

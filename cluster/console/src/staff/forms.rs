@@ -129,6 +129,11 @@ pub(super) fn day(text: &str, field: &str) -> Result<Option<Day>, FormError> {
         .ok_or_else(|| FormError::of(field, MessageCatalog::current().staff.invalid_date))
 }
 
+/// Parses a date that must be given.
+pub(super) fn required_day(text: &str, field: &str) -> Result<Day, FormError> {
+    day(text, field)?.ok_or_else(|| FormError::of(field, MessageCatalog::current().staff.invalid_date))
+}
+
 /// The input type of a field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum FieldKind {
@@ -162,7 +167,8 @@ impl<'a> FormInput<'a> {
         self.rejected.map_or(initial, |(posted, _)| posted.text(name))
     }
 
-    fn error_for(&self, name: &str) -> Option<&'a str> {
+    /// Returns the reason why a field was rejected.
+    pub(super) fn error_for(&self, name: &str) -> Option<&'a str> {
         self.rejected.filter(|(_, error)| error.field == name).map(|(_, error)| error.message.as_str())
     }
 
@@ -184,15 +190,13 @@ impl<'a> FormInput<'a> {
         is_required: bool,
     ) -> Markup {
         let value = self.rejected.map_or(initial, |(posted, _)| posted.text(name));
-        let (mode, example) = match kind {
-            FieldKind::Text => (None, None),
-            FieldKind::Id => (None, Some("1001".to_owned())),
-            FieldKind::Amount(ledger) => (Some("decimal"), Some(example(ledger))),
-            FieldKind::Sum => (Some("decimal"), Some("1234.50".to_owned())),
-            FieldKind::Decimal => (Some("decimal"), Some("7.2".to_owned())),
-            FieldKind::Count => (Some("numeric"), Some("12".to_owned())),
-            FieldKind::Date => (None, Some("2026-03-02".to_owned())),
+        let mode = match kind {
+            FieldKind::Text | FieldKind::Id | FieldKind::Date => None,
+            FieldKind::Amount(_) | FieldKind::Sum | FieldKind::Decimal => Some("decimal"),
+            FieldKind::Count => Some("numeric"),
         };
+        // A date picker would discard invalid input, which a rejected form must show again.
+        let is_picker = kind == FieldKind::Date && (value.is_empty() || Day::parse(value).is_some());
         let label = match kind {
             FieldKind::Amount(ledger) => format!("{label} ({})", currency(ledger)),
             FieldKind::Text
@@ -205,7 +209,7 @@ impl<'a> FormInput<'a> {
         let error = self.error_for(name);
         html! {
             label { span { (label) }
-                input type="text" name=(name) value=(value) inputmode=[mode] placeholder=[example] autocomplete="off"
+                input type=(if is_picker { "date" } else { "text" }) name=(name) value=(value) inputmode=[mode] autocomplete="off"
                     required[is_required] aria-invalid=[error.map(|_| "true")];
                 @if let Some(error) = error { small.bad-word { (error) } }
             }

@@ -3,6 +3,7 @@
 use super::forms::{FieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
 use super::{files, period, portfolio};
+use crate::components::toolbar;
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::BankJob;
@@ -39,7 +40,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     let redirect = |page: &str| Ok(Redirect::to(page).into_response());
     let body = match job {
         BankJob::Auditor => return redirect("/console/audit"),
-        BankJob::Supervisor => return redirect("/console/portfolio"),
+        BankJob::Supervisor => return redirect("/console/dashboard"),
         BankJob::Operator => crate::operators::overview(&session).await?,
         BankJob::Teller => teller(&session).await?,
         BankJob::CreditOfficer => credit(&session).await?,
@@ -96,7 +97,7 @@ async fn teller(session: &Session) -> Result<Markup, Error> {
     Ok(html! {
         form.first role="search" method="get" action="/console/search" {
             (FormInput::default().field(labels.find_customer, "q", FieldKind::Text, ""))
-            button { (session.messages().frame.search) }
+            button.plain { (session.messages().frame.search) }
         }
         (pending_approvals(session, &pending, files))
         h2 { (labels.recently_viewed) }
@@ -117,10 +118,11 @@ async fn credit(session: &Session) -> Result<Markup, Error> {
         h2 { (labels.overdue_loans) }
         (overdue)
         (watch_list_section)
-        p {
-            (show::link("/console/customers", labels.disburse_for_customer)) " · "
-            (show::link("/console/schedule", session.messages().staff.calculator))
-        }
+        (toolbar(&[
+            ("/console/collections".to_owned(), session.messages().collections.open_work_list),
+            ("/console/customers".to_owned(), labels.disburse_for_customer),
+            ("/console/schedule".to_owned(), session.messages().staff.calculator),
+        ]))
     })
 }
 
@@ -168,15 +170,15 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
         TableColumn::Text(staff.loan),
         TableColumn::Text(staff.account),
         TableColumn::Text(staff.class),
-        TableColumn::Number(staff.days_past_due_column),
+        TableColumn::Text(staff.days_past_due_column),
         TableColumn::Number(staff.past_due),
     ];
     let row = |(ledger, loan): &(u32, LoanSummary)| {
         vec![
             show::loan(parse_id(&loan.id).unwrap_or_default()),
             show::account(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
-            html! { (show::display_term(&loan.class)) },
-            html! { (loan.days_past_due) },
+            show::status(&loan.class),
+            show::arrears(loan.days_past_due),
             html! { (money(*ledger, loan.overdue.0)) },
         ]
     };

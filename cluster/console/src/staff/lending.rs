@@ -57,13 +57,13 @@ pub(super) fn form(
                 select name="product" required {
                     @if chosen.is_empty() { option value="" { (strings.choose) } }
                     @for product in products {
-                        option value=(product.id) selected[product.id == chosen] { (product.id) ": " (product.terms) }
+                        option value=(product.id) selected[product.id == chosen] { (show::product_name(&product.id)) ": " (product.terms) }
                     }
                 }
             } @else {
                 input name="product" list="products" required autocomplete="off" value=(chosen);
                 datalist id="products" {
-                    @for product in products { option value=(product.id) { (product.terms) } }
+                    @for product in products { option value=(product.id) { (show::product_name(&product.id)) ": " (product.terms) } }
                 }
             }
         }

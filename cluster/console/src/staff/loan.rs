@@ -3,16 +3,17 @@
 use super::documents;
 use super::forms::PageResult;
 use super::loan_actions;
-use super::loan_view::{LoanWithCurrency, load_loan};
+use super::loan_view::{LoanWithCurrency, load_loan, next_due};
 use super::show::{self, path_id};
 use crate::charts::{self, Chart, Series};
+use crate::components::{Tone, badge, facts};
 use crate::error::Error;
-use crate::i18n::{Staff, fill};
+use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, TableColumn, items, table};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
-use fen_access::role::Permission;
+
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::{AccountId, Transfer, TransferId};
 use fen_connection::LoanEventAmounts;
@@ -31,14 +32,6 @@ const POSTINGS_MAX: u32 = 2_000;
 
 /// The maximum number of days in the chart.
 const CHART_DAYS_MAX: u32 = 60;
-
-/// Returns the next due date from today on, and everything that falls due on it.
-pub(super) fn next_due(loan: &LoanResponse) -> Option<(&str, i128)> {
-    let open =
-        || loan.instalments.iter().filter(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0);
-    let due_on = open().map(|row| row.due_on.as_str()).min()?;
-    Some((due_on, open().filter(|row| row.due_on == due_on).map(|row| row.outstanding.total().0).sum()))
-}
 
 /// An event with its postings. The first posting has the event's id.
 struct LoanPageEvent {
@@ -98,10 +91,8 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
     let body = html! {
         (head(strings, &view))
+        (loan_actions::forms(&session, &view))
         (principal_chart(strings, &view, &events))
-        @if session.may(Permission::TakeRepayments) || session.may(Permission::Lend) {
-            (loan_actions::forms(&session, &view))
-        }
         h2 { (strings.instalments) }
         (instalments(strings, &view))
         (documents::links(&files(&session, &view, &loan_param)))
@@ -126,48 +117,54 @@ fn files(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec<(String,
     offered.map(|(file, strings, _)| (format!("/console/loans/{loan}/{file}"), strings)).collect()
 }
 
+/// Renders the loan's status, its key figures and its terms.
 fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
-    let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
+    let amount = |sum: Minor| html! { (money(*ledger, sum.0)) };
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
-    let mut sums = vec![
-        (strings.settles_today, loan.payoff),
-        (strings.drawn, loan.drawn),
-        (strings.principal_owed, owed.principal),
-        (strings.interest_owed, owed.interest),
-        (strings.fees_owed, Minor(owed.fees.0 + owed.penalties.0)),
-        (strings.past_due, loan.overdue.total()),
-        (strings.paid_so_far, loan.paid.total()),
+    let overdue = loan.overdue.total();
+    let mut metrics = vec![
+        (strings.settles_today, html! { (amount(loan.payoff)) " " small { (currency(*ledger)) } }),
+        (strings.past_due, html! { span.bad-word[overdue.0 > 0] { (amount(overdue)) } }),
+        (strings.principal_owed, amount(owed.principal)),
     ];
-    let optional = [
-        (strings.line, loan.line.unwrap_or_default()),
-        (strings.overpaid, loan.overpaid),
-        (
-            strings.written_off_total,
-            loan.given_up.as_ref().map(fen_workflows::loan::ComponentAmounts::total).unwrap_or_default(),
-        ),
-    ];
-    sums.extend(optional.into_iter().filter(|(_, sum)| sum.0 != 0));
-    let mut metrics: Vec<(&str, Markup)> =
-        sums.into_iter().map(|(name, sum)| (name, html! { (money(*ledger, sum.0)) })).collect();
-    if let Some((due_on, amount)) = next_due(loan) {
-        let next = html! { (money(*ledger, amount)) " " small.day { (fill!(strings.on_day, due_on)) } };
-        metrics.insert(1, (strings.next_due, next));
+    if let Some((due_on, due)) = next_due(loan) {
+        let next = html! { (money(*ledger, due)) " " small.day { (fill!(strings.on_day, due_on)) } };
+        metrics.insert(2, (strings.next_due, next));
     }
+    let unless_zero = |sum: Minor| html! { @if sum.0 != 0 { (amount(sum)) } };
+    let written_off = loan.given_up.as_ref().map(fen_workflows::loan::ComponentAmounts::total);
+    let percent = |rate: Option<&str>| html! { @if let Some(rate) = rate { (rate) " %" } };
+    let servicing = &MessageCatalog::current().servicing;
+    let terms = [
+        (strings.account, show::account(AccountId::new(parse_id(&loan.account_id).unwrap_or_default()))),
+        (strings.product, show::product(&loan.product_id)),
+        (strings.rate, html! { (show::price(loan)) }),
+        (strings.as_of, show::day(&loan.as_of)),
+        (strings.drawn, amount(loan.drawn)),
+        (strings.paid_so_far, amount(loan.paid.total())),
+        (strings.interest_owed, amount(owed.interest)),
+        (strings.fees_owed, amount(Minor(owed.fees.0 + owed.penalties.0))),
+        (strings.line, unless_zero(loan.line.unwrap_or_default())),
+        (strings.overpaid, unless_zero(loan.overpaid)),
+        (strings.written_off_total, unless_zero(written_off.unwrap_or_default())),
+        (servicing.reference_rate, percent(loan.reference_rate.as_deref())),
+        (servicing.margin, percent(loan.margin.as_deref())),
+        (servicing.unearned_fee, unless_zero(loan.unearned_fee.unwrap_or_default())),
+        (servicing.sale_price, unless_zero(loan.sale_price.unwrap_or_default())),
+        (servicing.sale_gain, unless_zero(loan.sale_gain.unwrap_or_default())),
+        (strings.written_off_on, html! { (loan.given_up_on.as_deref().unwrap_or_default()) }),
+    ];
     html! {
-        p {
-            b { (show::display_term(&loan.state)) }
-            @if let Some(on) = &loan.given_up_on { " (" (on) ")" }
-            ", " (fill!(strings.days_past_due, days_past_due = loan.days_past_due)) ", " (show::display_term(&loan.class)) ", " (strings.stage) " " (loan.stage)
-            @if loan.non_accrual { ", " (strings.non_accrual) }
-            ". " (show::price(loan))
-        }
-        p.quiet {
-            (strings.account) " " (show::account(account)) ", "
-            (strings.product) " " (show::link(&format!("/console/products/{}", loan.product_id), &loan.product_id))
-            ", " (strings.as_of) " " (loan.as_of) ", " (currency(*ledger))
+        p.badges {
+            (show::loan_status(loan)) " "
+            @if loan.state != "active" && loan.days_past_due > 0 { (show::arrears(loan.days_past_due)) " " }
+            @if loan.class != "normal" { (show::status(&loan.class)) " " }
+            (badge(Tone::Neutral, &fill!(strings.credit_stage, stage = loan.stage)))
+            @if loan.non_accrual { " " (badge(Tone::Neutral, strings.non_accrual)) }
         }
         (items(&metrics))
+        (facts(&terms))
     }
 }
 
@@ -189,7 +186,7 @@ fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageE
     })
 }
 
-/// Samples a balance at equal intervals, because the chart gives each point the same width. `changes` has the
+/// Samples a balance at equal intervals, so that the line stays level between changes. `changes` has the
 /// balance from each day on, in date order.
 fn at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)> {
     let changes: Vec<(Day, i128)> =
@@ -280,9 +277,12 @@ fn instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let row = |row: &InstalmentView| {
         let open = row.outstanding.total().0;
         let status = if open == 0 {
-            html! { span.good-word { (when_paid(strings, row)) } }
+            badge(
+                if row.paid_late.total().0 > 0 { Tone::Neutral } else { Tone::Good },
+                when_paid(strings, row),
+            )
         } else if row.due_on < loan.as_of {
-            html! { span.bad-word { (strings.past_due) } }
+            badge(Tone::Bad, strings.past_due)
         } else {
             html! {}
         };

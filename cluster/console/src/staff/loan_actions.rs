@@ -4,6 +4,7 @@ use super::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
     rejected, run_action,
 };
+use super::loan_quotes;
 use super::loan_view::{LoanWithCurrency, load_loan};
 use super::show::{self, path_id};
 use crate::error::Error;
@@ -14,7 +15,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::Amount;
-use fen_book::loan::event::ChargeKind;
+use fen_book::loan::event::{ChargeKind, DebtKind};
 use fen_book::loan::order::{LoanAction, Reschedule};
 use fen_connection::Connection;
 use fen_json::loans::business_date;
@@ -38,6 +39,8 @@ enum LoanForm {
     Refund,
     Charge,
     Waive,
+    WaiveDebt,
+    Settle,
     Reschedule,
     Sell,
     WriteOff,
@@ -45,13 +48,15 @@ enum LoanForm {
 }
 
 impl LoanForm {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 12] = [
         Self::Repay,
         Self::Prepay,
         Self::Recover,
         Self::Refund,
         Self::Charge,
         Self::Waive,
+        Self::WaiveDebt,
+        Self::Settle,
         Self::Reschedule,
         Self::Sell,
         Self::WriteOff,
@@ -67,6 +72,8 @@ impl LoanForm {
             Self::Refund => "refund",
             Self::Charge => "charge",
             Self::Waive => "waive",
+            Self::WaiveDebt => "waive_debt",
+            Self::Settle => "settle",
             Self::Reschedule => "reschedule",
             Self::Sell => "sell",
             Self::WriteOff => "write_off",
@@ -82,6 +89,8 @@ impl LoanForm {
             Self::Refund => strings.refund,
             Self::Charge => strings.charge,
             Self::Waive => strings.waive,
+            Self::WaiveDebt => MessageCatalog::current().servicing.waive_debt,
+            Self::Settle => MessageCatalog::current().servicing.settle,
             Self::Reschedule => strings.reschedule,
             Self::Sell => MessageCatalog::current().people.sell,
             Self::WriteOff => strings.write_off,
@@ -99,9 +108,13 @@ impl LoanForm {
             Self::Repay | Self::Prepay => is_open && session.may(Permission::TakeRepayments),
             Self::Recover => is_written_off && session.may(Permission::TakeRepayments),
             Self::Refund => loan.overpaid.0 > 0 && session.may(Permission::Lend),
-            Self::Charge | Self::Waive | Self::Reschedule | Self::Sell | Self::WriteOff => {
-                is_open && session.may(Permission::Lend)
-            }
+            Self::Charge
+            | Self::Waive
+            | Self::WaiveDebt
+            | Self::Settle
+            | Self::Reschedule
+            | Self::Sell
+            | Self::WriteOff => is_open && session.may(Permission::Lend),
             Self::Reverse => false,
         }
     }
@@ -109,7 +122,7 @@ impl LoanForm {
 
 /// Renders the forms that are available for a loan.
 pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
-    let strings = &session.messages().staff;
+    let (strings, loan) = (&session.messages().staff, super::lending::loan_id(&view.loan));
     layout::content(&html! {
         @for kind in LoanForm::ALL {
             @if kind.is_offered(session, &view.loan) {
@@ -119,12 +132,24 @@ pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
                 }
             }
         }
+        @if view.loan.state == "active" {
+            details name="act" {
+                summary { (session.messages().servicing.payoff_quote) }
+                (loan_quotes::quote_form(loan, &view.loan.as_of))
+            }
+            a href=(format!("/console/collections/{}", id(loan))) { (session.messages().collections.open_case) }
+        }
     })
 }
 
 fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormInput<'_>) -> Markup {
     let strings = &session.messages().staff;
-    let (loan, ledger) = (&view.loan, view.ledger);
+    let (loan, ledger, servicing) = (&view.loan, view.ledger, &session.messages().servicing);
+    let reason = || input.optional(strings.reason, "reason", FieldKind::Text, "");
+    let debts = [
+        ("interest".to_owned(), strings.interest.to_owned()),
+        ("principal".to_owned(), strings.principal.to_owned()),
+    ];
     let kinds =
         [("fee".to_owned(), strings.fee.to_owned()), ("penalty".to_owned(), strings.penalty.to_owned())];
     let amount = |initial: &str| input.field(strings.amount, "amount", FieldKind::Amount(ledger), initial);
@@ -135,9 +160,22 @@ fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormI
             (amount(""))
             (input.optional(strings.from_account, "from", FieldKind::Id, ""))
         },
-        LoanForm::Sell => {
-            html! { (input.field(session.messages().people.buyer, "owner", FieldKind::Id, "")) }
-        }
+        LoanForm::Sell => html! {
+            (input.field(session.messages().people.buyer, "owner", FieldKind::Id, ""))
+            (input.optional(servicing.sale_price, "price", FieldKind::Amount(ledger), ""))
+        },
+        LoanForm::WaiveDebt => html! {
+            p.quiet { (servicing.waive_debt_help) }
+            (input.choice(strings.kind, "kind", &debts, "interest"))
+            (amount(""))
+            (reason())
+        },
+        LoanForm::Settle => html! {
+            p.quiet { (fill!(servicing.settle_help, payoff = money(ledger, loan.payoff.0))) }
+            (input.field(servicing.agreed_amount, "amount", FieldKind::Amount(ledger), ""))
+            (input.optional(strings.from_account, "from", FieldKind::Id, ""))
+            (reason())
+        },
         LoanForm::Recover => {
             html! { (amount("")) (input.optional(strings.from_account, "from", FieldKind::Id, "")) }
         }
@@ -152,23 +190,34 @@ fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormI
         LoanForm::Waive => html! { (input.choice(strings.kind, "kind", &kinds, "penalty")) (amount("")) },
         LoanForm::Reschedule => html! {
             p.quiet { (strings.reschedule_help) }
-            (input.optional(strings.instalment_of, "from_day", FieldKind::Date, ""))
-            (input.optional(strings.moves_to, "to_day", FieldKind::Date, ""))
-            (input.optional(strings.new_rate, "rate", FieldKind::Decimal, ""))
-            (input.optional(strings.new_periods, "periods", FieldKind::Count, ""))
-            (input.optional(strings.first_due_on, "first_due_on", FieldKind::Date, ""))
+            fieldset {
+                legend { (servicing.move_due_date) }
+                (input.optional(strings.instalment_of, "from_day", FieldKind::Date, ""))
+                (input.optional(strings.moves_to, "to_day", FieldKind::Date, ""))
+            }
+            fieldset {
+                legend { (servicing.change_terms) }
+                (input.optional(strings.new_rate, "rate", FieldKind::Decimal, ""))
+                (input.optional(strings.new_periods, "periods", FieldKind::Count, ""))
+                (input.optional(strings.first_due_on, "first_due_on", FieldKind::Date, ""))
+            }
+            (reason())
         },
         LoanForm::WriteOff => html! {
             p { (fill!(strings.write_off_help, payoff = money(ledger, loan.payoff.0))) }
-            (input.optional(strings.reason, "reason", FieldKind::Text, ""))
+            (reason())
         },
         LoanForm::Reverse => html! {},
     };
-    let is_destructive = matches!(kind, LoanForm::WriteOff | LoanForm::Sell);
+    let is_destructive = matches!(kind, LoanForm::WriteOff | LoanForm::Sell | LoanForm::Settle);
     let body = html! {
         (fields)
         (input.optional(strings.value_date, "on", FieldKind::Date, ""))
-        button class=[is_destructive.then_some("grave")] { (kind.title(strings)) }
+        @if kind == LoanForm::Reschedule {
+            button name="preview" value="yes" { (servicing.preview) }
+        } @else {
+            button class=[is_destructive.then_some("grave")] { (kind.title(strings)) }
+        }
     };
     layout::form(session, &action(loan, kind), &body)
 }
@@ -206,7 +255,8 @@ pub(super) fn reverse_form(session: &Session, loan: &LoanResponse, event: u128) 
 }
 
 /// The fields of all forms.
-const FIELDS: [&str; 13] = [
+const FIELDS: [&str; 14] = [
+    "price",
     "owner",
     "how",
     "amount",
@@ -241,6 +291,13 @@ impl LoanActionRequest {
 
     fn amount(&self, ledger: u32) -> Result<Amount, FormError> {
         forms::amount(self.text("amount"), "amount", ledger).map(Amount::new)
+    }
+
+    fn amount_or_zero(&self, field: &str, ledger: u32) -> Result<Amount, FormError> {
+        match fen_workflows::formatting::grouped_amount(self.text(field), ledger) {
+            Some(minor) => Ok(Amount::new(minor)),
+            None => forms::amount(self.text(field), field, ledger).map(Amount::new),
+        }
     }
 
     fn charge_kind(&self) -> Result<ChargeKind, FormError> {
@@ -293,8 +350,20 @@ impl LoanActionRequest {
             LoanForm::Sell => {
                 let owner =
                     show::read(self.text("owner")).map_err(|_| FormError::of("owner", strings.invalid_id))?;
-                LoanAction::Sell { owner }
+                match self.text("price") {
+                    "" => LoanAction::Sell { owner },
+                    _ => LoanAction::SellAt { owner, price: self.amount_or_zero("price", ledger)? },
+                }
             }
+            LoanForm::WaiveDebt => {
+                let kind = DebtKind::ALL.into_iter().find(|kind| kind.name() == self.text("kind"));
+                let kind = kind.ok_or_else(|| FormError::of("kind", strings.choose))?;
+                LoanAction::WaiveDebt { kind, amount: self.amount(ledger)? }
+            }
+            LoanForm::Settle => LoanAction::Settle {
+                account_id: input::payer(self.payer()?),
+                amount: self.amount_or_zero("amount", ledger)?,
+            },
             LoanForm::Recover => {
                 LoanAction::Recover { account_id: input::payer(self.payer()?), amount: self.amount(ledger)? }
             }
@@ -339,6 +408,8 @@ impl LoanActionRequest {
             | LoanForm::Refund
             | LoanForm::Charge
             | LoanForm::Waive
+            | LoanForm::WaiveDebt
+            | LoanForm::Settle
             | LoanForm::Reschedule
             | LoanForm::WriteOff
             | LoanForm::Reverse => {
@@ -414,7 +485,17 @@ pub(super) async fn handle_action(
         }
     }
     let request = LoanActionRequest { kind: action_kind, form: posted.id()?, loan, input };
-    let result = run_action(session, move |connection| request.send(connection)).await;
+    let result = if action_kind == LoanForm::Reschedule && !posted.text("preview").is_empty() {
+        let preview = run_action(session, move |connection| {
+            loan_quotes::preview(connection, loan, request.day("on")?, request.reschedule()?)
+        });
+        match preview.await? {
+            Ok((before, after)) => return Ok(loan_quotes::preview_page(&posted, &back, &before, &after)),
+            Err(error) => Ok(Err(error)),
+        }
+    } else {
+        run_action(session, move |connection| request.send(connection)).await
+    };
     if let Err(error) = &result
         && let Some(pending_approval) =
             super::access::attach_reason(session, error, posted.text("reason")).await

@@ -26,7 +26,7 @@ pub(super) async fn open_form(session: &Session, customer: Option<u64>, input: F
         @if !products.is_empty() { (input.choice(people.deposit_product, "product_id", &products, "")) }
         // Only users who may set limits can grant an overdraft.
         @if session.may(Permission::Lend) { (input.optional(strings.overdraft, "limit", FieldKind::Sum, "")) }
-        button { (strings.open_account) }
+        button.plain[customer.is_some()] { (strings.open_account) }
     };
     html! {
         h2 { (if customer.is_some() { strings.open_account } else { strings.open_for_new }) }

@@ -17,8 +17,7 @@ use maud::{Markup, html};
 
 /// Returns the last day of the month before a business date.
 fn last_month(today: Option<BusinessDate>) -> Option<Day> {
-    let (year, month, _) = Day::from_number(today?.get())?.ymd();
-    Day::from_ymd(year, month, 1)?.plus_days(-1)
+    super::show::previous_month_end(Day::from_number(today?.get())?)
 }
 
 /// Renders the form, prefilled with the last completed month.

@@ -4,6 +4,7 @@
 use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::charts::{self, Chart, Series};
+use crate::components::{Tone, badge, meter};
 use crate::error::Error;
 use crate::i18n::Staff;
 use crate::layout::{self, TableColumn, items, table};
@@ -96,7 +97,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     let (portfolio, recent) = try_join(portfolio, recent).await?;
     let body = html! {
         @if !selected.is_empty() {
-            p.quiet { (strings.product) " " (selected) " · " (show::link("/console/portfolio", strings.all_products)) }
+            p.quiet { (show::product_name(&selected)) " · " (show::link("/console/portfolio", strings.all_products)) }
         }
         (show::cached_aggregate("sums", &portfolio, |portfolio| render_portfolio(strings, portfolio, product)))
         @if let Some(recent) = &recent {
@@ -127,11 +128,11 @@ pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
         let ages = |totals: &CurrencyTotals| {
             let late = AGEING.iter().zip(&totals.ageing).skip(1).filter(|(_, slice)| slice.loans > 0);
             let ledger = totals.ledger;
-            let row = |((name, _), slice): (&(&str, u32), &Slice)| {
+            let row = |((name, days), slice): (&(&str, u32), &Slice)| {
                 let principal = money(ledger, slice.principal.get());
                 vec![
                     html! { (currency(ledger)) },
-                    html! { (show::display_term(name)) },
+                    badge(Tone::of_days_past_due(*days), &show::display_term(name)),
                     html! { (count(slice.loans)) },
                     html! { (principal) },
                 ]
@@ -203,57 +204,45 @@ fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
         (strings.recovered, money(totals.recovered)),
         (strings.drawn, money(totals.drawn)),
     ];
-    let ageing: Vec<String> = AGEING.iter().map(|(name, _)| show::display_term(name)).collect();
-    let classes: Vec<String> = Class::ALL.iter().map(|class| show::display_term(class.name())).collect();
+    let ageing = AGEING.map(|(name, days)| (name, Tone::of_days_past_due(days)));
+    let classes = Class::ALL.map(|class| (class.name(), Tone::of_status(class.name())));
     html! {
         h2 { (currency(ledger)) }
         (items(&metrics))
-        (slices(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.ageing))
+        div.pair {
+            (slices(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.ageing))
         (slices(strings, ledger, (strings.classes, strings.class), &classes, &totals.classes))
+        }
         (vintages(strings, totals))
     }
 }
 
-/// Renders loans by age or class: principal and provisions as bars, and the remaining values in a table.
+/// Renders loans by age or class, with each group's share of the principal as a bar in the group's colour.
 fn slices(
     strings: &Staff,
     ledger: u32,
     (title, head): (&str, &str),
-    labels: &[String],
+    groups: &[(&str, Tone)],
     slices: &[Slice],
 ) -> Markup {
-    let series = |name: &str, of: fn(&Slice) -> Money| Series {
-        name: name.to_owned(),
-        values: slices.iter().map(|slice| of(slice).get()).collect(),
-    };
-    let series = [
-        series(strings.principal, |slice| slice.principal),
-        series(strings.provisions, |slice| slice.provision),
-    ];
     let columns = [
         TableColumn::Text(head),
-        TableColumn::Number(strings.open_loans),
+        TableColumn::Number(strings.loans),
         TableColumn::Number(strings.principal),
-        TableColumn::OptionalNumber(strings.share),
-        TableColumn::Number(strings.provisions),
+        TableColumn::Number(strings.share),
+        TableColumn::OptionalNumber(strings.provisions),
     ];
     let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
-    let rows = labels.iter().zip(slices).map(|(name, slice)| {
+    let rows = groups.iter().zip(slices).map(|((name, tone), slice)| {
         vec![
-            html! { (name) },
+            badge(*tone, &show::display_term(name)),
             html! { (count(slice.loans)) },
             html! { (money(ledger, slice.principal.get())) },
-            html! { (ratio(slice.principal.get(), total)) },
+            html! { (ratio(slice.principal.get(), total)) (meter(*tone, slice.principal.get(), total)) },
             html! { (money(ledger, slice.provision.get())) },
         ]
     });
-    let show = |value: i128| money(ledger, value);
-    html! {
-        div.pair {
-            (charts::bars(&Chart { title, labels, series: &series, format_value: &show, has_table: true }))
-            (table(&columns, &rows.collect::<Vec<_>>()))
-        }
-    }
+    html! { div { h3 { (title) } (table(&columns, &rows.collect::<Vec<_>>())) } }
 }
 
 /// Renders loans by the month of their first draw, with the share of the drawn amount that is now overdue.
@@ -300,7 +289,7 @@ fn vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
         head.into_iter().chain(sums.map(money)).collect()
     });
     html! {
-        (charts::line(&Chart { title: strings.vintages, labels: &labels, series: &series, format_value: &show, has_table: true }))
+        (charts::bars(&Chart { title: strings.vintages, labels: &labels, series: &series, format_value: &show, has_table: true }))
         (table(&columns, &rows.collect::<Vec<_>>()))
     }
 }
@@ -317,7 +306,7 @@ fn products(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
         let (id, ledger) = (product.product_id.to_string(), product.ledger.get());
         let open = &product.open;
         vec![
-            html! { (show::link(&format!("/console/portfolio?product={id}"), &id)) ", " (currency(ledger)) },
+            html! { (show::link(&format!("/console/portfolio?product={id}"), &show::product_name(&id))) " " small.quiet { (currency(ledger)) } },
             html! { (count(open.loans)) },
             html! { (money(ledger, open.principal.get())) },
             html! { (ratio(product.non_performing().get(), open.principal.get())) },

@@ -2,7 +2,9 @@
 
 use super::forms::PageResult;
 use super::show::{self, PageQuery, path_id, query_param};
+use crate::bank_settings::BankSettings;
 use crate::charts::{self, Chart, Series};
+use crate::components::{Tone, badge, toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, Severity, TableColumn, items, table};
@@ -132,20 +134,21 @@ pub(super) async fn list(session: Session) -> PageResult {
     let row = |product: &Value| {
         let id = text(product, "id");
         vec![
-            show::link(&format!("/console/products/{id}"), id),
+            html! { (show::product(id)) @if BankSettings::current().loan_product(id).is_some() { " " small.quiet { (id) } } },
             html! { (currency(ledger(product))) },
             html! { (amounts(strings, product)) },
             html! { (rates(strings, product)) },
             html! { (periods(strings, product)) },
             html! { (show::display_term(text(product, "amortisation"))) },
-            html! { @if product["stopped"] == json!(true) { span.bad-word { (strings.stopped) } } },
+            html! { @if product["stopped"] == json!(true) { (badge(Tone::Neutral, strings.stopped)) } @else { (badge(Tone::Good, strings.offered)) } },
         ]
     };
     let body = html! {
+        (show::settings_errors())
+        (toolbar(&[("/console/schedule".to_owned(), strings.calculator)]))
         (show::cached_aggregate("products", &products, |products| {
             layout::list(&columns, &products.iter().map(row).collect::<Vec<_>>())
         }))
-        p { (show::link("/console/schedule", strings.calculator)) }
     };
     Ok(layout::page(&session, strings.products, &body).into_response())
 }
@@ -179,16 +182,16 @@ pub(super) async fn page(session: Session, Path(product_param): Path<String>) ->
     let open: Vec<String> = open.iter().map(|name| show::display_term(name)).collect();
     let body = html! {
         p { (summary(strings, &product).terms) ". " (strings.version) " " (product["product_version"]) }
-        p {
-            (show::link(&format!("/console/schedule?product={product_param}"), strings.calculator)) " · "
-            (show::link(&format!("/console/portfolio?product={product_param}"), strings.portfolio))
-        }
+        (toolbar(&[
+            (format!("/console/schedule?product={product_param}"), strings.calculator),
+            (format!("/console/portfolio?product={product_param}"), strings.portfolio),
+        ]))
         h2 { (strings.fixed_by_product) }
         (table(&columns, &specified.iter().map(row).collect::<Vec<_>>()))
         @if !open.is_empty() { h2 { (strings.set_per_loan) } p { (open.join(", ")) } }
         details { summary { (strings.by_default) } (table(&columns, &by_default.iter().map(row).collect::<Vec<_>>())) }
     };
-    Ok(layout::page(&session, &format!("{} {product_param}", strings.product), &body).into_response())
+    Ok(layout::page(&session, &show::product_name(text(&product, "id")), &body).into_response())
 }
 
 /// Formats a term's value, with money in major units.
@@ -361,8 +364,8 @@ fn calculator_form(strings: &Staff, fields: &[(&'static str, String)], product: 
             (choice(strings.interest, "interest", InterestMethod::ALL.iter().map(|each| each.name()).collect()))
             (choice(strings.accrual, "interest_accrual", Accrual::ALL.iter().map(|each| each.name()).collect()))
             (choice(strings.day_count, "day_count", DayCount::ALL.iter().map(|each| each.name()).collect()))
-            (layout::field(strings.disbursed_on, "disbursed_on", "text", text("disbursed_on")))
-            (layout::optional(strings.first_due_on, "first_due_on", "text", text("first_due_on")))
+            (layout::field(strings.disbursed_on, "disbursed_on", "date", text("disbursed_on")))
+            (layout::optional(strings.first_due_on, "first_due_on", "date", text("first_due_on")))
             button { (strings.calculate) }
         }
     }

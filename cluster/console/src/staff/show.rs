@@ -1,5 +1,7 @@
 //! Renders accounts, transfers, loans and dates, with links to their pages.
 
+use crate::bank_settings::BankSettings;
+use crate::components::{Tone, badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, Severity};
@@ -30,6 +32,25 @@ pub(super) type PageQuery = Query<BTreeMap<String, String>>;
 /// Returns a trimmed query parameter, or an empty string if it is absent.
 pub(super) fn query_param<'a>(query: &'a PageQuery, name: &str) -> &'a str {
     query.get(name).map_or("", |value| value.trim())
+}
+
+/// Parses a date in the query string. Returns `None` if it is absent.
+pub(super) fn query_day(query: &PageQuery, name: &str) -> Result<Option<Day>, Error> {
+    let text = Some(query_param(query, name)).filter(|text| !text.is_empty());
+    let invalid = || Error::bad_request(MessageCatalog::current().staff.invalid_date);
+    text.map(|text| Day::parse(text).ok_or_else(invalid)).transpose()
+}
+
+/// Fetches the business date. Returns `None` if the ledger has none yet.
+pub(super) async fn business_day(session: &Session) -> Result<Option<Day>, Error> {
+    let status = session.query(|connection| connection.day_end_status()).await?;
+    Ok(status.business_date.and_then(|date| Day::from_number(date.get())))
+}
+
+/// Returns the last day of the month before a day's month.
+pub(super) fn previous_month_end(day: Day) -> Option<Day> {
+    let (year, month, _) = day.ymd();
+    Day::from_ymd(year, month, 1)?.plus_days(-1)
 }
 
 /// Parses an id in a URL path.
@@ -123,6 +144,51 @@ pub(super) fn customer(number: u64) -> Markup {
 
 pub(super) fn loan(loan: u128) -> Markup {
     link(&format!("/console/loans/{}", id(loan)), &id(loan))
+}
+
+/// Returns a loan product's name, or its number if the bank has not named it.
+pub(super) fn product_name(product: &str) -> String {
+    let numbered = || format!("{} {product}", MessageCatalog::current().staff.product);
+    BankSettings::current().loan_product(product).map_or_else(numbered, str::to_owned)
+}
+
+/// Renders a link to a loan product.
+pub(super) fn product(product: &str) -> Markup {
+    link(&format!("/console/products/{product}"), &product_name(product))
+}
+
+/// Renders the problems in the bank's settings files, if there are any.
+pub(super) fn settings_errors() -> Markup {
+    let settings = BankSettings::current();
+    html! { @if !settings.errors.is_empty() {
+        (layout::message(Severity::Warning, &html! { @for error in &settings.errors { p { (error) } } }))
+    } }
+}
+
+/// Renders a risk class or another status of the API as a badge.
+pub(super) fn status(name: &str) -> Markup {
+    badge(Tone::of_status(name), &display_term(name))
+}
+
+/// Renders the days past due as a badge.
+pub(super) fn arrears(days_past_due: u32) -> Markup {
+    let strings = &MessageCatalog::current().staff;
+    let text = match days_past_due {
+        0 => strings.up_to_date.to_owned(),
+        1 => strings.one_day_past_due.to_owned(),
+        _ => fill!(strings.days_past_due, days_past_due),
+    };
+    badge(Tone::of_days_past_due(days_past_due), &text)
+}
+
+/// Renders a loan's status as a badge: its arrears while it is active, and otherwise its state.
+pub(super) fn loan_status(loan: &LoanResponse) -> Markup {
+    if loan.state == "active" { arrears(loan.days_past_due) } else { status(&loan.state) }
+}
+
+/// Renders a section that could not be loaded, so that the rest of its page remains usable.
+pub(super) fn unavailable_section(error: &Error) -> Markup {
+    layout::message(Severity::Warning, &html! { p { (error.message()) } })
 }
 
 /// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.

@@ -2,6 +2,7 @@
 
 use super::forms::{FieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
+use crate::bank_settings::BankSettings;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, Severity, TableColumn, table};
@@ -9,6 +10,7 @@ use crate::session::Session;
 use crate::sum_cache::Freshness;
 use axum::extract::Path;
 use axum::response::IntoResponse;
+use fen_accounting::BalanceSource;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
@@ -67,6 +69,19 @@ fn deposit_role(line: &TrialBalanceLine) -> Option<DepositRole> {
     DepositRole::ALL.into_iter().find(|role| role.code() == line.code)
 }
 
+/// Returns the name of an account code, with the chart's account if the code is mapped to one.
+fn code_name(labels: &Staff, code: u16) -> String {
+    let numbered = format!("{} {code}", labels.account_code);
+    let settings = BankSettings::current();
+    let account = |chart: &fen_accounting::Chart| {
+        Some(chart.accounts[chart.index_of(BalanceSource::Code(code))?].title())
+    };
+    match settings.chart.as_deref().and_then(account) {
+        Some(title) => format!("{title} ({} {code})", labels.code),
+        None => numbered,
+    }
+}
+
 fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
     let sums = sums(lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
@@ -88,7 +103,7 @@ fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
         let name = match (line.role, deposit_role(line)) {
             (Some(role), _) => format!("{}: {}", labels.loans, show::display_term(role)),
             (None, Some(role)) => show::display_term(role.name()),
-            (None, None) => format!("{} {}", labels.account_code, line.code),
+            (None, None) => code_name(labels, line.code),
         };
         let sum = |sum: Total| show::link(&to, &total(line.ledger, sum));
         vec![
@@ -211,6 +226,6 @@ pub(super) async fn line(
             p { (show::link(&format!("/console/trial-balance/{ledger}/{code}?as_of={day}&after={next}"), session.messages().frame.next)) }
         }
     };
-    let title = format!("{} {code}, {}", labels.account_code, currency(ledger));
+    let title = format!("{}, {}", code_name(labels, code), currency(ledger));
     Ok(layout::page(&session, &title, &body).into_response())
 }

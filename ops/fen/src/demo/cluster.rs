@@ -60,22 +60,27 @@ struct Portfolio {
     paid: u128,
 }
 
-/// Bootstraps the demo cluster in a directory and runs the scenario. The nodes run until the cluster is
-/// dropped. If the cluster is to be kept, they also serve the console.
-pub(super) fn run(directory: &Path, is_kept: bool) -> Result<(ClusterDemo, LocalCluster), Failure> {
+/// Starts three nodes in a directory. They run until the cluster is dropped.
+pub(super) fn start_nodes(directory: &Path, serves_console: bool) -> Result<LocalCluster, Failure> {
     let fault = |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
     let port = Layout::free_port(3).map_err(|error| fault(&error))?;
     let files = Layout { nodes: 3, port, is_plaintext: false, hosts: Hosts::Loopback }
         .files(directory)
         .map_err(|error| fault(&error))?;
-    if is_kept {
+    if serves_console {
         let port = Layout::free_port(3).map_err(|error| fault(&error))?;
         open_consoles(&files, port).map_err(|error| fault(&error))?;
     }
     let program = std::env::current_exe().map_err(|error| fault(&error))?;
     // Node logs are for operators and would interleave with the tour's output.
-    let mut cluster = LocalCluster::start_quietly(&program, &files).map_err(|error| fault(&error))?;
-    let demo: Result<ClusterDemo, Failure> = runtime()?.block_on(async {
+    LocalCluster::start_quietly(&program, &files).map_err(|error| fault(&error))
+}
+
+/// Bootstraps the demo cluster in a directory, runs the scenario and stops the nodes.
+pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
+    let fault = |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
+    let mut cluster = start_nodes(directory, false)?;
+    runtime()?.block_on(async {
         cluster.bootstrap(1).await.map_err(|error| fault(&error))?;
         let client = cluster.client().map_err(|error| fault(&error))?;
         let opened = [account(BANK, AccountFlags::NONE), account(PAYEE, AccountFlags::NONE)];
@@ -104,8 +109,7 @@ pub(super) fn run(directory: &Path, is_kept: bool) -> Result<(ClusterDemo, Local
             is_verified: finding.passed(),
             errors: audit.faults.clone(),
         })
-    });
-    Ok((demo?, cluster))
+    })
 }
 
 /// Kills the leader while clients keep paying. Returns the acknowledged ids and the failover gap.
@@ -191,7 +195,7 @@ fn borrower(number: u128) -> AccountId {
     AccountId::new((1_000 + number) << 64 | 1)
 }
 
-fn expect_done<'a>(statuses: impl IntoIterator<Item = &'a str>) -> Result<(), Failure> {
+pub(super) fn expect_done<'a>(statuses: impl IntoIterator<Item = &'a str>) -> Result<(), Failure> {
     // The client retries after a timeout, so work that was already done returns a duplicate status.
     let is_done = |status: &&str| ["created", "exists", "day_already_closed"].contains(status);
     match statuses.into_iter().find(|status| !is_done(status)) {

@@ -1,13 +1,13 @@
 ### The layout shared by all pages.
 
-console-frame-home = Start
+console-frame-home = Home
 console-frame-skip = Skip to content
 console-frame-menu = Menu
 console-frame-close-menu = Close the menu
 console-frame-operations = Operations
 console-frame-customers = Customers
-console-frame-books = Books
-console-frame-control = Control
+console-frame-books = Accounting
+console-frame-control = Controls
 console-frame-search = Search
 console-frame-search-for = Name, customer, account, loan, payment
 console-frame-log-in = Log in
@@ -21,13 +21,14 @@ console-frame-token = Token
 console-frame-token-too-long = This token has { $token } characters, but a browser stores at most { $token_bytes_max }. Have the issuer omit claims, or log in with a certificate.
 console-frame-invalid-token = invalid token: only letters, digits and . - _ are allowed
 console-frame-link-expired = This link has been used or has expired: each link works once, within an hour. Run fen console for a new one.
-console-frame-empty-list = There is nothing to show.
+console-frame-empty-list = No records.
 console-frame-next = Next page
-console-frame-as-table = as a table
-console-frame-at = At
+console-frame-as-table = Show as a table
+console-frame-at = Period
 console-frame-pause = Pause live updates
 console-frame-resume = Resume live updates
 console-frame-logged-out = You were logged out
 console-frame-logged-out-help = Nothing has been submitted yet, and your input is kept on this page. Log in again in a new window, then return here and submit it.
 console-frame-log-in-again = Log in using a new window
 console-frame-submit-now = Submit now
+console-frame-lending = Lending

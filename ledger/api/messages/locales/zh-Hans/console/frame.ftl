@@ -1,6 +1,6 @@
 ### The layout shared by all pages.
 
-console-frame-home = 起始页
+console-frame-home = 首页
 console-frame-skip = 跳到正文
 console-frame-menu = 菜单
 console-frame-close-menu = 关闭菜单
@@ -21,7 +21,7 @@ console-frame-token = 令牌
 console-frame-token-too-long = 此令牌有 { $token } 个字符，浏览器最多保存 { $token_bytes_max } 个：请让签发方去掉部分声明，或使用证书登录。
 console-frame-invalid-token = 这不是令牌：令牌只含字母、数字和 . - _
 console-frame-link-expired = 此链接已使用或已过期：每个链接一小时内有效，只能用一次。请用 fen console 重新生成。
-console-frame-empty-list = 没有内容。
+console-frame-empty-list = 暂无记录。
 console-frame-next = 下一页
 console-frame-as-table = 以表格显示
 console-frame-at = 时间
@@ -31,3 +31,4 @@ console-frame-logged-out = 您已退出登录
 console-frame-logged-out-help = 操作尚未执行，您填写的内容保留在本页：请在新窗口重新登录，然后回到这里提交。
 console-frame-log-in-again = 在新窗口登录
 console-frame-submit-now = 立即提交
+console-frame-lending = 信贷

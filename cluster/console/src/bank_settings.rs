@@ -1,0 +1,133 @@
+//! The bank's own names for its products and accounts, from files in the node's files directory.
+//!
+//! The ledger knows products and account codes by number only. `console.toml` names the products, and
+//! `chart.toml` is the chart of accounts. Both are optional and are read again every few seconds. A request
+//! sees one version of them, through [`BankSettings::current`].
+
+use crate::i18n::MessageCatalog;
+use fen_accounting::Chart;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How long the files are cached.
+const CACHE_TTL: Duration = Duration::from_secs(3);
+
+/// A name in every language, or one name for each language tag.
+#[derive(Debug, Deserialize)]
+#[serde(untagged)]
+enum Name {
+    Plain(String),
+    Translated(BTreeMap<String, String>),
+}
+
+/// The contents of `console.toml`. Each table maps a number to its name.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Names {
+    loan_products: BTreeMap<String, Name>,
+    deposit_products: BTreeMap<String, Name>,
+}
+
+/// The parsed files. See the module documentation.
+#[derive(Debug, Default)]
+pub(crate) struct BankSettings {
+    names: Names,
+    /// The chart of accounts, if the file exists and is valid.
+    pub(crate) chart: Option<Arc<Chart>>,
+    /// The problems in either file, each with the file's name.
+    pub(crate) errors: Vec<String>,
+}
+
+tokio::task_local! {
+    static CURRENT: Arc<BankSettings>;
+}
+
+impl Name {
+    /// Returns the name in the current language, or else in any language.
+    fn text(&self) -> Option<&str> {
+        match self {
+            Self::Plain(text) => Some(text),
+            Self::Translated(texts) => {
+                let tag = MessageCatalog::current().language.tag();
+                texts.get(tag).or_else(|| texts.values().next()).map(String::as_str)
+            }
+        }
+    }
+}
+
+impl BankSettings {
+    /// Returns the settings of the current request.
+    pub(crate) fn current() -> Arc<Self> {
+        CURRENT.try_with(Arc::clone).unwrap_or_default()
+    }
+
+    /// Runs a future with these settings as the current ones.
+    pub(crate) async fn scope<T>(self: Arc<Self>, work: impl Future<Output = T>) -> T {
+        CURRENT.scope(self, work).await
+    }
+
+    pub(crate) fn loan_product(&self, id: &str) -> Option<&str> {
+        self.names.loan_products.get(id)?.text()
+    }
+
+    pub(crate) fn deposit_product(&self, id: &str) -> Option<&str> {
+        self.names.deposit_products.get(id)?.text()
+    }
+
+    fn read(directory: &Path) -> Self {
+        let mut settings = Self::default();
+        if let Some(text) = settings.read_file(directory, "console.toml") {
+            match parse_names(&text) {
+                Ok(names) => settings.names = names,
+                Err(error) => settings.errors.push(format!("console.toml: {error}")),
+            }
+        }
+        match settings.read_file(directory, "chart.toml").map(|text| Chart::parse(&text)) {
+            Some(Ok(chart)) => settings.chart = Some(Arc::new(chart)),
+            Some(Err(errors)) => {
+                settings.errors.extend(errors.iter().map(|error| format!("chart.toml: {error}")));
+            }
+            None => {}
+        }
+        settings
+    }
+
+    fn read_file(&mut self, directory: &Path, name: &str) -> Option<String> {
+        match fen_tabular::read_document_file(&directory.join(name)) {
+            Ok(text) => Some(text),
+            Err(error) => {
+                if error.kind() != ErrorKind::NotFound {
+                    self.errors.push(format!("{name}: {error}"));
+                }
+                None
+            }
+        }
+    }
+}
+
+fn parse_names(text: &str) -> Result<Names, String> {
+    fen_tabular::from_toml(text)
+}
+
+/// The most recently read settings, and the time at which they were read.
+#[derive(Default)]
+pub(crate) struct SettingsCache(Mutex<Option<(Instant, Arc<BankSettings>)>>);
+
+impl SettingsCache {
+    /// Returns the settings in a directory. Reads the files on a blocking thread if the cached ones are stale.
+    pub(crate) async fn get(&self, directory: Option<PathBuf>) -> Arc<BankSettings> {
+        let Some(directory) = directory else { return Arc::default() };
+        let cached = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let Some((_, settings)) = cached.filter(|(read_at, _)| read_at.elapsed() < CACHE_TTL) {
+            return settings;
+        }
+        let read = tokio::task::spawn_blocking(move || BankSettings::read(&directory)).await;
+        let settings = Arc::new(read.unwrap_or_default());
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), settings.clone()));
+        settings
+    }
+}

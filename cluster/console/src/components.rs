@@ -1,0 +1,108 @@
+//! The design system's status and navigation components: badges, meters, tabs, facts and link buttons.
+//!
+//! Forms, tables and key figures are in [`layout`](crate::layout). Colour is never the only signal: a badge
+//! states its status in text, and a meter stands next to its number.
+
+use maud::{Markup, html};
+
+/// The colour of a status, from harmless to worst.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Tone {
+    Neutral,
+    Good,
+    Careful,
+    Serious,
+    Bad,
+}
+
+impl Tone {
+    /// Returns the tone of arrears. It changes at the limits of PAR 30 and PAR 90.
+    pub(crate) const fn of_days_past_due(days: u32) -> Self {
+        match days {
+            0 => Self::Good,
+            1..=30 => Self::Careful,
+            31..=90 => Self::Serious,
+            91.. => Self::Bad,
+        }
+    }
+
+    /// Returns the tone of a loan's state, a risk class or another status, by its name in the API.
+    pub(crate) fn of_status(name: &str) -> Self {
+        match name {
+            "normal" | "kept" => Self::Good,
+            "special_mention" => Self::Careful,
+            "substandard" => Self::Serious,
+            "doubtful" | "loss" | "written_off" | "charged_off" | "broken" => Self::Bad,
+            _ => Self::Neutral,
+        }
+    }
+
+    const fn class(self) -> &'static str {
+        match self {
+            Self::Neutral => "neutral",
+            Self::Good => "good",
+            Self::Careful => "careful",
+            Self::Serious => "serious",
+            Self::Bad => "bad",
+        }
+    }
+}
+
+/// Renders a status as a coloured label.
+pub(crate) fn badge(tone: Tone, text: &str) -> Markup {
+    html! { span class=(format!("badge {}", tone.class())) { (text) } }
+}
+
+/// Renders a share of a whole as a horizontal bar. A share above zero is always visible.
+pub(crate) fn meter(tone: Tone, part: i128, whole: i128) -> Markup {
+    let percent = part.saturating_mul(100).checked_div(whole).unwrap_or(0).clamp(i128::from(part > 0), 100);
+    html! {
+        svg class=(format!("meter {}", tone.class())) aria-hidden="true" {
+            rect width=(format!("{percent}%")) height="100%" {}
+        }
+    }
+}
+
+/// Renders links to sibling pages. Each tab is an address, a label and whether it is the current page.
+pub(crate) fn tabs(label: &str, tabs: &[(String, &str, bool)]) -> Markup {
+    html! {
+        ul.jobs aria-label=(label) { @for (address, name, is_current) in tabs {
+            li { a href=(address) aria-current=[is_current.then_some("true")] { (name) } }
+        } }
+    }
+}
+
+/// Renders labelled values in ordinary type. Empty values are left out.
+pub(crate) fn facts(facts: &[(&str, Markup)]) -> Markup {
+    html! {
+        dl.details { @for (name, value) in facts {
+            @if !value.0.is_empty() { div { dt { (name) } dd { (value) } } }
+        } }
+    }
+}
+
+/// Renders a row of links that look like secondary buttons, from (address, label) pairs.
+pub(crate) fn toolbar(links: &[(String, &str)]) -> Markup {
+    html! { div.toolbar { @for (address, label) in links { a.button.plain href=(address) { (label) } } } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arrears_change_colour_after_0_30_and_90_days() {
+        let tones = [0, 1, 30, 31, 90, 91, 179].map(|days| Tone::of_days_past_due(days).class());
+        assert_eq!(tones, ["good", "careful", "careful", "serious", "serious", "bad", "bad"]);
+    }
+
+    #[test]
+    fn meters_stay_within_their_track() {
+        for (part, whole, width) in
+            [(0, 0, "0%"), (1, 1_000, "1%"), (1, 4, "25%"), (9, 4, "100%"), (-1, 4, "0%")]
+        {
+            let markup = meter(Tone::Good, part, whole).into_string();
+            assert!(markup.contains(&format!("width=\"{width}\"")), "{markup}");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! The general ledger: financial statements, the daily journal and manual journal vouchers.
+//!
+//! Account names come from the bank's chart of accounts; see [`BankSettings`].
+
+mod statements;
+mod vouchers;
+
+use super::show;
+use crate::bank_settings::BankSettings;
+use crate::i18n::MessageCatalog;
+use crate::layout::{self, Severity};
+use crate::route::{get, post};
+use crate::session::Site;
+use axum::Router;
+use fen_accounting::{AccountingError, Chart};
+use fen_connection::ConnectionError;
+use maud::{Markup, html};
+use std::sync::Arc;
+
+pub(super) fn routes() -> Router<Site> {
+    Router::new()
+        .route("/console/balance-sheet", get(statements::balance_sheet))
+        .route("/console/income-statement", get(statements::income_statement))
+        .route("/console/journal", get(statements::journal))
+        .route("/console/vouchers", get(vouchers::page).merge(post(vouchers::post)))
+        .route("/console/vouchers/{voucher}/reverse", post(vouchers::reverse))
+}
+
+/// Returns the chart of accounts, or a notice that explains how to provide one.
+fn chart() -> Result<Arc<Chart>, Markup> {
+    BankSettings::current().chart.clone().ok_or_else(|| {
+        let notice = html! { p { (MessageCatalog::current().reports.no_chart) } };
+        html! { (layout::message(Severity::Warning, &notice)) (show::settings_errors()) }
+    })
+}
+
+/// Separates a failed request to the ledger from a report that cannot be produced, whose reason the page shows.
+fn split_error<T>(result: Result<T, AccountingError>) -> Result<Result<T, AccountingError>, ConnectionError> {
+    match result {
+        Err(AccountingError::Books(error)) => Err(error),
+        other => Ok(other),
+    }
+}
+
+/// Renders the reason why a report cannot be produced.
+fn report_error(error: &AccountingError) -> Markup {
+    let language = MessageCatalog::current().language;
+    let text = match error {
+        AccountingError::Rejected { message, .. } => message.render(language, str::to_owned),
+        AccountingError::Books(_) | AccountingError::Corrupt(_) => error.to_string(),
+    };
+    layout::message(Severity::Error, &html! { p role="alert" { (text) } })
+}

@@ -1,0 +1,184 @@
+//! The balance sheet, the income statement and the daily journal.
+
+use super::{chart, report_error, split_error};
+use crate::error::Error;
+use crate::i18n::MessageCatalog;
+use crate::layout::{self, Severity, TableColumn, items, table};
+use crate::session::Session;
+use crate::staff::forms::{FieldKind, FormInput, PageResult};
+use crate::staff::show::{self, PageQuery};
+use crate::sum_cache::Freshness;
+use axum::response::IntoResponse;
+use fen_accounting::journal::{DayJournal, JournalLine};
+use fen_accounting::named::{self, FinancialStatement};
+use fen_accounting::{AccountKind, AccountingError, Chart};
+use fen_connection::Connection;
+use fen_ledger::Total;
+use fen_terms::Day;
+use fen_terms::shown::{count, currency, money};
+use fen_workflows::formatting::total;
+use maud::{Markup, html};
+
+/// A date field of a report: its label, its parameter and its value.
+type DateField = (&'static str, &'static str, Day);
+
+/// Renders a report's page: its dates, and the report once it is calculated.
+async fn report_page<T: Send + Sync + 'static>(
+    session: &Session,
+    (title, dates): (&str, &[DateField]),
+    load: impl Fn(&dyn Connection, &Chart) -> Result<T, AccountingError> + Send + Sync + 'static,
+    render: fn(&Chart, &T) -> Markup,
+) -> PageResult {
+    let chart = match chart() {
+        Ok(chart) => chart,
+        Err(notice) => return Ok(layout::page(session, title, &notice).into_response()),
+    };
+    // The result is cached with the chart that it refers to, because the file may change in the meantime.
+    let key = format!("{} {dates:?}", session.path);
+    let found = session.sum(key, Freshness::UntilChanged, move |books| {
+        Ok((chart.clone(), split_error(load(books, &chart))?))
+    });
+    let found = found.await?;
+    let body = html! {
+        form method="get" action=(session.path) {
+            @for (label, name, day) in dates { (FormInput::default().field(label, name, FieldKind::Date, &day.to_string())) }
+            button { (session.messages().staff.show) }
+        }
+        (show::cached_aggregate("report", &found, |(chart, report)| report.as_ref().map_or_else(report_error, |report| render(chart, report))))
+    };
+    Ok(layout::page(session, title, &body).into_response())
+}
+
+/// Renders the page of a ledger that has no business date yet, and therefore no statements.
+fn empty_page(session: &Session, title: &str) -> axum::response::Response {
+    layout::page(session, title, &html! { p { (session.messages().reports.no_data) } }).into_response()
+}
+
+pub(super) async fn balance_sheet(session: Session, query: PageQuery) -> PageResult {
+    let (staff, title) = (&session.messages().staff, session.messages().reports.balance_sheet);
+    let Some(today) = show::business_day(&session).await? else { return Ok(empty_page(&session, title)) };
+    let as_of = show::query_day(&query, "as_of")?.unwrap_or(today);
+    let load = move |books: &dyn Connection, chart: &Chart| named::balance_sheet(books, chart, as_of);
+    report_page(&session, (title, &[(staff.as_of, "as_of", as_of)]), load, |_, sheets| {
+        render_all(sheets, render_sheet)
+    })
+    .await
+}
+
+pub(super) async fn income_statement(session: Session, query: PageQuery) -> PageResult {
+    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let title = strings.income_statement;
+    let Some(today) = show::business_day(&session).await? else { return Ok(empty_page(&session, title)) };
+    let last = show::query_day(&query, "to")?.unwrap_or(today);
+    let year_begins = chart().map_or(1, |chart| chart.year_begins);
+    let (year, month, _) = last.ymd();
+    let year_start = Day::from_ymd(year - i32::from(month < year_begins), year_begins, 1);
+    let first = show::query_day(&query, "from")?.or(year_start).unwrap_or(last);
+    if first > last {
+        return Err(Error::bad_request(strings.dates_reversed));
+    }
+    let load =
+        move |books: &dyn Connection, chart: &Chart| named::income_statement(books, chart, first, last);
+    let dates = [(staff.from_day, "from", first), (staff.to_day, "to", last)];
+    report_page(&session, (title, &dates), load, |_, statements| render_all(statements, render_income)).await
+}
+
+pub(super) async fn journal(session: Session, query: PageQuery) -> PageResult {
+    let (staff, title) = (&session.messages().staff, session.messages().reports.journal);
+    let Some(today) = show::business_day(&session).await? else { return Ok(empty_page(&session, title)) };
+    // Only closed days have a journal.
+    let day = show::query_day(&query, "day")?.or(today.plus_days(-1)).unwrap_or(today);
+    let load = move |books: &dyn Connection, chart: &Chart| fen_accounting::journal::day(books, chart, day);
+    report_page(&session, (title, &[(staff.day, "day", day)]), load, render_journal).await
+}
+
+fn render_all(statements: &[FinancialStatement], render: fn(&FinancialStatement) -> Markup) -> Markup {
+    html! {
+        @if statements.is_empty() { p.quiet { (MessageCatalog::current().reports.no_data) } }
+        @for statement in statements { h2 { (currency(statement.ledger)) } (render(statement)) }
+    }
+}
+
+fn section_total(statement: &FinancialStatement, kind: AccountKind) -> i128 {
+    statement.sections.iter().filter(|section| section.kind == kind).map(|section| section.total).sum()
+}
+
+/// Renders the accounts of one kind with their total. Equity includes the result that is not yet closed.
+fn section(statement: &FinancialStatement, kind: AccountKind) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let title = match kind {
+        AccountKind::Asset => strings.assets,
+        AccountKind::Liability => strings.liabilities,
+        AccountKind::Equity => strings.equity,
+        AccountKind::Income => strings.income,
+        AccountKind::Expense => strings.expenses,
+    };
+    let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
+    let lines =
+        statement.sections.iter().filter(|section| section.kind == kind).flat_map(|section| &section.lines);
+    let mut rows: Vec<Vec<Markup>> = lines
+        .map(|line| vec![html! { span.quiet { (line.number) } " " (line.name) }, amount(line.amount)])
+        .collect();
+    let mut sum = section_total(statement, kind);
+    if kind == AccountKind::Equity {
+        rows.push(vec![html! { (strings.unclosed_result) }, amount(statement.result)]);
+        sum += statement.result;
+    }
+    rows.push(vec![html! { b { (staff.total) } }, html! { b { (amount(sum)) } }]);
+    table(&[TableColumn::Text(title), TableColumn::Number(staff.amount)], &rows)
+}
+
+fn render_sheet(sheet: &FinancialStatement) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (assets, liabilities) =
+        (section_total(sheet, AccountKind::Asset), section_total(sheet, AccountKind::Liability));
+    let equity = section_total(sheet, AccountKind::Equity) + sheet.result;
+    let amount = |minor: i128| html! { (money(sheet.ledger, minor)) };
+    html! {
+        @if assets != liabilities + equity { (layout::message(Severity::Error, &html! { p { (staff.not_balanced) } })) }
+        (items(&[(strings.assets, amount(assets)), (strings.liabilities, amount(liabilities)), (strings.equity, amount(equity))]))
+        div.pair {
+            div { (section(sheet, AccountKind::Asset)) }
+            div { (section(sheet, AccountKind::Liability)) (section(sheet, AccountKind::Equity)) }
+        }
+    }
+}
+
+fn render_income(statement: &FinancialStatement) -> Markup {
+    let strings = &MessageCatalog::current().reports;
+    let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
+    html! {
+        (items(&[
+            (strings.profit, amount(statement.result)),
+            (strings.income, amount(section_total(statement, AccountKind::Income))),
+            (strings.expenses, amount(section_total(statement, AccountKind::Expense))),
+        ]))
+        div.pair { div { (section(statement, AccountKind::Income)) } div { (section(statement, AccountKind::Expense)) } }
+    }
+}
+
+fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let columns = [
+        TableColumn::Text(strings.entry),
+        TableColumn::Text(staff.account),
+        TableColumn::OptionalNumber(staff.value),
+        TableColumn::OptionalNumber(strings.posting_count),
+        TableColumn::OptionalNumber(staff.currency),
+        TableColumn::Number(staff.debit),
+        TableColumn::Number(staff.credit),
+    ];
+    let row = |line: &JournalLine<'_>| {
+        let side = |sum: Total| html! { @if sum != Total::default() { (total(line.ledger, sum)) } };
+        vec![
+            html! { (line.entry) },
+            html! { span.quiet { (line.number) } " " (line.name) @if !line.branch.is_empty() { " (" (line.branch) ")" } },
+            show::day(line.effective_date),
+            html! { (count(line.transfers)) },
+            html! { (currency(line.ledger)) },
+            side(line.debit),
+            side(line.credit),
+        ]
+    };
+    table(&columns, &journal.lines(chart).iter().map(row).collect::<Vec<_>>())
+}

@@ -1,0 +1,257 @@
+//! Manual journal vouchers: the form for a new one, and the posted ones of a period.
+
+use crate::bank_settings::BankSettings;
+use crate::components::{Tone, badge};
+use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill};
+use crate::layout::{self, TableColumn};
+use crate::posted::{PostedForm, redirect_with_flash};
+use crate::session::Session;
+use crate::staff::access::attach_reason;
+use crate::staff::forms::{
+    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    rejected, run_action,
+};
+use crate::staff::show::{self, PageQuery, path_id};
+use crate::sum_cache::Freshness;
+use axum::extract::Path;
+use axum::response::IntoResponse;
+use fen_access::role::Permission;
+use fen_accounting::voucher::{Voucher, VoucherLine};
+use fen_accounting::{AccountKind, Chart, PostingSide, balances};
+use fen_book::loan::codes::CONTROL_CODE;
+use fen_book::{AccountFlags, AccountId};
+use fen_connection::{Connection, ConnectionError};
+use fen_terms::shown::unsigned_money;
+use fen_workflows::formatting::id;
+use fen_workflows::voucher::{self, PostedVoucher};
+use maud::{Markup, html};
+
+const PATH: &str = "/console/vouchers";
+
+/// The number of lines in the form.
+const LINES: usize = 6;
+
+/// A code with more accounts than this holds customers' accounts, which are not suggested.
+const ACCOUNTS_PER_CODE_MAX: u64 = 20;
+
+/// The bank's own accounts, each with its name in the chart.
+type NamedAccounts = Vec<(AccountId, String)>;
+
+fn named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAccounts, ConnectionError> {
+    let mut named = Vec::new();
+    for line in books.trial_balance(None)? {
+        let index = chart.index_of(fen_accounting::BalanceSource::Code(line.code));
+        let Some(index) =
+            index.filter(|_| line.code < CONTROL_CODE && line.accounts <= ACCOUNTS_PER_CODE_MAX)
+        else {
+            continue;
+        };
+        let entry = &chart.accounts[index];
+        let accounts =
+            super::split_error(balances::accounts(books, line.ledger, line.code))?.unwrap_or_default();
+        let own = accounts.iter().filter(|account| {
+            entry.kind != AccountKind::Liability
+                || !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+        });
+        named.extend(own.map(|account| (account.id, entry.title())));
+    }
+    named.sort_by(|(_, one), (_, other)| one.cmp(other));
+    Ok(named)
+}
+
+/// Returns the named accounts, and whether they are still being looked up.
+async fn load_accounts(session: &Session) -> (NamedAccounts, bool) {
+    let Some(chart) = BankSettings::current().chart.clone() else { return (Vec::new(), false) };
+    let found = session
+        .sum("named accounts", Freshness::UntilChanged, move |books| named_accounts(books, &chart))
+        .await;
+    let Ok(found) = found else { return (Vec::new(), false) };
+    (found.value_with_age.map(|(accounts, _)| accounts.to_vec()).unwrap_or_default(), found.is_refreshing)
+}
+
+pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let Some(today) = show::business_day(&session).await? else {
+        return Ok(
+            layout::page(&session, strings.vouchers, &html! { p { (strings.no_data) } }).into_response()
+        );
+    };
+    let last = show::query_day(&query, "to")?.unwrap_or(today);
+    let first = show::query_day(&query, "from")?.or(last.plus_months(-1)).unwrap_or(last);
+    let posted = run_action(&session, move |books| Ok(voucher::list(books, first, last)?)).await?;
+    let posted = posted.map_err(|error| Error::bad_request(error.message))?;
+    let (accounts, is_loading) = load_accounts(&session).await;
+    let (refresh, input) = (is_loading.then_some("soon"), FormInput::default());
+    let body = html! {
+        @if session.may(Permission::Pay) {
+            (layout::content(&html! { details name="act" open {
+                summary { (strings.new_voucher) }
+                (form(&session, (&accounts, refresh), input))
+            } }))
+        }
+        h2 { (strings.posted_vouchers) }
+        form method="get" action=(PATH) {
+            (input.field(staff.from_day, "from", FieldKind::Date, &first.to_string()))
+            (input.field(staff.to_day, "to", FieldKind::Date, &last.to_string()))
+            button.plain { (staff.show) }
+        }
+        div #vouchers data-live=[refresh] { (posted_table(&session, &posted, &accounts)) }
+    };
+    Ok(layout::page(&session, strings.vouchers, &body).into_response())
+}
+
+/// Returns the text that selects an account: its name, and its number in brackets.
+fn account_label(account: AccountId, name: &str) -> String {
+    format!("{name} [{}]", show::name(account.get()))
+}
+
+/// Parses an account's number, alone or in the brackets of [`account_label`].
+fn parse_account(text: &str) -> Option<AccountId> {
+    let number =
+        text.strip_suffix(']').and_then(|text| text.rsplit_once('[')).map_or(text, |(_, number)| number);
+    show::read(number).ok().map(AccountId::new)
+}
+
+fn form(
+    session: &Session,
+    (accounts, refresh): (&NamedAccounts, Option<&str>),
+    input: FormInput<'_>,
+) -> Markup {
+    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let columns =
+        [TableColumn::Text(staff.account), TableColumn::Text(staff.debit), TableColumn::Text(staff.credit)];
+    let row = |line: usize| -> Vec<Markup> {
+        let cell = |(field, label): (&str, &str)| {
+            let (name, is_account) = (format!("{field}{line}"), field == "account");
+            html! {
+                input name=(name) value=(input.text(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
+                    list=[is_account.then_some("accounts")] inputmode=[(!is_account).then_some("decimal")]
+                    aria-invalid=[input.error_for(&name).map(|_| "true")];
+            }
+        };
+        [("account", staff.account), ("debit", staff.debit), ("credit", staff.credit)].map(cell).into()
+    };
+    let fields = html! {
+        p.quiet { (strings.voucher_help) }
+        div.full { (input.field(strings.narrative, "narrative", FieldKind::Text, "")) }
+        div.full.entries { (layout::table(&columns, &(1..=LINES).map(row).collect::<Vec<_>>())) }
+        datalist #accounts data-live=[refresh] { @for (account, name) in accounts { option value=(account_label(*account, name)) {} } }
+        button { (strings.post_voucher) }
+    };
+    layout::form(session, PATH, &fields)
+}
+
+fn posted_table(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedAccounts) -> Markup {
+    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let columns = [staff.day, strings.narrative, staff.postings, staff.action].map(TableColumn::Text);
+    let row = |posted: &PostedVoucher| {
+        let voucher = &posted.voucher;
+        let lines = html! { @for line in &voucher.lines { div {
+            (if line.side == PostingSide::Debit { staff.debit_short } else { staff.credit_short }) " "
+            @match accounts.iter().find(|(account, _)| *account == line.account) {
+                Some((_, name)) => (show::link(&format!("/console/accounts/{}", id(line.account.get())), name)),
+                None => (show::account(line.account)),
+            }
+            " " (show::money(voucher.ledger, line.amount))
+        } } };
+        let action = if posted.is_reversed {
+            badge(Tone::Neutral, staff.reversed)
+        } else if session.may(Permission::Pay) {
+            let button = html! { button.grave { (staff.reverse_confirm) } };
+            layout::confirmation(
+                staff.reverse,
+                &layout::form(session, &format!("{PATH}/{}/reverse", id(voucher.id)), &button),
+            )
+        } else {
+            html! {}
+        };
+        vec![show::day(posted.booked_on), html! { (voucher.narrative) }, lines, action]
+    };
+    layout::list(&columns, &vouchers.iter().rev().map(row).collect::<Vec<_>>())
+}
+
+/// Validates the entered lines, each an account, a debit and a credit. The first account sets the currency.
+fn parse_lines(
+    books: &dyn Connection,
+    entered: &[[String; 3]],
+) -> Result<(u32, Vec<VoucherLine>), ActionError> {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (mut currency, mut lines) = (None, Vec::new());
+    for (line, [account, debit, credit]) in (1..=LINES).zip(entered) {
+        if account.is_empty() && debit.is_empty() && credit.is_empty() {
+            continue;
+        }
+        let field = |name: &str| format!("{name}{line}");
+        let found = parse_account(account).map(|account| books.account(account)).transpose()?.flatten();
+        let found =
+            found.ok_or_else(|| FormError::of(&field("account"), fill!(staff.no_account, account)))?;
+        let ledger = *currency.get_or_insert(found.ledger.get());
+        if ledger != found.ledger.get() {
+            return Err(FormError::of(&field("account"), staff.other_currency).into());
+        }
+        let (side, amount) = match (debit.is_empty(), credit.is_empty()) {
+            (false, true) => (PostingSide::Debit, forms::amount(debit, &field("debit"), ledger)?),
+            (true, false) => (PostingSide::Credit, forms::amount(credit, &field("credit"), ledger)?),
+            (true, true) | (false, false) => {
+                return Err(FormError::of(&field("debit"), strings.one_side).into());
+            }
+        };
+        lines.push(VoucherLine { account: found.id, side, amount });
+    }
+    let ledger = currency.ok_or_else(|| FormError::of("account1", strings.no_lines))?;
+    let sum = |side| {
+        lines
+            .iter()
+            .filter(|line| line.side == side)
+            .fold(0_u128, |sum, line| sum.saturating_add(line.amount))
+    };
+    let (debits, credits) = (sum(PostingSide::Debit), sum(PostingSide::Credit));
+    if debits != credits {
+        let (debits, credits) = (unsigned_money(ledger, debits), unsigned_money(ledger, credits));
+        return Err(FormError::of("", fill!(strings.unbalanced, debits, credits)).into());
+    }
+    Ok((ledger, lines))
+}
+
+pub(super) async fn post(posted: PostedForm) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().reports);
+    let (form_id, narrative) = (posted.id()?, posted.text("narrative").to_owned());
+    let line = |line: usize| {
+        ["account", "debit", "credit"].map(|field| posted.text(&format!("{field}{line}")).to_owned())
+    };
+    let entered: Vec<[String; 3]> = (1..=LINES).map(line).collect();
+    let result = run_action(session, move |books| {
+        let (ledger, lines) = parse_lines(books, &entered)?;
+        let outcome =
+            check_outcome(voucher::post(books, &Voucher { id: form_id, ledger, lines, narrative })?)?;
+        Ok(confirmation_message(&outcome, strings.voucher_posted))
+    })
+    .await;
+    if let Err(error) = &result
+        && let Some(pending_approval) = attach_reason(session, error, posted.text("narrative")).await
+    {
+        return Ok(pending_approval);
+    }
+    match result? {
+        Ok(message) => Ok(redirect_with_flash(session, PATH, &message)),
+        Err(error) => {
+            let (accounts, _) = load_accounts(session).await;
+            let form = form(session, (&accounts, None), FormInput::resubmitted(&posted, &error));
+            Ok(rejected(session, strings.new_voucher, PATH, &error, &form))
+        }
+    }
+}
+
+pub(super) async fn reverse(Path(voucher_param): Path<String>, posted: PostedForm) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().reports);
+    let number = path_id(&voucher_param)?;
+    let result =
+        run_action(session, move |books| Ok(check_outcome(voucher::reverse(books, number)?.1)?)).await?;
+    Ok(match result {
+        Ok(outcome) => {
+            redirect_with_flash(session, PATH, &confirmation_message(&outcome, strings.voucher_reversed))
+        }
+        Err(error) => rejected(session, session.messages().staff.reverse, PATH, &error, &html! {}),
+    })
+}

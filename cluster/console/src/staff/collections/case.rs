@@ -1,0 +1,247 @@
+//! The collection case of one loan: contact details, contact notes, promises to pay and the responsible officer.
+
+use super::promise_state;
+use crate::components::{facts, toolbar};
+use crate::error::Error;
+use crate::i18n::{Collections, MessageCatalog, fill};
+use crate::layout::{self, TableColumn, items};
+use crate::posted::{PostedForm, redirect_with_flash};
+use crate::session::Session;
+use crate::staff::forms::{
+    self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected,
+    run_action,
+};
+use crate::staff::show::{self, path_id};
+use axum::extract::Path;
+use axum::response::IntoResponse;
+use fen_access::Operation;
+use fen_access::role::Permission;
+use fen_customers::{ContactNote, CustomerDetails, DetailField};
+use fen_json::collections::{CollectionCase, PaymentPromise};
+use fen_terms::shown::{currency, money};
+use fen_workflows::collections;
+use fen_workflows::formatting::{format_input, id};
+use maud::{Markup, html};
+
+/// The actions on a case.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum CaseForm {
+    Note,
+    Promise,
+    Assign,
+}
+
+impl CaseForm {
+    const ALL: [Self; 3] = [Self::Note, Self::Promise, Self::Assign];
+
+    /// Returns the name used in the URL.
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Note => "note",
+            Self::Promise => "promise",
+            Self::Assign => "assign",
+        }
+    }
+
+    fn title(self, strings: &Collections) -> &'static str {
+        match self {
+            Self::Note => strings.add_note,
+            Self::Promise => strings.record_promise,
+            Self::Assign => strings.assign,
+        }
+    }
+
+    fn is_offered(self, session: &Session) -> bool {
+        match self {
+            Self::Note => session.customers.is_some() && session.may(Permission::OpenAccounts),
+            Self::Promise => session.may(Operation::PromiseToPay.permission()),
+            Self::Assign => session.may(Operation::AssignLoan.permission()),
+        }
+    }
+}
+
+async fn load(session: &Session, loan_param: &str) -> Result<CollectionCase, Error> {
+    let loan = path_id(loan_param)?;
+    let found = session.query(move |books| collections::case(books, loan)).await?;
+    found.ok_or_else(|| Error::not_found(fill!(session.messages().staff.no_loan, loan = loan_param)))
+}
+
+pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> PageResult {
+    let (staff, people, strings) =
+        (&session.messages().staff, &session.messages().people, &session.messages().collections);
+    let case = load(&session, &loan_param).await?;
+    let (customer, loan) = (collections::customer_of(&case), id(case.loan_id.0));
+    let found = session.query_customers(move |file| file.details(customer)).await;
+    let missing = found.as_ref().err().map(show::unavailable_section);
+    let details = found.ok().flatten().flatten().unwrap_or_default();
+    let mut metrics = vec![
+        (
+            staff.past_due,
+            html! { (money(case.ledger, case.overdue.0)) " " small { (currency(case.ledger)) } },
+        ),
+        (staff.principal_owed, html! { (money(case.ledger, case.principal.0)) }),
+    ];
+    if let Some(day) = &case.next_due_on {
+        let next = html! { (money(case.ledger, case.next_due.0)) " " small.day { (fill!(staff.on_day, due_on = day.0)) } };
+        metrics.push((staff.next_due, next));
+    }
+    let contact = [
+        (strings.borrower, show::customer(customer)),
+        (people.phone, html! { (details.get(DetailField::Phone)) }),
+        (people.address, html! { (details.get(DetailField::Address)) }),
+        (staff.product, show::product(&case.product_id.0.to_string())),
+        (strings.officer, html! { (case.officer) }),
+        (strings.branch, html! { (case.branch) }),
+        (strings.last_reminder, html! { @if let Some(day) = &case.reminded_on { (day.0) } }),
+    ];
+    let mut links = vec![(format!("/console/loans/{loan}"), strings.open_loan)];
+    if case.overdue.0 > 0 {
+        links.push((format!("/console/loans/{loan}/reminder.pdf"), people.reminder_pdf));
+    }
+    let offered = CaseForm::ALL.into_iter().filter(|kind| kind.is_offered(&session));
+    let body = html! {
+        p.badges { (show::arrears(case.days_past_due)) }
+        @if let Some(missing) = missing { (missing) }
+        (items(&metrics))
+        (facts(&contact))
+        (toolbar(&links))
+        (layout::content(&html! { @for (index, kind) in offered.enumerate() {
+            details name="act" open[index == 0] { summary { (kind.title(strings)) } (form(&session, &case, kind, FormInput::default())) }
+        } }))
+        h2 { (strings.promises) }
+        (promises(&case))
+        h2 { (strings.notes) }
+        (notes(&details))
+    };
+    Ok(layout::page(&session, &fill!(strings.case_of, loan), &body).into_response())
+}
+
+fn promises(case: &CollectionCase) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().collections);
+    let columns = [
+        TableColumn::Text(strings.promised_on),
+        TableColumn::Text(strings.pay_by),
+        TableColumn::Text(staff.state),
+        TableColumn::Number(staff.amount),
+        TableColumn::Number(staff.paid_in_all),
+    ];
+    let row = |promise: &PaymentPromise| {
+        vec![
+            show::day(promise.made_on.0),
+            show::day(promise.due_on.0),
+            promise_state(promise),
+            html! { (money(case.ledger, promise.amount.0)) },
+            html! { (money(case.ledger, promise.paid.0)) },
+        ]
+    };
+    layout::list(&columns, &case.promises.iter().rev().map(row).collect::<Vec<_>>())
+}
+
+/// Renders the borrower's contact notes, including those on their other loans.
+fn notes(details: &CustomerDetails) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().collections);
+    let columns = [staff.day, strings.note, staff.loan, staff.user].map(TableColumn::Text);
+    let row = |note: &ContactNote| {
+        vec![show::day(&note.on), html! { (note.text) }, show::loan(note.loan_id), html! { (note.author) }]
+    };
+    layout::list(&columns, &details.contact_notes().iter().map(row).collect::<Vec<_>>())
+}
+
+fn form(session: &Session, case: &CollectionCase, kind: CaseForm, input: FormInput<'_>) -> Markup {
+    let (staff, strings) = (&session.messages().staff, &session.messages().collections);
+    let fields = match kind {
+        CaseForm::Note => html! {
+            p.quiet { (strings.note_help) }
+            div.full { (input.field(strings.note, "text", FieldKind::Text, "")) }
+        },
+        CaseForm::Promise => html! {
+            p.quiet { (strings.promise_help) }
+            (input.field(staff.amount, "amount", FieldKind::Amount(case.ledger), &format_input(case.ledger, case.overdue.0.unsigned_abs())))
+            (input.field(strings.pay_by, "due_on", FieldKind::Date, ""))
+        },
+        CaseForm::Assign => html! {
+            (input.optional(strings.officer, "officer", FieldKind::Text, &case.officer))
+            (input.optional(strings.branch, "branch", FieldKind::Text, &case.branch))
+        },
+    };
+    let action = format!("/console/collections/{}/{}", id(case.loan_id.0), kind.name());
+    layout::form(session, &action, &html! { (fields) button { (kind.title(strings)) } })
+}
+
+pub(super) async fn submit(
+    Path((loan_param, name)): Path<(String, String)>,
+    posted: PostedForm,
+) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().collections);
+    let kind = CaseForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
+    let case = load(session, &loan_param).await?;
+    let back = format!("/console/collections/{}", id(case.loan_id.0));
+    // An assignment has no id, so an old form would undo a later assignment.
+    if kind == CaseForm::Assign
+        && let Some(page) = posted.already_processed(&back)?
+    {
+        return Ok(page);
+    }
+    let result = match kind {
+        CaseForm::Note => add_note(&posted, &case).await?,
+        CaseForm::Promise => record_promise(&posted, case.clone()).await?,
+        CaseForm::Assign => assign(&posted, case.clone()).await?,
+    };
+    Ok(match result {
+        Ok(message) => redirect_with_flash(session, &back, &message),
+        Err(error) => {
+            let form = form(session, &case, kind, FormInput::resubmitted(&posted, &error));
+            rejected(session, kind.title(strings), &back, &error, &form)
+        }
+    })
+}
+
+/// A confirmation message, or the reason why the form was rejected.
+type FormResult = Result<Result<String, FormError>, Error>;
+
+async fn add_note(posted: &PostedForm, case: &CollectionCase) -> FormResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().collections);
+    if posted.text("text").is_empty() {
+        return Ok(Err(FormError::of("text", strings.note_missing)));
+    }
+    let today = session.query(|books| books.day_end_status()).await?.business_date;
+    let note = ContactNote {
+        id: posted.id()?,
+        on: today.map(show::date).unwrap_or_default(),
+        loan_id: case.loan_id.0,
+        author: session.principal.clone(),
+        text: posted.text("text").to_owned(),
+    };
+    let change = vec![(collections::customer_of(case), CustomerDetails::default().with_contact_note(&note))];
+    session.query_customers(move |file| file.change(change)).await?.ok_or_else(Error::no_page)?;
+    Ok(Ok(strings.note_added.to_owned()))
+}
+
+async fn record_promise(posted: &PostedForm, case: CollectionCase) -> FormResult {
+    let (form, amount, due_on) =
+        (posted.id()?, posted.text("amount").to_owned(), posted.text("due_on").to_owned());
+    run_action(&posted.session, move |books| {
+        let minor = forms::amount(&amount, "amount", case.ledger)?;
+        let day = forms::required_day(&due_on, "due_on")?;
+        let outcome = check_outcome(collections::promise(books, &case, form, minor, day)?)?;
+        let strings = &MessageCatalog::current().collections;
+        Ok(confirmation_message(
+            &outcome,
+            &fill!(strings.promise_recorded, amount = show::money(case.ledger, minor), day),
+        ))
+    })
+    .await
+}
+
+async fn assign(posted: &PostedForm, case: CollectionCase) -> FormResult {
+    let (officer, branch) = (posted.text("officer").to_owned(), posted.text("branch").to_owned());
+    let result = run_action(&posted.session, move |books| {
+        check_outcome(collections::assign(books, &case, Some(&officer), Some(&branch))?)?;
+        Ok(MessageCatalog::current().collections.assigned.to_owned())
+    })
+    .await?;
+    if result.is_ok() {
+        posted.mark_processed();
+    }
+    Ok(result)
+}

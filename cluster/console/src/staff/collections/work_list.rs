@@ -1,0 +1,200 @@
+//! The work list: overdue loans or upcoming instalments, with contact details, and reminders in bulk.
+
+use super::promise_state;
+use crate::components::tabs;
+use crate::error::Error;
+use crate::i18n::fill;
+use crate::layout::{self, Severity, TableColumn};
+use crate::posted::{PostedForm, redirect_with_flash};
+use crate::session::Session;
+use crate::staff::forms::{FormError, PageResult, check_outcome, rejected, run_action};
+use crate::staff::loan_filter::{self, address};
+use crate::staff::show::{self, PageQuery, query_param};
+use axum::response::IntoResponse;
+use fen_access::Operation;
+use fen_book::collections::WorkOrder;
+use fen_customers::{CustomerDetails, DetailField};
+use fen_json::collections::{CollectionCase, DuesQuery, WorkList, WorkListQuery};
+use fen_terms::shown::{count, currency, money};
+use fen_workflows::collections;
+use fen_workflows::formatting::id;
+use futures_util::future::join_all;
+use maud::{Markup, html};
+
+const PATH: &str = "/console/collections";
+
+/// The number of loans on a page, and the most that one form can remind.
+const PAGE_LOANS: u32 = 25;
+
+/// The selectable ranges of days past due, with their first and last day.
+const RANGES: [(&str, u32, Option<u32>); 4] =
+    [("1-30", 1, Some(30)), ("31-60", 31, Some(60)), ("61-90", 61, Some(90)), ("91+", 91, None)];
+
+/// The selectable numbers of days to look ahead. The first is the default.
+const DAYS_AHEAD: [u32; 4] = [7, 1, 14, 30];
+
+fn shows_dues(query: &PageQuery) -> bool {
+    query_param(query, "view") == "due"
+}
+
+async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
+    let filter = loan_filter::parse(query)?;
+    let after = Some(query_param(query, "after")).filter(|after| !after.is_empty());
+    let after = after
+        .map(str::parse)
+        .transpose()
+        .map_err(|_| Error::bad_request(session.messages().errors.cursor))?;
+    if shows_dues(query) {
+        let days = query_param(query, "days").parse().unwrap_or(DAYS_AHEAD[0]);
+        let request = DuesQuery { filter, days, limit: PAGE_LOANS, after };
+        return session.query(move |books| collections::dues(books, request)).await;
+    }
+    let range = RANGES.into_iter().find(|(name, _, _)| *name == query_param(query, "range"));
+    let (_, days_min, days_max) = range.unwrap_or(("", 1, None));
+    let sort =
+        if query_param(query, "sort") == "amount" { WorkOrder::Amount } else { WorkOrder::DaysPastDue };
+    let request = WorkListQuery { filter, days_min, days_max, amount_min: 0, sort, limit: PAGE_LOANS, after };
+    session.query(move |books| collections::work_list(books, request)).await
+}
+
+pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+    let strings = &session.messages().collections;
+    let list = load(&session, &query).await?;
+    // The list stays usable without contact details.
+    let contacts = join_all(list.loans.iter().map(|case| {
+        let customer = collections::customer_of(case);
+        session.query_customers(move |file| file.details(customer))
+    }))
+    .await;
+    let missing = contacts.iter().find_map(|contact| contact.as_ref().err()).map(show::unavailable_section);
+    let contacts: Vec<CustomerDetails> =
+        contacts.into_iter().map(|contact| contact.ok().flatten().flatten().unwrap_or_default()).collect();
+    let is_dues = shows_dues(&query);
+    let view = |name: &str| address(PATH, &query, &[("view", name), ("after", "")]);
+    let filter = loan_filter::fields(&session, &query).await;
+    let table = table(&session, &list, &contacts, is_dues);
+    let body = html! {
+        (tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
+        form method="get" action=(PATH) { (selection_fields(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
+        @if let Some(missing) = missing { (missing) }
+        @if list.loans.is_empty() {
+            (layout::message(Severity::Success, &html! { p { (strings.none_match) } }))
+        } @else {
+            p.quiet { (fill!(strings.matching_loans, loans = count(list.total))) }
+            @if !is_dues && session.may(Operation::Remind.permission()) {
+                div.bare { (layout::form(&session, PATH, &html! {
+                    input type="hidden" name="back" value=(address("", &query, &[]));
+                    (table)
+                    button { (strings.remind_selected) }
+                })) }
+            } @else { (table) }
+        }
+        @if let Some(next) = &list.next {
+            p { (show::link(&address(PATH, &query, &[("after", next.as_str())]), session.messages().frame.next)) }
+        }
+    };
+    Ok(layout::page(&session, strings.title, &body).into_response())
+}
+
+/// Renders the fields that differ between the two lists.
+fn selection_fields(session: &Session, query: &PageQuery) -> Markup {
+    let (staff, strings) = (&session.messages().staff, &session.messages().collections);
+    if shows_dues(query) {
+        let choices = DAYS_AHEAD.map(|days| (days.to_string(), days.to_string()));
+        return html! {
+            input type="hidden" name="view" value="due";
+            (layout::choice(strings.days_ahead, "days", &choices, query_param(query, "days")))
+        };
+    }
+    let mut ranges = vec![(String::new(), strings.all.to_owned())];
+    ranges.extend(RANGES.map(|(name, _, _)| (name.to_owned(), name.to_owned())));
+    let orders = [("days", staff.days_past_due_column), ("amount", staff.principal_owed)];
+    let orders = orders.map(|(name, label)| (name.to_owned(), label.to_owned()));
+    html! {
+        (layout::choice(staff.days_past_due_column, "range", &ranges, query_param(query, "range")))
+        (layout::choice(strings.sort_by, "sort", &orders, query_param(query, "sort")))
+    }
+}
+
+fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_dues: bool) -> Markup {
+    let (staff, strings) = (&session.messages().staff, &session.messages().collections);
+    let columns = [
+        TableColumn::Text(strings.borrower),
+        TableColumn::Text(staff.loan),
+        TableColumn::Text(if is_dues { staff.due_on } else { staff.state }),
+        TableColumn::Number(if is_dues { staff.next_due } else { staff.past_due }),
+        TableColumn::OptionalNumber(staff.principal_owed),
+        TableColumn::Text(strings.officer),
+        TableColumn::Text(strings.follow_up),
+    ];
+    let is_selectable = !is_dues && session.may(Operation::Remind.permission());
+    let row = |(case, contact): (&CollectionCase, &CustomerDetails)| {
+        let (loan, phone) = (id(case.loan_id.0), contact.get(DetailField::Phone));
+        let numbered = format!("{} {}", staff.customer, collections::customer_of(case));
+        let name = Some(contact.get(DetailField::Name)).filter(|name| !name.is_empty()).unwrap_or(&numbered);
+        let amount = if is_dues { case.next_due } else { case.overdue };
+        vec![
+            html! { div.lead {
+                @if is_selectable {
+                    input type="checkbox" name="loan" value=(case.loan_id.0) aria-label=(fill!(strings.select, name));
+                }
+                div { (show::link(&format!("{PATH}/{loan}"), name)) br; small.quiet.day { (phone) } }
+            } },
+            html! { (show::loan(case.loan_id.0)) br; small.quiet { (show::product_name(&case.product_id.0.to_string())) } },
+            html! {
+                @if is_dues && let Some(due_on) = &case.next_due_on { (show::day(due_on.0)) " " }
+                @if case.days_past_due > 0 { (show::arrears(case.days_past_due)) }
+            },
+            html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
+            html! { (money(case.ledger, case.principal.0)) },
+            html! { (case.officer) @if !case.branch.is_empty() { br; small.quiet { (case.branch) } } },
+            follow_up(session, case),
+        ]
+    };
+    layout::list(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
+}
+
+/// Renders a case's latest promise and reminder.
+fn follow_up(session: &Session, case: &CollectionCase) -> Markup {
+    let strings = &session.messages().collections;
+    html! {
+        @if let Some(promise) = case.promises.last() {
+            div { (promise_state(promise)) " " small.quiet.day { (promise.due_on.0) } }
+        }
+        @if let Some(day) = &case.reminded_on {
+            div { small { a href=(format!("/console/loans/{}/reminder.pdf", id(case.loan_id.0))) { (fill!(strings.reminded_on, day = day.0)) } } }
+        }
+    }
+}
+
+/// Records a reminder for each selected loan. The ledger accepts one a day, so resubmitting has no effect.
+pub(super) async fn remind(posted: PostedForm) -> PageResult {
+    let (session, strings) = (&posted.session, &posted.session.messages().collections);
+    let is_query = |text: &&str| text.starts_with('?') && text.bytes().all(|byte| byte.is_ascii_graphic());
+    let back = format!("{PATH}{}", Some(posted.text("back")).filter(is_query).unwrap_or_default());
+    let loans: Vec<u128> = posted.numbers("loan")?;
+    let reminded = if loans.is_empty() || loans.len() > PAGE_LOANS as usize {
+        Err(FormError::of("", fill!(strings.select_loans, loans_max = PAGE_LOANS)))
+    } else {
+        run_action(session, move |books| {
+            let mut cases = Vec::new();
+            for loan in loans {
+                cases.extend(collections::case(books, loan)?);
+            }
+            let outcomes = collections::remind(books, &cases)?.into_iter().map(check_outcome);
+            let (done, failed): (Vec<_>, Vec<_>) = outcomes.partition(Result::is_ok);
+            Ok((done.len(), failed.into_iter().filter_map(Result::err).collect::<Vec<FormError>>()))
+        })
+        .await?
+    };
+    Ok(match reminded {
+        Ok((done, failed)) => {
+            let skipped = failed
+                .first()
+                .map(|error| fill!(strings.not_reminded, loans = failed.len(), reason = error.message));
+            let flash = format!("{} {}", fill!(strings.reminded, loans = done), skipped.unwrap_or_default());
+            redirect_with_flash(session, &back, flash.trim())
+        }
+        Err(error) => rejected(session, strings.remind_selected, &back, &error, &html! {}),
+    })
+}

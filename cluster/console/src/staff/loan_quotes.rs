@@ -1,0 +1,154 @@
+//! What-if pages for a loan: the payoff on a future date, and the schedule after a rescheduling. Neither changes
+//! the loan.
+
+use super::forms::{ActionError, FieldKind, FormError, FormInput, PageResult};
+use super::loan_view::{LoanWithCurrency, load_loan, next_due};
+use super::show::{self, PageQuery, path_id};
+use crate::components::facts;
+use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill, rejection};
+use crate::layout::{self, Severity, TableColumn, items, table};
+use crate::posted::PostedForm;
+use crate::session::Session;
+use axum::extract::Path;
+use axum::response::{IntoResponse, Response};
+use fen_book::loan::order::Reschedule;
+use fen_connection::{Connection, question};
+use fen_json::loan_queries::{LoanQuoteResponse, PreviewRequest, QuoteRequest};
+use fen_terms::Day;
+use fen_terms::shown::{currency, money};
+use fen_workflows::formatting::id;
+use fen_workflows::loan::{InstalmentView, LoanResponse};
+use maud::{Markup, html};
+
+/// Renders the form that requests a payoff quote.
+pub(super) fn quote_form(loan: u128, on: &str) -> Markup {
+    let strings = &MessageCatalog::current().servicing;
+    html! {
+        form method="get" action=(format!("/console/loans/{}/quote", id(loan))) {
+            (FormInput::default().field(strings.payoff_date, "on", FieldKind::Date, on))
+            button { (strings.calculate_quote) }
+        }
+    }
+}
+
+pub(super) async fn quote(session: Session, Path(loan_param): Path<String>, query: PageQuery) -> PageResult {
+    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let (loan_id, on) = (path_id(&loan_param)?, show::query_day(&query, "on")?);
+    let found = session.query(move |books| {
+        let Some(view) = load_loan(books, loan_id)? else { return Ok(None) };
+        let quote = books.run_report(question::LoanQuote(QuoteRequest { loan_id, on }))?.pop().flatten();
+        Ok(quote.map(|quote| (view.ledger, quote)))
+    });
+    let (ledger, quote) =
+        found.await?.ok_or_else(|| Error::not_found(fill!(staff.no_loan, loan = loan_param)))?;
+    let body = html! {
+        p { (staff.loan) " " (show::loan(loan_id)) " · " (show::product_name(&quote.product_id)) }
+        (quote_form(loan_id, &quote.on))
+        @if quote.status == "created" {
+            (quote_amounts(ledger, &quote))
+        } @else {
+            (layout::message(Severity::Error, &html! { p role="alert" { (rejection(&quote.status).1) } }))
+        }
+    };
+    Ok(layout::page(&session, strings.payoff_quote, &body).into_response())
+}
+
+fn quote_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
+    let parts = [
+        (staff.principal, quote.owed.principal.0),
+        (staff.interest, quote.owed.interest.0),
+        (staff.fees, quote.owed.fees.0),
+        (staff.penalties, quote.owed.penalties.0),
+        (strings.paid_in_advance, -quote.interest_paid_in_advance.0),
+        (staff.overpaid, -quote.overpaid.0),
+    ];
+    let parts = parts.map(|(name, minor)| (name, html! { @if minor != 0 { (money(ledger, minor)) } }));
+    let label = fill!(strings.payoff_on, day = quote.on);
+    html! {
+        (items(&[(label.as_str(), html! { (money(ledger, quote.payoff.0)) " " small { (currency(ledger)) } })]))
+        (facts(&parts))
+        p.quiet { (strings.quote_help) }
+    }
+}
+
+/// Returns the loan as it is, and as it would be after a rescheduling.
+pub(super) fn preview(
+    books: &dyn Connection,
+    loan_id: u128,
+    effective_on: Option<Day>,
+    change: Reschedule,
+) -> Result<(LoanWithCurrency, LoanResponse), ActionError> {
+    let missing = || FormError::of("", fill!(MessageCatalog::current().staff.no_loan, loan = id(loan_id)));
+    let before = load_loan(books, loan_id)?.ok_or_else(missing)?;
+    let found = books.run_report(question::LoanPreview(PreviewRequest { loan_id, effective_on, change }))?;
+    let found = found.into_iter().flatten().next().ok_or_else(missing)?;
+    let (field, message) = rejection(&found.status);
+    let after = found.loan.ok_or_else(|| FormError::of(field, message))?;
+    Ok((before, after))
+}
+
+fn open_instalments(loan: &LoanResponse) -> Vec<&InstalmentView> {
+    loan.instalments.iter().filter(|row| row.outstanding.total().0 > 0).collect()
+}
+
+/// Renders the new schedule next to the current one. Confirming resubmits the form without `preview`.
+pub(super) fn preview_page(
+    posted: &PostedForm,
+    back: &str,
+    before: &LoanWithCurrency,
+    after: &LoanResponse,
+) -> Response {
+    let messages = posted.session.messages();
+    let (staff, strings, ledger) = (&messages.staff, &messages.servicing, before.ledger);
+    let summary = |loan: &LoanResponse| {
+        let open = open_instalments(loan);
+        let sum = |of: fn(&InstalmentView) -> i128| money(ledger, open.iter().map(|row| of(row)).sum());
+        let next = next_due(loan)
+            .map(|(due_on, amount)| format!("{} {}", money(ledger, amount), fill!(staff.on_day, due_on)));
+        [
+            show::price(loan),
+            open.len().to_string(),
+            next.unwrap_or_default(),
+            open.last().map(|row| row.due_on.clone()).unwrap_or_default(),
+            sum(|row| row.outstanding.interest.0),
+            sum(|row| row.outstanding.total().0),
+        ]
+    };
+    let names = [
+        staff.rate,
+        strings.open_instalments,
+        staff.next_due,
+        strings.last_due_on,
+        strings.interest_to_pay,
+        strings.total_to_pay,
+    ];
+    let changes = names.into_iter().zip(summary(&before.loan)).zip(summary(after));
+    let changes: Vec<Vec<Markup>> =
+        changes.map(|((name, old), new)| vec![html! { (name) }, html! { (old) }, html! { (new) }]).collect();
+    let columns = [
+        TableColumn::Text(staff.due_on),
+        TableColumn::Number(staff.principal),
+        TableColumn::Number(staff.interest),
+        TableColumn::Number(staff.total),
+    ];
+    let rows = open_instalments(after).into_iter().map(|row| {
+        let sums = [row.outstanding.principal, row.outstanding.interest, row.outstanding.total()];
+        [show::day(&row.due_on)].into_iter().chain(sums.map(|sum| html! { (money(ledger, sum.0)) })).collect()
+    });
+    let body = html! {
+        (layout::message(Severity::Warning, &html! { p { (strings.preview_help) } }))
+        (table(&[staff.term, staff.before, staff.after].map(TableColumn::Text), &changes))
+        form method="post" action=(format!("{back}/reschedule")) {
+            @for (name, value) in posted.raw_fields().filter(|(name, _)| *name != "preview") {
+                input type="hidden" name=(name) value=(value);
+            }
+            button { (staff.reschedule) }
+            a.button.plain href=(back) { (messages.people.cancel) }
+        }
+        h2 { (strings.new_schedule) }
+        (table(&columns, &rows.collect::<Vec<_>>()))
+    };
+    layout::page(&posted.session, strings.preview_title, &body).into_response()
+}

@@ -1,0 +1,202 @@
+//! Reports for management: the dashboard, portfolio quality, roll rates and vintage curves.
+//!
+//! Each report covers one currency at a time, and is calculated in the background like other totals.
+
+mod dashboard;
+mod quality;
+mod roll_rates;
+mod vintages;
+
+use super::forms::PageResult;
+use super::loan_filter::{self, address};
+use super::show::{self, PageQuery, query_param};
+use crate::components::tabs;
+use crate::error::Error;
+use crate::i18n::MessageCatalog;
+use crate::layout;
+use crate::route::get;
+use crate::session::{Session, Site};
+use crate::sum_cache::Freshness;
+use axum::Router;
+use axum::response::IntoResponse;
+use fen_book::collections::GroupBy;
+use fen_json::collections::PortfolioQuery;
+use fen_terms::Day;
+use fen_terms::shown::{currency, decimal};
+use fen_workflows::collections;
+use maud::{Markup, html};
+use std::collections::BTreeMap;
+
+const PATH: &str = "/console/reports";
+
+/// The number of month-ends in a chart over time.
+const CHART_MONTHS: u32 = 12;
+
+/// The number of past month-ends that can be selected.
+const SELECTABLE_MONTHS: usize = 60;
+
+pub(super) fn routes() -> Router<Site> {
+    Router::new().route("/console/dashboard", get(dashboard::page)).route(PATH, get(page))
+}
+
+/// The reports that share the page and its filter.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Report {
+    Quality,
+    RollRates,
+    Vintages,
+}
+
+async fn page(session: Session, query: PageQuery) -> PageResult {
+    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let all = [
+        (Report::Quality, "", strings.quality),
+        (Report::RollRates, "roll-rates", strings.roll_rates),
+        (Report::Vintages, "vintages", strings.vintage_curves),
+    ];
+    let found = all.into_iter().find(|(_, name, _)| *name == query_param(&query, "report"));
+    let (report, name, _) = found.ok_or_else(Error::no_page)?;
+    let by = GroupBy::ALL.into_iter().find(|by| by.name() == query_param(&query, "by")).unwrap_or_default();
+    let as_of = show::query_day(&query, "as_of")?;
+    let request = PortfolioQuery { filter: loan_filter::parse(&query)?, by, as_of, months: 0 };
+    let content = render(&session, report, request, address(PATH, &query, &[])).await?;
+    let today = show::business_day(&session).await?;
+    let mut dates = vec![(String::new(), strings.now.to_owned())];
+    let month_ends =
+        std::iter::successors(today.and_then(show::previous_month_end), |day| show::previous_month_end(*day));
+    dates.extend(month_ends.take(SELECTABLE_MONTHS).map(|day| (day.to_string(), day.to_string())));
+    let groups = GroupBy::ALL.map(|by| (by.name().to_owned(), group_heading(by).to_owned()));
+    let filter = loan_filter::fields(&session, &query).await;
+    let links =
+        all.map(|(other, name, title)| (address(PATH, &query, &[("report", name)]), title, other == report));
+    let body = html! {
+        (tabs(strings.portfolio_reports, &links))
+        form method="get" action=(PATH) {
+            input type="hidden" name="report" value=(name);
+            (layout::choice(staff.as_of, "as_of", &dates, query_param(&query, "as_of")))
+            (layout::choice(strings.group_by, "by", &groups, by.name()))
+            (filter)
+            button { (staff.show) }
+        }
+        (content)
+    };
+    Ok(layout::page(&session, strings.portfolio_reports, &body).into_response())
+}
+
+/// Runs and renders a report. `key` identifies the request in the cache.
+async fn render(
+    session: &Session,
+    report: Report,
+    request: PortfolioQuery,
+    key: String,
+) -> Result<Markup, Error> {
+    let (by, freshness) = (request.by, Freshness::UntilChanged);
+    Ok(match report {
+        Report::Quality => {
+            let found = session.sum(key, freshness, move |books| {
+                let history = PortfolioQuery { by: GroupBy::Total, months: CHART_MONTHS, ..request.clone() };
+                Ok((collections::quality(books, request.clone())?, collections::quality(books, history)?))
+            });
+            show::cached_aggregate("report", &found.await?, |(groups, history)| {
+                quality::render(by, groups, history)
+            })
+        }
+        Report::RollRates => {
+            let found =
+                session.sum(key, freshness, move |books| collections::roll_rates(books, request.clone()));
+            show::cached_aggregate("report", &found.await?, |rates| roll_rates::render(by, rates))
+        }
+        Report::Vintages => {
+            let found =
+                session.sum(key, freshness, move |books| collections::vintage_curves(books, request.clone()));
+            show::cached_aggregate("report", &found.await?, |curves| vintages::render(by, curves))
+        }
+    })
+}
+
+fn group_heading(by: GroupBy) -> &'static str {
+    let messages = MessageCatalog::current();
+    match by {
+        GroupBy::Total => messages.reports.whole_portfolio,
+        GroupBy::Product => messages.staff.product,
+        GroupBy::Officer => messages.collections.officer,
+        GroupBy::Branch => messages.collections.branch,
+    }
+}
+
+/// Returns the display name of a report's group.
+fn group_name(by: GroupBy, group: &str) -> String {
+    match by {
+        GroupBy::Total => group_heading(by).to_owned(),
+        GroupBy::Product => show::product_name(group),
+        GroupBy::Officer | GroupBy::Branch if group.is_empty() => {
+            MessageCatalog::current().reports.unassigned.to_owned()
+        }
+        GroupBy::Officer | GroupBy::Branch => group.to_owned(),
+    }
+}
+
+/// Returns the display name of an ageing bucket, or of the way in which a loan left the portfolio.
+fn bucket_name(name: &str) -> String {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let text = match name {
+        "current" => strings.bucket_current,
+        "over 180" => "181+",
+        "repaid" => strings.bucket_repaid,
+        "sold" => strings.bucket_sold,
+        "written_off" => staff.written_off,
+        days => days,
+    };
+    text.to_owned()
+}
+
+/// Renders one section for each currency and group of a report's rows.
+fn sections<Row>(
+    by: GroupBy,
+    rows: &[Row],
+    key: fn(&Row) -> (u32, &str),
+    render: fn(u32, &[&Row]) -> Markup,
+) -> Markup {
+    let mut groups: BTreeMap<(u32, &str), Vec<&Row>> = BTreeMap::new();
+    for row in rows {
+        groups.entry(key(row)).or_default().push(row);
+    }
+    html! {
+        @if groups.is_empty() { p.quiet { (MessageCatalog::current().reports.no_data) } }
+        @for ((ledger, group), rows) in &groups {
+            h2 { (group_name(by, group)) " · " (currency(*ledger)) }
+            (render(*ledger, rows))
+        }
+    }
+}
+
+/// Formats a percentage of the API. A ratio without a denominator is shown as a dash.
+fn percent(value: Option<&str>) -> String {
+    value.map_or_else(|| "–".to_owned(), |value| format!("{} %", decimal(value)))
+}
+
+/// Converts a percentage of the API, such as `12.34`, to hundredths for a chart.
+fn hundredths(value: Option<&str>) -> i128 {
+    let value = value.unwrap_or_default();
+    let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
+    format!("{whole}{fraction:0<2.2}").parse().unwrap_or(0)
+}
+
+fn format_hundredths(value: i128) -> String {
+    format!("{}.{:02} %", value / 100, (value % 100).abs())
+}
+
+/// Returns the date of a row: its month-end, or else the business date.
+fn row_date(month_end: Option<Day>, today: Option<Day>) -> String {
+    month_end.or(today).map(|day| day.to_string()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn percentages_become_hundredths() {
+        assert_eq!([Some("12.34"), Some("7"), Some("0.5"), None].map(hundredths), [1_234, 700, 50, 0]);
+    }
+}

@@ -1,0 +1,139 @@
+//! The management dashboard: the size, growth and quality of the loan portfolio on one page. It needs no access
+//! to customers.
+
+use super::quality::{group_table, ledgers, rows_by_date, trends};
+use super::{CHART_MONTHS, format_hundredths, hundredths, percent};
+use crate::components::{Tone, badge, meter, toolbar};
+use crate::i18n::{MessageCatalog, fill};
+use crate::layout::{self, TableColumn, items, table};
+use crate::session::Session;
+use crate::staff::forms::PageResult;
+use crate::staff::show;
+use crate::sum_cache::Freshness;
+use axum::response::IntoResponse;
+use fen_book::collections::{BUCKETS, GroupBy};
+use fen_connection::{Connection, ConnectionError};
+use fen_json::collections::{PortfolioQuality, PortfolioQuery, QualityRow};
+use fen_ledger::reports::Portfolio;
+use fen_terms::shown::{count, currency, money};
+use fen_workflows::collections;
+use fen_workflows::formatting::ratio;
+use maud::{Markup, html};
+
+/// The tone of each of the [`BUCKETS`].
+const BUCKET_TONES: [Tone; 6] =
+    [Tone::Good, Tone::Careful, Tone::Serious, Tone::Serious, Tone::Bad, Tone::Bad];
+
+struct Dashboard {
+    history: PortfolioQuality,
+    by_product: PortfolioQuality,
+    by_branch: PortfolioQuality,
+    portfolio: Portfolio,
+}
+
+fn load(books: &dyn Connection) -> Result<Dashboard, ConnectionError> {
+    let quality =
+        |by, months| collections::quality(books, PortfolioQuery { by, months, ..PortfolioQuery::default() });
+    Ok(Dashboard {
+        history: quality(GroupBy::Total, CHART_MONTHS)?,
+        by_product: quality(GroupBy::Product, 0)?,
+        by_branch: quality(GroupBy::Branch, 0)?,
+        portfolio: books.portfolio()?,
+    })
+}
+
+pub(super) async fn page(session: Session) -> PageResult {
+    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let found = session.sum("dashboard", Freshness::UntilChanged, load).await?;
+    let body = show::cached_aggregate("dashboard", &found, |dashboard| {
+        html! {
+            @if dashboard.history.rows.is_empty() { p { (staff.no_loans) } }
+            @for ledger in ledgers(&dashboard.history) { (currency_section(dashboard, ledger)) }
+        }
+    });
+    let links = [("/console/reports".to_owned(), strings.more_reports)];
+    Ok(layout::page(&session, strings.dashboard, &html! { (body) (toolbar(&links)) }).into_response())
+}
+
+fn currency_section(dashboard: &Dashboard, ledger: u32) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let rows = rows_by_date(&dashboard.history, ledger);
+    let Some((now, earlier)) = rows.split_last() else { return html! {} };
+    let has_branches =
+        dashboard.by_branch.rows.iter().any(|row| row.ledger == ledger && !row.group.is_empty());
+    html! {
+        p.quiet {
+            (currency(ledger))
+            @if let Some(today) = dashboard.history.business_date { " · " (staff.business_date) " " (today.0) }
+        }
+        (key_figures(&dashboard.portfolio, now, earlier.last().copied()))
+        (trends(&dashboard.history, ledger))
+        h2 { (staff.ageing) }
+        (ageing(now))
+        h2 { (strings.by_product) }
+        (group_table(GroupBy::Product, &dashboard.by_product, ledger))
+        @if has_branches { h2 { (strings.by_branch) } (group_table(GroupBy::Branch, &dashboard.by_branch, ledger)) }
+    }
+}
+
+/// Renders today's figures, each compared with the last month-end if there is one.
+fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityRow>) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let ledger = now.ledger;
+    let products = || portfolio.products.iter().filter(|product| product.ledger.get() == ledger);
+    let non_performing: i128 = products().map(|product| product.non_performing().get()).sum();
+    let provisions: i128 = products().map(|product| product.open.provision.get()).sum();
+    let noted = |value: &str, note: Option<Markup>| html! { (value) @if let Some(note) = note { " " small.note { (note) } } };
+    let change = |tone: Tone, difference: i128, size: &str| {
+        let sign = if difference < 0 { "−" } else { "+" };
+        html! { (badge(if difference == 0 { Tone::Neutral } else { tone }, &format!("{sign}{size}"))) " " (strings.since_month_end) }
+    };
+    let risk = |of: fn(&QualityRow) -> Option<&str>| {
+        let note = before.map(|before| {
+            let difference = hundredths(of(now)) - hundredths(of(before));
+            let size =
+                fill!(strings.points, points = format_hundredths(difference.abs()).trim_end_matches(" %"));
+            change(if difference > 0 { Tone::Bad } else { Tone::Good }, difference, &size)
+        });
+        noted(&percent(of(now)), note)
+    };
+    let growth = before.filter(|before| before.principal.0 > 0).map(|before| {
+        let difference = now.principal.0 - before.principal.0;
+        change(Tone::Neutral, difference, &ratio(difference.abs(), before.principal.0))
+    });
+    let last_month = |value: String| html! { (fill!(strings.last_month, value)) };
+    let last_rate = before.map(|before| last_month(percent(before.collection_percent.as_deref())));
+    let last_disbursed = before.map(|before| last_month(money(ledger, before.disbursed.0)));
+    let coverage = (non_performing > 0)
+        .then(|| html! { (fill!(strings.coverage, share = ratio(provisions, non_performing))) });
+    items(&[
+        (staff.principal_outstanding, noted(&money(ledger, now.principal.0), growth)),
+        (strings.par_30, risk(|row| row.par_30_percent.as_deref())),
+        (strings.par_90, risk(|row| row.par_90_percent.as_deref())),
+        (strings.collection_rate, noted(&percent(now.collection_percent.as_deref()), last_rate)),
+        (staff.open_loans, html! { (count(now.loans.unsigned_abs())) }),
+        (strings.disbursed_in_month, noted(&money(ledger, now.disbursed.0), last_disbursed)),
+        (
+            staff.non_performing,
+            noted(&ratio(non_performing, now.principal.0), Some(html! { (money(ledger, non_performing)) })),
+        ),
+        (staff.provisions, noted(&money(ledger, provisions), coverage)),
+    ])
+}
+
+fn ageing(now: &QualityRow) -> Markup {
+    let staff = &MessageCatalog::current().staff;
+    let columns = [
+        TableColumn::Text(staff.days_past_due_column),
+        TableColumn::Number(staff.principal),
+        TableColumn::Number(staff.share),
+    ];
+    let rows = BUCKETS.iter().zip(BUCKET_TONES).zip(&now.ageing).map(|((name, tone), principal)| {
+        vec![
+            badge(tone, &super::bucket_name(name)),
+            html! { (money(now.ledger, principal.0)) },
+            html! { (ratio(principal.0, now.principal.0)) (meter(tone, principal.0, now.principal.0)) },
+        ]
+    });
+    table(&columns, &rows.collect::<Vec<_>>())
+}

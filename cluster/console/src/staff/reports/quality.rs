@@ -1,0 +1,98 @@
+//! Portfolio quality: portfolio at risk and the collection rate, by group and over time.
+
+use super::{format_hundredths, group_heading, group_name, hundredths, percent, row_date};
+use crate::charts::{self, Chart, Series};
+use crate::i18n::MessageCatalog;
+use crate::layout::{TableColumn, table};
+use fen_book::collections::GroupBy;
+use fen_json::collections::{PortfolioQuality, QualityRow};
+use fen_terms::shown::{count, currency, money};
+use maud::{Markup, html};
+use std::collections::BTreeSet;
+
+pub(super) fn render(by: GroupBy, groups: &PortfolioQuality, history: &PortfolioQuality) -> Markup {
+    let strings = &MessageCatalog::current().reports;
+    html! {
+        @if groups.rows.is_empty() { p.quiet { (strings.no_data) } }
+        @for ledger in ledgers(groups) {
+            h2 { (currency(ledger)) }
+            (group_table(by, groups, ledger))
+            p.quiet { (strings.quality_help) }
+            (trends(history, ledger))
+        }
+    }
+}
+
+/// Returns the currencies of a report.
+pub(super) fn ledgers(report: &PortfolioQuality) -> BTreeSet<u32> {
+    report.rows.iter().map(|row| row.ledger).collect()
+}
+
+/// Returns the rows of one currency, oldest first.
+pub(super) fn rows_by_date(report: &PortfolioQuality, ledger: u32) -> Vec<&QualityRow> {
+    let mut rows: Vec<&QualityRow> = report.rows.iter().filter(|row| row.ledger == ledger).collect();
+    rows.sort_by_key(|row| (row.month_end.is_none(), row.month_end.map(|date| date.0)));
+    rows
+}
+
+pub(super) fn group_table(by: GroupBy, report: &PortfolioQuality, ledger: u32) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let columns = [
+        TableColumn::Text(if by == GroupBy::Total { staff.portfolio } else { group_heading(by) }),
+        TableColumn::OptionalNumber(staff.open_loans),
+        TableColumn::Number(staff.principal_outstanding),
+        TableColumn::Number(strings.par_30),
+        TableColumn::OptionalNumber(strings.par_90),
+        TableColumn::OptionalNumber(strings.collection_rate),
+        TableColumn::OptionalNumber(strings.disbursed_in_month),
+        TableColumn::OptionalNumber(strings.written_off_in_month),
+    ];
+    let row = |row: &QualityRow| {
+        vec![
+            html! { (group_name(by, &row.group)) },
+            html! { (count(row.loans.unsigned_abs())) },
+            html! { (money(ledger, row.principal.0)) },
+            html! { (percent(row.par_30_percent.as_deref())) },
+            html! { (percent(row.par_90_percent.as_deref())) },
+            html! { (percent(row.collection_percent.as_deref())) },
+            html! { (money(ledger, row.disbursed.0)) },
+            html! { (money(ledger, row.written_off.0)) },
+        ]
+    };
+    table(&columns, &rows_by_date(report, ledger).into_iter().map(row).collect::<Vec<_>>())
+}
+
+/// Renders the portfolio's size, risk, disbursements and collections over time.
+pub(super) fn trends(history: &PortfolioQuality, ledger: u32) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (rows, today) = (rows_by_date(history, ledger), history.business_date.map(|date| date.0));
+    let days: Vec<String> =
+        rows.iter().map(|row| row_date(row.month_end.map(|date| date.0), today)).collect();
+    // Flows are totals of a month, so their bars are labelled with the month and not with its last day.
+    let months: Vec<String> = days.iter().map(|day| day.get(..7).unwrap_or(day).to_owned()).collect();
+    let series = |name: &str, of: fn(&QualityRow) -> i128| Series {
+        name: name.to_owned(),
+        values: rows.iter().map(|row| of(row)).collect(),
+    };
+    let size = [series(staff.principal_outstanding, |row| row.principal.0)];
+    let risk = [
+        series(strings.par_30, |row| hundredths(row.par_30_percent.as_deref())),
+        series(strings.par_90, |row| hundredths(row.par_90_percent.as_deref())),
+    ];
+    let disbursed = [series(staff.disbursements, |row| row.disbursed.0)];
+    let collected = [series(strings.due, |row| row.due.0), series(strings.collected, |row| row.collected.0)];
+    let amount = |value: i128| money(ledger, value);
+    let size = Chart {
+        title: staff.principal_outstanding,
+        labels: &days,
+        series: &size,
+        format_value: &amount,
+        has_table: false,
+    };
+    html! { div.charts {
+        (charts::line(&size))
+        (charts::line(&Chart { title: strings.portfolio_at_risk, series: &risk, format_value: &format_hundredths, ..size }))
+        (charts::bars(&Chart { title: strings.monthly_disbursements, labels: &months, series: &disbursed, ..size }))
+        (charts::bars(&Chart { title: strings.monthly_collections, labels: &months, series: &collected, ..size }))
+    } }
+}

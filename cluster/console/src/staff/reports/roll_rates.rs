@@ -1,0 +1,47 @@
+//! Roll rates: where the principal of each ageing bucket went during a month.
+
+use super::{bucket_name, percent, sections};
+use crate::components::{Tone, badge};
+use crate::i18n::MessageCatalog;
+use crate::layout::{TableColumn, table};
+use fen_book::collections::{BUCKETS, GroupBy, ROLL_STATES};
+use fen_json::collections::{RollRates, RollRow};
+use fen_terms::shown::money;
+use maud::{Markup, html};
+
+pub(super) fn render(by: GroupBy, rates: &RollRates) -> Markup {
+    html! {
+        (sections(by, &rates.rows, |row| (row.ledger, row.group.as_str()), matrix))
+        p.quiet { (MessageCatalog::current().reports.roll_rates_help) }
+    }
+}
+
+/// Returns whether a move is an improvement, a deterioration or neither.
+fn tone(from: &str, to: &str) -> Tone {
+    let position = |name: &str| BUCKETS.iter().position(|bucket| *bucket == name);
+    match (position(from), position(to)) {
+        (Some(from), Some(to)) if to > from => Tone::Bad,
+        (Some(from), Some(to)) if to < from => Tone::Good,
+        _ if to == "repaid" => Tone::Good,
+        _ => Tone::of_status(to),
+    }
+}
+
+fn matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let names = ROLL_STATES.map(bucket_name);
+    let mut columns = vec![TableColumn::Text(strings.at_month_start), TableColumn::Number(staff.principal)];
+    columns.extend(names.iter().map(|name| TableColumn::Number(name)));
+    let row = |from: &str| -> Vec<Markup> {
+        let outgoing = || moves.iter().filter(move |row| row.from == from);
+        let cell = |to: &&str| match outgoing().find(|row| row.to == *to) {
+            Some(row) => badge(tone(from, to), &percent(row.percent.as_deref())),
+            None => html! {},
+        };
+        let principal: i128 = outgoing().map(|row| row.principal.0).sum();
+        let head = [html! { span.day { (bucket_name(from)) } }, html! { (money(ledger, principal)) }];
+        head.into_iter().chain(ROLL_STATES.iter().map(cell)).collect()
+    };
+    let used = BUCKETS.into_iter().filter(|from| moves.iter().any(|row| row.from == *from));
+    table(&columns, &used.map(row).collect::<Vec<_>>())
+}

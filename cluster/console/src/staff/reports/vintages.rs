@@ -1,0 +1,51 @@
+//! Vintage curves: the bad share of each month's disbursements, by months on book.
+
+use super::{format_hundredths, hundredths, percent, sections};
+use crate::charts::{self, Chart, Series};
+use crate::i18n::MessageCatalog;
+use crate::layout::{TableColumn, table};
+use fen_book::collections::GroupBy;
+use fen_json::collections::{VintageCurves, VintagePoint};
+use fen_terms::shown::money;
+use maud::{Markup, html};
+use std::collections::BTreeMap;
+
+/// The maximum number of curves in the chart. With more vintages, it shows an even selection.
+const CURVES_MAX: usize = 6;
+
+pub(super) fn render(by: GroupBy, curves: &VintageCurves) -> Markup {
+    html! {
+        (sections(by, &curves.rows, |point| (point.ledger, point.group.as_str()), section))
+        p.quiet { (MessageCatalog::current().reports.vintages_help) }
+    }
+}
+
+fn section(ledger: u32, points: &[&VintagePoint]) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let mut vintages: BTreeMap<&str, BTreeMap<u32, &VintagePoint>> = BTreeMap::new();
+    for point in points {
+        vintages.entry(&point.vintage).or_default().insert(point.months_on_book, point);
+    }
+    let oldest = points.iter().map(|point| point.months_on_book).max().unwrap_or(0);
+    let labels: Vec<String> = (0..=oldest).map(|months| months.to_string()).collect();
+    // A curve starts at the origin, so a vintage that is older than the first month-end report has none.
+    let complete: Vec<_> = vintages.iter().filter(|(_, curve)| curve.contains_key(&0)).collect();
+    let series: Vec<Series> = (complete.iter().step_by(complete.len().div_ceil(CURVES_MAX).max(1)))
+        .map(|(vintage, curve)| Series {
+            name: (**vintage).to_owned(),
+            values: curve.values().map(|point| hundredths(point.bad_30_percent.as_deref())).collect(),
+        })
+        .collect();
+    let mut columns = vec![TableColumn::Text(staff.month), TableColumn::Number(staff.drawn)];
+    columns.extend(labels.iter().map(|label| TableColumn::Number(label)));
+    let rows = vintages.iter().map(|(vintage, curve)| {
+        let disbursed = curve.values().next_back().map_or(0, |point| point.disbursed.0);
+        let cell = |months: u32| html! { @if let Some(point) = curve.get(&months) { (percent(point.bad_30_percent.as_deref())) } };
+        let head = [html! { span.day { (vintage) } }, html! { (money(ledger, disbursed)) }];
+        head.into_iter().chain((0..=oldest).map(cell)).collect()
+    });
+    html! {
+        (charts::line(&Chart { title: strings.bad_share, labels: &labels, series: &series, format_value: &format_hundredths, has_table: true }))
+        (table(&columns, &rows.collect::<Vec<_>>()))
+    }
+}

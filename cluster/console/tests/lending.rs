@@ -1,0 +1,131 @@
+//! Tests of the pages for servicing loans, collections and accounting. `check/collector.py` follows a whole
+//! collector's day and a month-end in a real browser.
+
+use crate::browser::Browser;
+use crate::staff::{assert_shows, balance, bank, submit_and_follow};
+use fen_connection::Connection;
+use fen_console::{Embedded, Logins, routes};
+use fen_ledger::Ledger;
+use std::path::Path;
+use std::sync::Arc;
+
+/// Creates a ledger in which loan 5, of 12,000.00 at 12 %, has missed its instalment of 1,066.19 on 2 April.
+fn bank_with_arrears() -> Arc<Ledger> {
+    let ledger = bank();
+    let connection: &dyn Connection = &*ledger;
+    let reply = connection.execute_line(
+        r#"{"op":"disburse","id":"50","loan_id":"5","account_id":"1001","product_id":"102","amount":"1200000",
+            "annual_rate":"12","periods":12,"effective_on":"2026-03-02"}"#,
+    );
+    assert!(reply.unwrap().contains("created"));
+    let through = fen_terms::Day::parse("2026-04-11").unwrap();
+    connection.run_day_end(fen_book::BusinessDate::new(through.number())).unwrap();
+    ledger
+}
+
+fn browser_with_files(ledger: Arc<Ledger>, directory: &Path) -> Browser {
+    let host = Embedded::open_to_all(ledger).with_files(directory);
+    Browser::new(routes(Arc::new(host), Arc::new(Logins::default())))
+}
+
+#[tokio::test]
+async fn preview_changes_nothing_until_it_is_confirmed() {
+    let ledger = bank_with_arrears();
+    let connection: &dyn Connection = &*ledger;
+    let schedule = || connection.loan(5).unwrap().unwrap().instalments;
+    let (mut officer, before) = (Browser::for_ledger(ledger.clone()), schedule());
+    let (loan, action) = (officer.open("/console/loans/5").await, "/console/loans/5/reschedule");
+    assert!(loan.text.contains("badge careful") && loan.text.contains("type=\"date\""), "{}", loan.text);
+    let invalid = officer.submit(&loan, action, &[("periods", "many"), ("preview", "yes")]).await;
+    assert_eq!(invalid.status, 422);
+    let preview = officer.submit(&loan, action, &[("periods", "24"), ("preview", "yes")]).await;
+    assert_eq!(schedule(), before);
+    submit_and_follow(&mut officer, &preview, action, &[]).await;
+    let last = schedule().pop().unwrap();
+    assert_ne!(last.due_on, before.last().unwrap().due_on);
+    assert_shows(&preview, &[&format!("Last instalment due on 2027-03-02 {}", last.due_on)]);
+}
+
+#[tokio::test]
+async fn loan_is_quoted_partly_waived_and_settled() {
+    let ledger = bank_with_arrears();
+    let mut officer = Browser::for_ledger(ledger.clone());
+    let quote = officer.open("/console/loans/5/quote?on=2026-05-02").await;
+    assert_shows(&quote, &["Payoff on 2026-05-02", "Principal 12,000.00"]);
+    assert_eq!(officer.open("/console/loans/5/quote?on=soon").await.status, 400);
+    assert_eq!(officer.open("/console/loans/6/quote").await.status, 404);
+    let loan = officer.open("/console/loans/5").await;
+    let waiver = [("kind", "interest"), ("amount", "120.00")];
+    let waived = submit_and_follow(&mut officer, &loan, "/console/loans/5/waive_debt", &waiver).await;
+    assert_shows(&waived, &["Past due 946.19"]);
+    let settled =
+        submit_and_follow(&mut officer, &waived, "/console/loans/5/settle", &[("amount", "9,000.00")]).await;
+    assert_shows(&settled, &["Settlement amount now: 0.00.", "closed"]);
+    assert_eq!(balance(&ledger, 1001), 400_000);
+}
+
+#[tokio::test]
+async fn work_list_filters_and_rejects_invalid_input() {
+    let mut collector = Browser::for_ledger(bank_with_arrears());
+    let list = collector.open("/console/collections?range=1-30&product=102").await;
+    assert_shows(&list, &["Matching loans: 1", "1,066.19"]);
+    for query in ["range=31-60", "product=103", "officer=nobody"] {
+        let page = collector.open(&format!("/console/collections?{query}")).await;
+        assert_shows(&page, &["No loans match this selection."]);
+    }
+    assert_eq!(collector.open("/console/collections?after=x").await.status, 400);
+    assert_eq!(collector.submit(&list, "/console/collections", &[]).await.status, 422);
+    let case = collector.open("/console/collections/5").await;
+    for (amount, due_on) in [("0", "2026-04-20"), ("5.00", ""), ("5.00", "2026-01-01")] {
+        let fields = [("amount", amount), ("due_on", due_on)];
+        assert_eq!(collector.submit(&case, "/console/collections/5/promise", &fields).await.status, 422);
+    }
+}
+
+#[tokio::test]
+async fn voucher_must_balance_and_is_posted_once() {
+    let ledger = bank_with_arrears();
+    let mut accountant = Browser::for_ledger(ledger.clone());
+    let (page, action) = (accountant.open("/console/vouchers").await, "/console/vouchers");
+    let fields = |account, credit| {
+        [
+            ("narrative", "Goodwill"),
+            ("account1", "Cash [1]"),
+            ("debit1", "5.00"),
+            ("account3", account),
+            ("credit3", credit),
+        ]
+    };
+    for (account, credit, reason) in [
+        ("1002", "4.00", "Debits of 5.00 do not equal credits of 4.00."),
+        ("1002", "", "Enter either a debit or a credit"),
+        ("9", "5.00", "There is no account 9."),
+    ] {
+        assert_shows(&accountant.submit(&page, action, &fields(account, credit)).await, &[reason]);
+    }
+    submit_and_follow(&mut accountant, &page, action, &fields("1002", "5.00")).await;
+    let posted = submit_and_follow(&mut accountant, &page, action, &fields("1002", "5.00")).await;
+    assert_shows(&posted, &["already processed", "Goodwill"]);
+    assert_eq!(balance(&ledger, 1002), 500);
+    let reverse = posted.text.split('"').find(|text| text.ends_with("/reverse")).unwrap();
+    submit_and_follow(&mut accountant, &posted, reverse, &[]).await;
+    assert_eq!(balance(&ledger, 1002), 0);
+}
+
+#[tokio::test]
+async fn settings_files_name_products_and_report_their_errors() {
+    let (ledger, directory) = (bank_with_arrears(), tempfile::tempdir().unwrap());
+    let names = "[loan_products]\n102 = { en = \"Stall <loan>\", zh-Hans = \"摊位贷\" }\n";
+    std::fs::write(directory.path().join("console.toml"), names).unwrap();
+    std::fs::write(directory.path().join("chart.toml"), "name = 5").unwrap();
+    let mut manager = browser_with_files(ledger, directory.path());
+    for path in ["/console/loans/5", "/console/products", "/console/dashboard"] {
+        assert_shows(&manager.open(path).await, &["Stall &lt;loan&gt;"]);
+    }
+    assert_shows(
+        &manager.open("/console/balance-sheet").await,
+        &["needs the bank's chart of accounts", "chart.toml: "],
+    );
+    manager.get("/console/login/in/zh-Hans").await;
+    assert_shows(&manager.open("/console/loans/5").await, &["摊位贷"]);
+}

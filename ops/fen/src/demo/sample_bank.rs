@@ -1,0 +1,305 @@
+//! The sample bank of `fen demo --keep`: a microlender's past twelve months, on a new three-node cluster.
+//!
+//! The year is simulated week by week with ordinary commands. Borrowers pay their income into their accounts and
+//! day-end collects the instalments, so arrears, provisions and all reports are the ledger's own results.
+
+mod borrowers;
+
+use super::bank_day::{account, payment};
+use super::cluster::{expect_done, start_nodes};
+use crate::connect::runtime;
+use crate::exit::Failure;
+use borrowers::{Customer, PRODUCTS};
+use fen_accounting::PostingSide;
+use fen_accounting::voucher::{Voucher, VoucherLine};
+use fen_api::Network;
+use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::{Account, AccountFlags, AccountId, Code, Transfer};
+use fen_cluster::local::LocalCluster;
+use fen_connection::Connection;
+use fen_customers::{ContactNote, CustomerDetails, CustomerFile};
+use fen_json::collections::WorkListQuery;
+use fen_json::loans::business_date;
+use fen_json::product_values::read_product;
+use fen_payments::rules::Rules;
+use fen_terms::Day;
+use fen_workflows::order::{CommandOutcome, OrderError, loan_event};
+use fen_workflows::{collections, files, input, voucher};
+use serde_json::{Value, json};
+use std::ops::Range;
+use std::path::Path;
+
+/// The settings files of each node's console.
+const SETTINGS: [(&str, &str); 2] = [
+    ("console.toml", include_str!("sample_bank/console.toml")),
+    ("chart.toml", include_str!("../../../examples/gl/small-bank.toml")),
+];
+
+const CNY: u32 = 156;
+
+/// The bank's own accounts, each with its code in the chart of accounts.
+const CASH: (AccountId, u16) = (bank_account(1), 1001);
+const CAPITAL: (AccountId, u16) = (bank_account(2), 3001);
+const SALARIES: (AccountId, u16) = (bank_account(3), 5201);
+const PREMISES: (AccountId, u16) = (bank_account(4), 5301);
+
+/// The code of savings accounts in the chart of accounts.
+const SAVINGS_CODE: u16 = 2011;
+
+/// The indexes of the customers who only save.
+const SAVERS: Range<u32> = 280..310;
+
+/// Loans are written off at the first month-end on which they are this many days past due.
+const WRITE_OFF_DAYS: u32 = 210;
+
+const CONTACT_NOTES: [&str; 3] = [
+    "Called. The stall was closed for repairs and has reopened.",
+    "Visited the shop. A wholesale customer is paying late.",
+    "No answer. Left a message with a relative.",
+];
+
+const fn bank_account(number: u128) -> AccountId {
+    AccountId::new(u128::MAX << 64 | number)
+}
+
+/// Starts a cluster in a directory and fills it. The nodes run until the cluster is dropped.
+pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
+    let failure = |error: &dyn std::fmt::Display| Failure::unreachable(format!("sample bank: {error}"));
+    let cluster = start_nodes(directory, true)?;
+    for node in 0..cluster.size() {
+        let files = cluster.data_directory(node).join("batches");
+        std::fs::create_dir_all(&files).map_err(|error| failure(&error))?;
+        for (name, text) in SETTINGS {
+            std::fs::write(files.join(name), text).map_err(|error| failure(&error))?;
+        }
+    }
+    runtime()?.block_on(async {
+        cluster.bootstrap(1).await.map_err(|error| failure(&error))?;
+        let client = cluster.client().map_err(|error| failure(&error))?;
+        let network = Network::on(tokio::runtime::Handle::current(), client);
+        let today = files::now(&Rules::default()).0;
+        let filling = tokio::task::spawn_blocking(move || simulate_year(&network, &network, today));
+        filling.await.map_err(|error| failure(&error))?
+    })?;
+    Ok(cluster)
+}
+
+/// The state of the simulation.
+struct Bank<'a> {
+    books: &'a dyn Connection,
+    customers: &'a dyn CustomerFile,
+    /// The business date.
+    day: Day,
+    week: u32,
+    /// The borrowers so far, each with the week of their disbursement.
+    borrowers: Vec<(Customer, u32)>,
+    last_id: u128,
+}
+
+fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Day) -> Result<(), Failure> {
+    let (year, month, _) = today.ymd();
+    let first = Day::from_ymd(year - 1, month, 1).unwrap_or(today);
+    let mut bank = Bank { books, customers, day: first, week: 0, borrowers: Vec::new(), last_id: 1 << 100 };
+    bank.advance_to(first)?;
+    bank.open()?;
+    while bank.day < today {
+        bank.lend()?;
+        bank.receive_income()?;
+        let next = bank.day.plus_days(7).unwrap_or(today).min(today);
+        if next.ymd().1 != bank.day.ymd().1 {
+            bank.end_month()?;
+        }
+        if (14..21).contains(&bank.day.days_until(today)) {
+            bank.collect(0)?;
+        }
+        bank.advance_to(next)?;
+        bank.week += 1;
+    }
+    bank.collect(1)
+}
+
+fn expect_outcome(outcome: Result<CommandOutcome, OrderError>) -> Result<(), Failure> {
+    let outcome = outcome.map_err(|error| Failure::rejected(format!("sample bank: {error}")))?;
+    expect_done([outcome.status.as_str()])
+}
+
+impl Bank<'_> {
+    fn new_id(&mut self) -> u128 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    /// Closes all days before a day, which becomes the business date.
+    fn advance_to(&mut self, day: Day) -> Result<(), Failure> {
+        self.day = day;
+        let closed = self.books.run_day_end(business_date(day.plus_days(-1).unwrap_or(day)))?;
+        expect_done([closed.outcome.status.name()])
+    }
+
+    /// Sends a batch of events of one `fen exec` operation.
+    fn execute(&self, operation: &str, events: &[Value]) -> Result<(), Failure> {
+        let reply = self.books.execute_line(&json!({"op": operation, "events": events}).to_string())?;
+        let parsed: Value = serde_json::from_str(&reply).unwrap_or_default();
+        let results =
+            parsed["results"].as_array().ok_or_else(|| Failure::rejected(format!("{operation}: {reply}")))?;
+        expect_done(results.iter().map(|result| result["status"].as_str().unwrap_or_default()))
+    }
+
+    fn pay(&self, transfers: &[Transfer]) -> Result<(), Failure> {
+        expect_done(self.books.create_transfers(transfers)?.iter().map(|outcome| outcome.status.name()))
+    }
+
+    fn open_accounts(&self, accounts: &[Account]) -> Result<(), Failure> {
+        expect_done(self.books.create_accounts(accounts)?.iter().map(|outcome| outcome.status.name()))
+    }
+
+    fn admit(&self, customers: &[Customer], code: u16) -> Result<(), Failure> {
+        let open = |customer: &Customer| Account {
+            code: Code::new(code),
+            ..account(customer.account(), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+        };
+        self.open_accounts(&customers.iter().map(open).collect::<Vec<_>>())?;
+        self.customers
+            .change(customers.iter().map(|customer| (customer.number(), customer.details())).collect())?;
+        Ok(())
+    }
+
+    /// Posts a voucher with one credit, from debits in yuan.
+    fn post_voucher(
+        &mut self,
+        narrative: &str,
+        debits: &[(AccountId, u128)],
+        credited: AccountId,
+    ) -> Result<(), Failure> {
+        let line = |account, side, yuan: u128| VoucherLine { account, side, amount: yuan * 100 };
+        let mut lines: Vec<_> =
+            debits.iter().map(|(account, yuan)| line(*account, PostingSide::Debit, *yuan)).collect();
+        lines.push(line(credited, PostingSide::Credit, debits.iter().map(|(_, yuan)| yuan).sum()));
+        let entry = Voucher { id: self.new_id(), ledger: CNY, lines, narrative: narrative.to_owned() };
+        expect_outcome(voucher::post(self.books, &entry))
+    }
+
+    /// Creates the products, the bank's own accounts and its capital, and takes the first deposits.
+    fn open(&mut self) -> Result<(), Failure> {
+        for product in &PRODUCTS {
+            let terms = json!({
+                "id": product.id.to_string(), "ledger": CNY, "annual_rate": product.annual_percent.to_string(),
+                "periods": product.months, "period": {"unit": "month", "every": 1},
+                "amortisation": "equal_instalment", "auto_debit": true,
+                "provisioning": {"normal": "1", "special_mention": "5", "substandard": "30", "doubtful": "60", "loss": "100"},
+            });
+            expect_done([self.books.put_product(read_product(&terms)?)?.status.name()])?;
+        }
+        let own = |(id, code)| Account { code: Code::new(code), ..account(id, AccountFlags::NONE) };
+        self.open_accounts(&[CASH, CAPITAL, SALARIES, PREMISES].map(own))?;
+        self.post_voucher("Share capital paid in", &[(CASH.0, 4_500_000)], CAPITAL.0)?;
+        let savers: Vec<Customer> = SAVERS.map(Customer).collect();
+        self.admit(&savers, SAVINGS_CODE)?;
+        self.execute("put_deposit_product", &[json!({"id": "201", "ledger": CNY, "annual_rate": "1.8"})])?;
+        let deposit =
+            |saver: &Customer| json!({"account_id": saver.account().get().to_string(), "product_id": "201"});
+        self.execute("open_deposit", &savers.iter().map(deposit).collect::<Vec<_>>())?;
+        let pay_in = |saver: &Customer| {
+            payment(self.new_id(), CASH.0, saver.account(), u128::from(10 + saver.draw(8, 140)) * 100_000)
+        };
+        let payments: Vec<Transfer> = savers.iter().map(pay_in).collect();
+        self.pay(&payments)
+    }
+
+    /// Disburses the week's new loans, whose number grows during the year. The borrowers withdraw the money.
+    fn lend(&mut self) -> Result<(), Failure> {
+        let first = self.borrowers.last().map_or(0, |(customer, _)| customer.0 + 1);
+        let count = 2 + self.week / 20 + Customer(self.week).draw(9, 3);
+        let new: Vec<Customer> = (first..SAVERS.start.min(first + count)).map(Customer).collect();
+        if new.is_empty() {
+            return Ok(());
+        }
+        self.admit(&new, 1)?;
+        let (mut disbursements, mut withdrawals, mut assignments) = (Vec::new(), Vec::new(), Vec::new());
+        for customer in new {
+            let (account, principal, (officer, branch)) =
+                (customer.account(), customer.principal(), customer.officer());
+            let act = input::disbursement(customer.product().id, account.get(), principal, None, None);
+            let effective_on = business_date(self.day);
+            disbursements.push(LoanOrder { id: self.new_id(), loan_id: customer.loan(), effective_on, act });
+            withdrawals.push(payment(self.new_id(), account, CASH.0, principal));
+            assignments.push(json!({
+                "account_id": account.get().to_string(), "loan_id": customer.loan().to_string(), "officer": officer, "branch": branch,
+            }));
+            self.borrowers.push((customer, self.week));
+        }
+        expect_done(
+            self.books.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
+        )?;
+        self.pay(&withdrawals)?;
+        self.execute("assign_loan", &assignments)
+    }
+
+    /// Pays in the borrowers' income. After a bad spell they make up for the weeks that they missed.
+    fn receive_income(&mut self) -> Result<(), Failure> {
+        let mut payments = Vec::new();
+        for (customer, since) in self.borrowers.clone() {
+            let (week, bad) = (self.week - since, customer.bad_weeks());
+            if bad.contains(&week) || u128::from(week) > customer.product().months * 9 / 2 + 14 {
+                continue;
+            }
+            let weeks = 1 + if week == bad.end { bad.end - bad.start } else { 0 };
+            payments.push(payment(
+                self.new_id(),
+                CASH.0,
+                customer.account(),
+                customer.weekly_income() * u128::from(weeks),
+            ));
+        }
+        self.pay(&payments)
+    }
+
+    /// Pays the month's running costs and writes off hopeless loans.
+    fn end_month(&mut self) -> Result<(), Failure> {
+        let (year, month, _) = self.day.ymd();
+        let costs = [(SALARIES.0, 9_000 + 150 * u128::from(self.week)), (PREMISES.0, 3_200)];
+        self.post_voucher(&format!("Salaries and rent for {year}-{month:02}"), &costs, CASH.0)?;
+        let query = WorkListQuery { days_min: WRITE_OFF_DAYS, ..WorkListQuery::default() };
+        for case in collections::work_list(self.books, query)?.loans {
+            expect_outcome(loan_event(
+                self.books,
+                self.new_id(),
+                case.loan_id.0,
+                None,
+                LoanAction::WriteOff,
+            ))?;
+        }
+        Ok(())
+    }
+
+    /// Contacts every other overdue borrower, starting with the `first` on the work list. Some promise to pay,
+    /// and the others get a reminder.
+    fn collect(&mut self, first: usize) -> Result<(), Failure> {
+        let query = WorkListQuery { days_min: 1, ..WorkListQuery::default() };
+        let cases = collections::work_list(self.books, query)?.loans;
+        let mut notes = Vec::new();
+        for (index, case) in cases.iter().skip(first).step_by(2).enumerate() {
+            let (id, kind) = (self.new_id(), index % CONTACT_NOTES.len());
+            let (author, text) = (case.officer.clone(), CONTACT_NOTES[kind].to_owned());
+            let note = ContactNote { id, on: self.day.to_string(), loan_id: case.loan_id.0, author, text };
+            notes.push((collections::customer_of(case), CustomerDetails::default().with_contact_note(&note)));
+            if kind == CONTACT_NOTES.len() - 1 {
+                let reminded = collections::remind(self.books, std::slice::from_ref(case));
+                expect_outcome(reminded.map(|mut outcomes| outcomes.remove(0)))?;
+            } else {
+                let due_on = self.day.plus_days(10).unwrap_or(self.day);
+                expect_outcome(collections::promise(
+                    self.books,
+                    case,
+                    id,
+                    case.overdue.0.unsigned_abs(),
+                    due_on,
+                ))?;
+            }
+        }
+        if !notes.is_empty() {
+            self.customers.change(notes)?;
+        }
+        Ok(())
+    }
+}
