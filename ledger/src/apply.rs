@@ -26,6 +26,9 @@ use std::time::Duration;
 /// The number of pages copied for a running checkpoint between two commits: 2 MiB, well under a millisecond.
 const PAGES_PER_STEP: usize = 32;
 
+/// The steps of retirement between two commits while a checkpoint is waiting for them.
+const URGENT_RETIREMENT_STEPS: usize = 32;
+
 /// The timeout for waiting for work while checkpoint pages remain to be copied.
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
@@ -67,6 +70,8 @@ pub(crate) struct Progress {
     segment: Option<SegmentNumber>,
     checkpoint_is_running: bool,
     pages_are_pending: bool,
+    /// Whether records may be left to retire. The next checkpoint waits until there are none.
+    is_retiring: bool,
     fatal_error: Option<LedgerError>,
     /// Full chunks that the seal thread cannot accept yet because it is waiting for disk space. There are
     /// few, since the log accepts nothing in the meantime.
@@ -82,7 +87,8 @@ impl Progress {
     /// Returns the initial progress after a restart that replayed `replayed_bytes` of commands, up to
     /// `segment`.
     pub(crate) fn after_replay(replayed_bytes: u64, segment: SegmentNumber) -> Self {
-        Self { bytes_since_checkpoint: replayed_bytes, segment: Some(segment), ..Self::default() }
+        let segment = Some(segment);
+        Self { bytes_since_checkpoint: replayed_bytes, segment, is_retiring: true, ..Self::default() }
     }
 }
 
@@ -120,7 +126,9 @@ impl Apply {
         self.apply_waiting();
         loop {
             // While a checkpoint runs, copy its pages between commits as fast as they can be written.
-            let idle = if self.progress.pages_are_pending { CHECKPOINT_POLL_INTERVAL } else { Duration::MAX };
+            self.retire();
+            let has_work = self.progress.pages_are_pending || self.progress.is_retiring;
+            let idle = if has_work { CHECKPOINT_POLL_INTERVAL } else { Duration::MAX };
             if self.progress.pages_are_pending && !self.to_checkpoint.is_full() {
                 self.copy_pages();
             }
@@ -151,7 +159,9 @@ impl Apply {
     }
 
     fn serve(&mut self, read: Option<ReadRequest>) {
-        if let Some(read) = read {
+        // A command that could not read a retired record has left the book partly changed.
+        let is_torn = self.progress.fatal_error.is_some() && self.shard.book().storage_failure().is_some();
+        if let Some(read) = read.filter(|_| !is_torn) {
             read(&self.shard);
         }
     }
@@ -163,8 +173,12 @@ impl Apply {
                 self.shard.chunk_is_sealed(number);
                 self.seal();
             }
-            Some(Notification::CheckpointDone) => {
+            Some(Notification::CheckpointDone(durable)) => {
                 self.progress.checkpoint_is_running = false;
+                if let Some(generation) = durable.filter(|_| self.progress.fatal_error.is_none()) {
+                    self.shard.attach_checkpoint(generation);
+                    self.progress.is_retiring = true;
+                }
                 // A lot may have been logged in the meantime, and the next command may not come for a long
                 // time.
                 self.begin_checkpoint_if_due();
@@ -251,7 +265,7 @@ impl Apply {
             }
             match self.notifications.recv_timeout(SEAL_TIMEOUT) {
                 Ok(Notification::ChunkSealed(_)) => self.progress.sealing -= 1,
-                Ok(Notification::CheckpointDone) => self.progress.checkpoint_is_running = false,
+                Ok(Notification::CheckpointDone(_)) => self.progress.checkpoint_is_running = false,
                 Ok(Notification::StorageFailed(error)) => return Err(error),
                 Err(_timeout) if self.disk_space.is_closing() => {
                     return Err(LedgerError::Stopped(Arc::from("the ledger is closing: open it again")));
@@ -266,9 +280,29 @@ impl Apply {
         self.next_expiry.store(next.get(), Ordering::Release);
     }
 
+    /// Takes one step of retirement, or several if a checkpoint is waiting, and starts it after the last one.
+    fn retire(&mut self) {
+        if !self.progress.is_retiring {
+            return;
+        }
+        let is_urgent = self.progress.bytes_since_checkpoint >= self.checkpoint_bytes;
+        let mut step = Ok(self.progress.fatal_error.is_none());
+        for _ in 0..if is_urgent { URGENT_RETIREMENT_STEPS } else { 1 } {
+            if matches!(step, Ok(true)) {
+                step = self.shard.retire_step();
+            }
+        }
+        self.progress.is_retiring = matches!(step, Ok(true));
+        if let Err(error) = step {
+            self.progress.fatal_error = Some(error);
+        }
+        self.begin_checkpoint_if_due();
+    }
+
     fn begin_checkpoint_if_due(&mut self) {
         let due = self.progress.bytes_since_checkpoint >= self.checkpoint_bytes;
-        if due && !self.progress.checkpoint_is_running && self.progress.fatal_error.is_none() {
+        let is_busy = self.progress.checkpoint_is_running || self.progress.is_retiring;
+        if due && !is_busy && self.progress.fatal_error.is_none() {
             self.begin_checkpoint();
         }
     }

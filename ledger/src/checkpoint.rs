@@ -139,12 +139,13 @@ impl Checkpoints {
                     self.release.store(self.replay_from, Ordering::Release);
                     self.replay_from = header.replay_from;
                     self.checkpointed_chunk.store(header.book.chunk, Ordering::Release);
-                    let _disconnected = self.notifications.send(Notification::CheckpointDone);
+                    let durable = Some(self.store.current());
+                    let _disconnected = self.notifications.send(Notification::CheckpointDone(durable));
                 }
                 Ok(false) if self.disk_space.is_closing() => return,
                 // The book was discarded. Its replacement tracks every change since the current checkpoint.
                 Ok(false) => {
-                    let _disconnected = self.notifications.send(Notification::CheckpointDone);
+                    let _disconnected = self.notifications.send(Notification::CheckpointDone(None));
                 }
                 Err(error) => {
                     let _disconnected = self

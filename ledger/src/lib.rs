@@ -109,6 +109,7 @@ pub mod past;
 pub mod proof;
 mod recovery;
 pub mod reports;
+mod retired;
 mod seal;
 pub mod search;
 #[doc(hidden)]

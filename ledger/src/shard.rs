@@ -2,22 +2,24 @@
 //!
 //! **Invariants.** Commands are applied exactly once, in log index order. Before a command is applied,
 //! [`Prefetch`] holds every sealed record that it can refer to. A chunk is evicted from the book only once it
-//! is durable and indexed in the journal.
+//! is durable and indexed in the journal. A failure to read a retired record is an error, never a failed command.
 
 use crate::error::{LedgerError, LedgerResult, error_message};
+use crate::retired::page_source;
 use fen_book::home::Slots;
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::purpose::{PaymentStep, RemotePayee};
-use fen_book::snapshot::{Header, Restore, TablePage};
+use fen_book::snapshot::{Header, Restore, Table, TablePage};
 use fen_book::{
     AccountId, Behaviour, Book, Chunk, Command, DayEndItem, Named, Prefetch, QueryFilter, RecordNumber,
     Reply, Side, Timestamp, Transfer, TransferFlags, TransferId,
 };
-use fen_store::checkpoint::{PageId, PageStore, PageVisitor};
+use fen_store::checkpoint::{CheckpointError, CorruptionMarker, Generation, PageId, PageStore, PageVisitor};
 use fen_store::journal::{Journal, JournalError};
 use fen_store::wal::{LogIndex, SegmentNumber};
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -60,6 +62,9 @@ pub struct Shard {
     replay_from: SegmentNumber,
     next_to_seal: u32,
     day_end_work: DayEndWork,
+    /// The last applied entry at the last freeze, until that checkpoint is attached.
+    frozen_at: Option<LogIndex>,
+    marker: CorruptionMarker,
 }
 
 /// The work done by day-ends, expressed as bytes of transfers that take about as long to apply. A day-end
@@ -118,6 +123,8 @@ impl Shard {
                 replay_from,
                 next_to_seal,
                 day_end_work: DayEndWork::default(),
+                frozen_at: None,
+                marker: store.corruption_marker(),
             });
         }
         // The bytes after the header belong to the log owner.
@@ -132,16 +139,15 @@ impl Shard {
             )));
         }
         let mut restore = Restore::of(&header.book).map_err(|reason| open_error(&reason))?;
+        let (generation, marker) = (store.hold(), store.corruption_marker());
+        verify_retired(&generation, &marker).map_err(|error| load_error(&error))?;
+        let skipped = restore.skip_retired(page_source(Arc::clone(&generation), &marker));
+        let skipped = skipped.map_err(|reason| open_error(&reason))?;
         let mut visit = |id: PageId, bytes: &[u8]| {
             if id.table >= OTHER_TABLES { others(id, bytes) } else { restore.page(id.table, id.page, bytes) }
         };
-        store.load(&mut visit).map_err(|error| {
-            if error.is_corruption() {
-                LedgerError::Damaged(error_message(&error))
-            } else {
-                open_error(&error)
-            }
-        })?;
+        let loaded = generation.load_where(&|id| !skipped.contains(id.table, id.page), &mut visit);
+        loaded.map_err(|error| load_error(&error))?;
         let book = restore.finish().map_err(|reason| open_error(&reason))?;
         let sealed = journal.chunks();
         if sealed < header.book.chunk {
@@ -158,6 +164,8 @@ impl Shard {
             replay_from: SegmentNumber::new(header.replay_from),
             next_to_seal: header.book.chunk,
             day_end_work: DayEndWork::default(),
+            frozen_at: None,
+            marker,
         })
     }
 
@@ -208,8 +216,8 @@ impl Shard {
     /// Applies the next entry of the log.
     ///
     /// # Errors
-    /// Returns [`LedgerError::Stopped`] if history that the command refers to cannot be read, because the
-    /// node must not guess.
+    /// Returns [`LedgerError::Stopped`] if history or a retired record that the command refers to cannot be
+    /// read, because the node must not guess. The shard must then be discarded.
     pub fn apply(
         &mut self,
         index: LogIndex,
@@ -219,12 +227,41 @@ impl Shard {
         assert!(index.get() == self.applied.get() + 1, "entries must be applied in order without gaps");
         let prefetch = self.prefetch(command)?;
         let first = self.book.tail().next_number();
-        let reply = self.book.apply(command, timestamp, &prefetch);
+        let reply = self.with_storage(|shard| shard.book.apply(command, timestamp, &prefetch))?;
         self.applied = index;
         if let Reply::Loans(LoanReply::DayEnd(chunk)) = &reply {
             self.day_end_work.add(chunk, self.book.tail().next_number().get() - first.get());
         }
         Ok(reply)
+    }
+
+    /// Runs work that may read retired records.
+    ///
+    /// # Errors
+    /// Returns [`LedgerError::Stopped`] if such a read fails. The shard must then be discarded.
+    pub fn with_storage<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> LedgerResult<T> {
+        catch_unwind(AssertUnwindSafe(|| work(self))).map_err(|panic| match self.book.storage_failure() {
+            Some(reason) => LedgerError::Stopped(Arc::from(reason)),
+            None => resume_unwind(panic),
+        })
+    }
+
+    /// Declares that the checkpoint of the last [`Shard::freeze`] is durable, so that [`Shard::retire_step`] can
+    /// retire records to it. Any other checkpoint is ignored.
+    pub fn attach_checkpoint(&mut self, generation: Arc<Generation>) {
+        let header = CheckpointHeader::read_from_prefix(generation.header()).ok();
+        let applied = header.map(|(header, _)| LogIndex::new(header.applied));
+        if self.frozen_at.take_if(|frozen_at| Some(*frozen_at) == applied).is_some() {
+            self.book.attach_checkpoint(page_source(generation, &self.marker));
+        }
+    }
+
+    /// See [`Book::retire_step`].
+    ///
+    /// # Errors
+    /// See [`Shard::with_storage`].
+    pub fn retire_step(&mut self) -> LedgerResult<bool> {
+        self.with_storage(|shard| shard.book.retire_step())
     }
 
     /// Returns the work of day-ends since the last call, as bytes of transfers that take about as long to
@@ -395,6 +432,7 @@ impl Shard {
     /// the last applied entry.
     pub fn freeze(&mut self, segment: SegmentNumber) -> (CheckpointHeader, Vec<TablePage>) {
         let frozen = self.book.freeze();
+        self.frozen_at = Some(self.applied);
         let header = CheckpointHeader {
             version: CHECKPOINT_VERSION,
             applied: self.applied.get(),
@@ -408,6 +446,25 @@ impl Shard {
     pub fn take_frozen(&mut self, pages_max: usize) -> Option<Vec<TablePage>> {
         self.book.has_frozen().then(|| self.book.take_frozen(pages_max))
     }
+}
+
+fn load_error(error: &CheckpointError) -> LedgerError {
+    let message = error_message(error);
+    if error.is_corruption() { LedgerError::Damaged(message) } else { LedgerError::Open(message) }
+}
+
+/// Verifies the list of retired records and, if a page was found corrupt since the last start, every page.
+fn verify_retired(generation: &Generation, marker: &CorruptionMarker) -> Result<(), CheckpointError> {
+    let list = Table::Retirement.number();
+    if generation.location(PageId { table: list, page: 0 }).is_none() {
+        return Ok(());
+    }
+    let verifies_all = marker.is_set();
+    generation.load_where(&|id| verifies_all || id.table == list, &mut |_, _| Ok(()))?;
+    if verifies_all && let Err(error) = marker.clear() {
+        tracing::warn!("the checkpoint is intact, but the next start will verify it again: {error}");
+    }
+    Ok(())
 }
 
 /// Returns the ids of the accounts that a chunk touches, in the order of its opening balances.

@@ -522,6 +522,13 @@ impl StateMachine for ShardMachine {
                 &mut command_index,
             )
         }));
+        // An unreadable retired record is this replica's fault, so the command must not count as failed.
+        if let Some(reason) = self.shard().book().storage_failure().filter(|_| !matches!(applied, Ok(Ok(_))))
+        {
+            let error = io::Error::other(format!("shard {}: {reason}", self.number));
+            self.is_poisoned = true;
+            return Err(error);
+        }
         let packed = match applied {
             Ok(applied) => applied?,
             Err(panic) => return Err(self.fail(position.index, &commands, command_index, &*panic)),

@@ -3,7 +3,8 @@
 //!
 //! **Invariants.** Each page is handed over once, so only one checkpoint runs at a time, and a failed one
 //! stops the state machine. If blocking is not allowed (a simulation has one thread), all pages are collected
-//! first and then written at once.
+//! first and then written at once. A checkpoint is reported as durable once the records that it allows to retire
+//! have left memory, so that the next one lists them.
 
 use crate::shard::customer_records::CustomerRecords;
 use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, unbounded};
@@ -50,6 +51,8 @@ struct InProgress {
     /// The job, held back until all pages are collected if blocking is not allowed.
     job: Option<Box<Job>>,
     done: Receiver<io::Result<Arc<Generation>>>,
+    /// The finished checkpoint, while records are retired to it.
+    generation: Option<Arc<Generation>>,
 }
 
 /// A checkpoint that is complete and durable.
@@ -117,7 +120,8 @@ impl CheckpointWriter {
             Some(Box::new(job))
         };
         let next = Some(CheckpointWork::Pages(pages));
-        self.in_progress = Some(InProgress { meta, chunk, pages: Some(page_sender), next, job, done });
+        let pages = Some(page_sender);
+        self.in_progress = Some(InProgress { meta, chunk, pages, next, job, done, generation: None });
         Ok(())
     }
 
@@ -127,9 +131,12 @@ impl CheckpointWriter {
             return Err(io::Error::other("no checkpoint is in progress"));
         };
         if let Some(pages) = &in_progress.pages {
-            let next = in_progress.next.take().unwrap_or_else(|| {
-                shard.take_frozen(PAGES_PER_STEP).map_or(CheckpointWork::End, CheckpointWork::Pages)
-            });
+            let next = if let Some(next) = in_progress.next.take() {
+                next
+            } else {
+                let taken = shard.with_storage(|shard| shard.take_frozen(PAGES_PER_STEP));
+                taken.map_err(io::Error::other)?.map_or(CheckpointWork::End, CheckpointWork::Pages)
+            };
             let is_last = matches!(next, CheckpointWork::End);
             match pages.try_send(next) {
                 Ok(()) if is_last => in_progress.pages = None,
@@ -145,21 +152,25 @@ impl CheckpointWriter {
         if let Some(job) = in_progress.job.take() {
             self.writer.send(*job)?;
         }
-        match in_progress.done.try_recv() {
-            Ok(generation) => {
-                let generation = generation?;
-                let durable = DurableCheckpoint {
-                    meta: in_progress.meta.clone(),
-                    chunk: in_progress.chunk,
-                    generation,
-                };
-                self.in_progress = None;
-                Ok(CheckpointStep::Durable(durable))
-            }
-            Err(TryRecvError::Empty) => Ok(CheckpointStep::Waiting),
-            Err(TryRecvError::Disconnected) => {
-                Err(io::Error::other("the checkpoint writer thread has stopped"))
-            }
+        let generation = match in_progress.generation.take() {
+            Some(generation) => generation,
+            None => match in_progress.done.try_recv() {
+                Ok(generation) => {
+                    generation.inspect(|generation| shard.attach_checkpoint(generation.clone()))?
+                }
+                Err(TryRecvError::Empty) => return Ok(CheckpointStep::Waiting),
+                Err(TryRecvError::Disconnected) => {
+                    return Err(io::Error::other("the checkpoint writer thread has stopped"));
+                }
+            },
+        };
+        if shard.retire_step().map_err(io::Error::other)? {
+            in_progress.generation = Some(generation);
+            return Ok(CheckpointStep::More);
         }
+        let durable =
+            DurableCheckpoint { meta: in_progress.meta.clone(), chunk: in_progress.chunk, generation };
+        self.in_progress = None;
+        Ok(CheckpointStep::Durable(durable))
     }
 }

@@ -22,6 +22,7 @@ use crate::purpose::register::Purposes;
 use crate::purpose::{PaymentStep, RemotePayee};
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use crate::receivables::register::Receivables;
+use crate::retirement::Retirement;
 use crate::tail::Tail;
 use crate::transfer::Transfer;
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,6 +56,8 @@ pub struct Book {
     pub(crate) batches: Batches,
     /// The callers of commands.
     pub(crate) callers: Callers,
+    /// The checkpoint that holds the retired records.
+    pub(crate) retirement: Retirement,
     /// The timestamp of the last applied event.
     pub(crate) clock: Timestamp,
     /// A buffer for the transfers of a loan event, reused between events.
@@ -90,6 +93,7 @@ impl Book {
             receivables: Receivables::default(),
             batches: Batches::default(),
             callers: Callers::default(),
+            retirement: Retirement::default(),
             clock: Timestamp::ZERO,
             leg_buffer: Vec::new(),
             ended_pendings: BTreeMap::new(),

@@ -2,7 +2,8 @@
 //!
 //! **Invariants.** The same commands produce the same bytes on every replica and in every release. The crate
 //! uses no clock, disk, network, threads, randomness, hash iteration order or floating point. Debits equal
-//! credits in every ledger after every command.
+//! credits in every ledger after every command. Records that have left memory are read back, unchanged, through a
+//! trait that the owner implements: see [`retirement`].
 //!
 //! **Layers**, from top to bottom. A module imports only from lower layers.
 //!
@@ -66,6 +67,8 @@ pub mod receivables;
 mod recorded;
 mod released;
 mod restored_index;
+pub mod retirement;
+mod retirement_sweep;
 pub mod reversal;
 mod shard_split;
 pub mod slots;

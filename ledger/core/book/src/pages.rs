@@ -11,9 +11,23 @@
 //! write in `WRITES_PER_COPY` copies its whole page.
 //!
 //! After a shard split, the records of the other shard's customers are packed (see `packed`). Checkpoints
-//! hold them in their ordinary form.
+//! hold them in their ordinary form. The loan and decision tables can also evict records from memory (see
+//! [`retirement`](crate::retirement)).
+
+mod id_index;
+mod sparse;
+mod storage;
+mod tiered;
+#[cfg(test)]
+mod tiered_tests;
+
+pub use storage::PageSource;
+pub(crate) use storage::Storage;
+pub(crate) use tiered::{Tiered, TieredTable};
 
 use crate::packed::PackedPage;
+use sparse::SparsePage;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
@@ -65,7 +79,14 @@ struct Page<T, const PER_PAGE: usize>([T; PER_PAGE]);
 enum StoredPage<T, const PER_PAGE: usize> {
     Plain(Box<Page<T, PER_PAGE>>),
     Packed(Box<PackedPage<T>>),
+    /// Some records are only in the checkpoint.
+    Sparse(Box<SparsePage<T>>),
+    /// All records are only in the checkpoint.
+    Absent,
 }
+
+/// Only a [`TieredTable`] evicts records, and it borrows none of those.
+const IS_RESIDENT: &str = "a borrowed record is in memory";
 
 /// The value of a record in a frozen page before a write changed it.
 struct SavedRecord<T> {
@@ -87,6 +108,8 @@ pub struct PagedTable<T, const PER_PAGE: usize> {
     /// The most recently saved record of each page, encoded as in [`SavedRecord::previous`].
     last_saved: Vec<u32>,
     next_frozen: usize,
+    /// The checkpoint that holds the evicted records, and this table's number in it.
+    storage: Option<(Arc<Storage>, u16)>,
 }
 
 #[allow(
@@ -118,7 +141,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         const { assert!(PER_PAGE == per_page::<T>(), "a page holds as many records as fit") };
         let (pages, states, copies) = (Vec::new(), Vec::new(), Vec::new());
         let (saved, last_saved, has_unpacked) = (Vec::new(), Vec::new(), AtomicBool::new(false));
-        Self { pages, has_unpacked, states, len: 0, copies, saved, last_saved, next_frozen: 0 }
+        Self { pages, has_unpacked, states, len: 0, copies, saved, last_saved, next_frozen: 0, storage: None }
     }
 
     /// Returns the number of records.
@@ -150,6 +173,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             StoredPage::Packed(page) => {
                 page.get(index_in_page, || self.has_unpacked.store(true, Ordering::Relaxed))
             }
+            StoredPage::Sparse(page) => page.get(index_in_page).expect(IS_RESIDENT),
+            StoredPage::Absent => unreachable!("{IS_RESIDENT}"),
         }
     }
 
@@ -166,6 +191,10 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         match &self.pages[page] {
             StoredPage::Plain(page) => page.0[index_in_page],
             StoredPage::Packed(page) => page.read(index_in_page),
+            StoredPage::Sparse(sparse) => {
+                sparse.get(index_in_page).copied().unwrap_or_else(|| self.read_evicted(page, index_in_page))
+            }
+            StoredPage::Absent => self.read_evicted(page, index_in_page),
         }
     }
 
@@ -179,6 +208,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         match &mut self.pages[page] {
             StoredPage::Plain(page) => &mut page.0[index_in_page],
             StoredPage::Packed(page) => page.get_mut(index_in_page, || *self.has_unpacked.get_mut() = true),
+            StoredPage::Sparse(page) => page.get_mut(index_in_page).expect(IS_RESIDENT),
+            StoredPage::Absent => unreachable!("{IS_RESIDENT}"),
         }
     }
 
@@ -206,12 +237,23 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     fn page_records(&self, page: usize) -> Vec<T> {
-        (0..PER_PAGE).map(|index_in_page| self.read_in_page(page, index_in_page)).collect()
+        match &self.pages[page] {
+            StoredPage::Plain(plain) => plain.0.to_vec(),
+            StoredPage::Packed(packed) => (0..PER_PAGE).map(|index| packed.read(index)).collect(),
+            StoredPage::Sparse(sparse) => {
+                let stored = self.stored_records(page).into_iter().enumerate();
+                stored.map(|(index, record)| sparse.get(index).copied().unwrap_or(record)).collect()
+            }
+            StoredPage::Absent => self.stored_records(page),
+        }
     }
 
     /// Packs the records that `is_cold` selects by slot and value.
     pub(crate) fn pack(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
         for page in 0..self.pages.len() {
+            if matches!(self.pages[page], StoredPage::Sparse(_) | StoredPage::Absent) {
+                continue;
+            }
             let records = self.page_records(page);
             let slots = page.saturating_mul(PER_PAGE)..;
             let flag = |(slot, record): (usize, &T)| slot < self.len && is_cold(slot, record);
@@ -239,6 +281,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let bytes = |page: &StoredPage<T, PER_PAGE>| match page {
             StoredPage::Plain(page) => size_of_val(&**page),
             StoredPage::Packed(page) => page.allocated_bytes(),
+            StoredPage::Sparse(page) => page.allocated_bytes(),
+            StoredPage::Absent => 0,
         };
         self.pages.iter().map(bytes).sum()
     }
@@ -268,7 +312,9 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     fn copy(&mut self, page: usize) -> PageCopy {
         let mut bytes = match &self.pages[page] {
             StoredPage::Plain(page) => page_bytes(&page.0),
-            StoredPage::Packed(_) => page_bytes(&self.page_records(page)),
+            StoredPage::Packed(_) | StoredPage::Sparse(_) | StoredPage::Absent => {
+                page_bytes(&self.page_records(page))
+            }
         };
         // Apply saved records from newest to oldest: the oldest one for each index has the value at the
         // freeze.
@@ -344,7 +390,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let first = u32::try_from(page.saturating_mul(PER_PAGE)).unwrap_or(u32::MAX);
         let records = match self.pages.last() {
             Some(StoredPage::Plain(page)) => &page.0[..],
-            Some(StoredPage::Packed(_)) | None => &[],
+            Some(StoredPage::Packed(_) | StoredPage::Sparse(_) | StoredPage::Absent) | None => &[],
         };
         (first..).zip(records)
     }

@@ -86,10 +86,15 @@ impl RestoredIndex {
 
     /// Adds the ids of a page. Entries after the table's last id are ignored.
     pub(crate) fn add_page(&mut self, ids: impl Iterator<Item = u128>) {
+        self.add_entries(ids.zip(u32::try_from(self.added).unwrap_or(u32::MAX)..=u32::MAX));
+    }
+
+    /// Adds ids with their slots. Entries after the expected number of ids are ignored.
+    pub(crate) fn add_entries(&mut self, entries: impl Iterator<Item = (u128, u32)>) {
         let Some(hashed) = &mut self.hashed else { return };
         let remaining = self.count.saturating_sub(self.added);
-        for id in ids.take(remaining) {
-            hashed.push(hash_of(id), u32::try_from(self.added).unwrap_or(u32::MAX));
+        for (id, slot) in entries.take(remaining) {
+            hashed.push(hash_of(id), slot);
             self.added = self.added.saturating_add(1);
         }
         if self.added == self.count && self.count >= THREADED_IDS_MIN {

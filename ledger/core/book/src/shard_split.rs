@@ -44,7 +44,7 @@ impl Book {
             if !moves && leaves == record.has_moved_away() {
                 continue;
             }
-            let (_, unbilled) = loans.posted_state(slot);
+            let (_, unbilled) = loans.posted_state(slot, accounts);
             let product_id = loans.register.agreement(slot).product_id;
             if moves {
                 moved.entry(product_id).or_default().replace(&Unbilled::default(), &unbilled);

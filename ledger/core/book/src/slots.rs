@@ -158,6 +158,13 @@ impl SlotIndex {
         size_of_val(&*self.entries)
     }
 
+    /// Removes a slot if it is present.
+    pub(crate) fn discard(&mut self, hash: u32, slot: u32) {
+        if self.find(hash, |other| other == slot).is_some() {
+            self.remove(hash, slot);
+        }
+    }
+
     /// Removes a slot, which must be present.
     pub fn remove(&mut self, hash: u32, slot: u32) {
         let mask = self.mask();

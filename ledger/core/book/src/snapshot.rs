@@ -3,7 +3,7 @@
 //!
 //! [`Book::freeze`] fixes the point in time. [`Book::take_frozen`] returns the pages that changed since the
 //! last checkpoint, a few at a time. [`Restore`] rebuilds the same book from all pages. Indexes are not
-//! stored: they are rebuilt from the records.
+//! stored, except those of retired records: they are rebuilt from the records.
 
 pub use crate::tables::{Table, TablePage};
 
@@ -24,10 +24,12 @@ use crate::purpose::register::Purposes;
 use crate::quantity::Timestamp;
 use crate::receivables::register::{ReceivableTables, Receivables};
 use crate::restored_index::RestoredIndex;
+use crate::retirement::{PageSource, Retirement, SkippedPages, TieredTables, describes_retirement};
 use crate::tail::Tail;
 use crate::transfer::Transfer;
 use core::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 /// The format version of the tables and header. It is incremented for every change that an earlier release
@@ -112,6 +114,7 @@ impl Book {
     /// Fixes the point in time of a checkpoint. [`Book::take_frozen`] then returns the pages that changed
     /// since the previous one.
     pub fn freeze(&mut self) -> Frozen {
+        let retired = self.freeze_retirement();
         self.accounts.table.freeze();
         self.accounts.limits.freeze();
         self.pendings.table.freeze();
@@ -152,6 +155,7 @@ impl Book {
             let behaviour_bytes = [self.behaviour().as_bytes(), &self.callers.encode()].concat();
             pages.extend(byte_pages(Table::Behaviour, &behaviour_bytes));
         }
+        pages.extend(byte_pages(Table::Retirement, &retired));
         Frozen { header, pages }
     }
 
@@ -209,6 +213,8 @@ pub struct Restore {
     value_days: PackedTable,
     behaviour: Behaviour,
     callers: Callers,
+    retirement: Retirement,
+    skipped: SkippedPages,
     next: BTreeMap<u16, u32>,
 }
 
@@ -245,6 +251,20 @@ impl Restore {
         }
     }
 
+    /// Leaves the retired records in `source`, the checkpoint that is being restored. Call it before the first
+    /// page, and omit the pages that it returns. Without this call, every record is loaded into memory.
+    ///
+    /// # Errors
+    /// Returns an error message if the list of retired records cannot be read.
+    pub fn skip_retired(&mut self, source: Arc<dyn PageSource>) -> Result<SkippedPages, String> {
+        let [loans, facts, events, orders] = self.loan_tables.tiered_tables();
+        let tables: TieredTables<'_> =
+            [loans, facts, events, orders, (Table::DecisionRecords, &mut self.decision_records)];
+        self.skipped = self.retirement.resume(source, tables)?;
+        self.loan_tables.size_indexes();
+        Ok(self.skipped.clone())
+    }
+
     fn restore_accounts(&mut self, bytes: &[u8]) {
         self.accounts.restore_page(bytes);
         self.account_ids.add_page(self.accounts.last_restored_page().map(|(_, account)| account.id.get()));
@@ -259,6 +279,13 @@ impl Restore {
             return Err(format!("page {page} of table {table} has {} bytes, not {PAGE_BYTES}", bytes.len()));
         }
         let expected = self.next.entry(table).or_default();
+        if describes_retirement(table) {
+            *expected = page;
+        } else {
+            while self.skipped.contains(table, *expected) {
+                *expected = expected.saturating_add(1);
+            }
+        }
         if *expected != page {
             return Err(format!("table {table} has page {page} where page {expected} was expected"));
         }
@@ -295,6 +322,7 @@ impl Restore {
                 self.behaviour = version;
                 self.callers = Callers::read(callers).unwrap_or_default();
             }
+            Some(Table::Retirement | Table::RetiredIds) => {}
             None => return Err(format!("table {table} is unknown to this release")),
         }
         Ok(())
@@ -370,6 +398,7 @@ impl Restore {
                 self.value_days,
             )?,
             leg_buffer: Vec::new(),
+            retirement: self.retirement,
             clock: header.clock,
             ended_pendings: BTreeMap::new(),
             day_end_item: None,

@@ -56,10 +56,14 @@ pub enum Table {
     Handovers = 43,
     /// The parties with recourse liability for parts.
     Backers = 44,
+    /// The records that are not in memory, and the bounds of their indexes, as bytes.
+    Retirement = 90,
+    /// The leaves of the indexes of retired records.
+    RetiredIds = 91,
 }
 
 impl Table {
-    const ALL: [(u16, Table); 26] = [
+    const ALL: [(u16, Table); 28] = [
         (1, Table::Accounts),
         (2, Table::Limits),
         (3, Table::Pendings),
@@ -86,11 +90,13 @@ impl Table {
         (42, Table::ClaimParts),
         (43, Table::Handovers),
         (44, Table::Backers),
+        (90, Table::Retirement),
+        (91, Table::RetiredIds),
     ];
 
     /// The tables of the open chunk, the products and the payment files. Every checkpoint contains all of
     /// their pages and reuses none from an earlier checkpoint.
-    pub const OF_OPEN_CHUNK: [Table; 10] = [
+    pub const OF_OPEN_CHUNK: [Table; 11] = [
         Table::Records,
         Table::Touches,
         Table::PartPosts,
@@ -101,6 +107,7 @@ impl Table {
         Table::Purposes,
         Table::Decisions,
         Table::Receivables,
+        Table::Retirement,
     ];
 
     /// Returns the table's number in a checkpoint.
@@ -120,6 +127,6 @@ pub struct TablePage {
     pub table: Table,
     /// The page number.
     pub page: u32,
-    /// The contents: exactly [`PAGE_BYTES`](crate::pages::PAGE_BYTES) bytes.
+    /// The contents: exactly `PAGE_BYTES` bytes.
     pub bytes: Vec<u8>,
 }

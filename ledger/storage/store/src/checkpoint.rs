@@ -28,6 +28,7 @@ mod draft;
 mod error;
 mod generation;
 mod manifest;
+mod marker;
 mod page_location;
 #[cfg(test)]
 mod tests;
@@ -35,12 +36,13 @@ mod tests;
 pub use draft::Draft;
 pub use error::CheckpointError;
 pub use generation::{Generation, PageVisitor};
+pub use marker::CorruptionMarker;
 pub use page_location::PageLocation;
 
 use crate::disk::{BLOCK_BYTES, Disk, File};
 use manifest::{Manifest, name_of, number_of};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 /// The size of every page.
 pub const PAGE_BYTES: usize = 65_536;
@@ -73,7 +75,7 @@ pub struct PageStore {
     current: Arc<Generation>,
     previous: Option<Arc<Generation>>,
     /// Generations that may still have readers.
-    readers: Vec<Weak<Generation>>,
+    readers: Mutex<Vec<Weak<Generation>>>,
     /// The highest generation that has ever had a manifest in this directory.
     last_number: u64,
     poison: Option<String>,
@@ -147,7 +149,7 @@ impl PageStore {
         let older = numbers.iter().copied().rfind(|older| *older < current.number());
         let previous = older.and_then(|older| load(older).ok());
         let last_number = numbers.last().copied().unwrap_or(0);
-        let (directory, readers) = (directory.to_owned(), Vec::new());
+        let (directory, readers) = (directory.to_owned(), Mutex::default());
         Ok(Self { disk, directory, current, previous, readers, last_number, poison: None })
     }
 
@@ -170,9 +172,20 @@ impl PageStore {
     /// Returns the checkpoint that was last opened or written. Any thread can read it for as long as it holds
     /// it.
     pub fn current(&mut self) -> Arc<Generation> {
-        self.readers.retain(|readers| readers.strong_count() > 0);
-        self.readers.push(Arc::downgrade(&self.current));
+        self.hold()
+    }
+
+    /// Like [`Self::current`], through a shared reference.
+    pub fn hold(&self) -> Arc<Generation> {
+        let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
+        readers.retain(|reader| reader.strong_count() > 0);
+        readers.push(Arc::downgrade(&self.current));
         Arc::clone(&self.current)
+    }
+
+    /// Returns the marker that asks the next start to verify every page.
+    pub fn corruption_marker(&self) -> CorruptionMarker {
+        CorruptionMarker::new(Arc::clone(&self.disk), &self.directory)
     }
 
     /// Returns the number of the current checkpoint, or zero if there is none yet.
@@ -245,7 +258,8 @@ impl PageStore {
     /// generation that still has a reader.
     fn slots_in_use(&self) -> Vec<bool> {
         let mut used = Vec::new();
-        let readers: Vec<_> = self.readers.iter().filter_map(Weak::upgrade).collect();
+        let readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let readers: Vec<_> = readers.iter().filter_map(Weak::upgrade).collect();
         for generation in readers.iter().chain(&self.previous).chain([&self.current]) {
             for (_, location) in generation.pages() {
                 let slot = usize::try_from(location.slot).unwrap_or(usize::MAX);

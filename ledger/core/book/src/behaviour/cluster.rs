@@ -69,6 +69,9 @@ rules! {
     /// A cross-shard reservation cannot be posted while the payer's account is closed.
     rejects_cross_shard_posts_of_closed_payers since SIXTH;
 
+    /// Closed loans and old decisions leave memory. Checkpoints list them, and a digest hashes large tables by page.
+    retires_closed_loans since SIXTH;
+
     /// Changes to customer records are ordered by the log of the customer's shard.
     logs_customer_records since SIXTH;
 

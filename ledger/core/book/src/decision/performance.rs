@@ -4,7 +4,7 @@
 
 use super::Hash;
 use super::order::DecisionOutcome;
-use super::register::Decisions;
+use super::register::{DecisionRecord, Decisions};
 use super::score::ScoreScale;
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
@@ -82,7 +82,7 @@ impl Decisions {
                 first_time: LoansOfModel::default(),
             })
             .collect();
-        for record in self.records.iter().filter(|record| record.is_served()) {
+        for record in self.records.values().filter(DecisionRecord::is_served) {
             let (Some(outcome), Some(model)) = (record.outcome(), models.get_mut(record.model())) else {
                 continue;
             };

@@ -2,16 +2,21 @@
 //! them.
 //!
 //! **Invariants.** Records are append-only. Only the flag for whether this shard serves the customer ever
-//! changes. Every index is derived from the records.
+//! changes. Every index is derived from the records. Old decisions leave memory (see
+//! [`retirement`](crate::retirement)); withdrawn consents never do.
 
 use super::order::{CreditDecision, DecisionCause, DecisionOutcome};
 use super::score::{Score, ScoreScale};
 use super::{FILES_MAX, Hash};
+use crate::behaviour::Behaviour;
 use crate::codec::{Reader, Writer};
 use crate::home::{Side, Slots};
-use crate::pages::{PagedTable, per_page};
+use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp};
+use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
+use fen_terms::Day;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -20,6 +25,9 @@ const WITHDRAWN: u8 = u8::MAX;
 
 /// The number of most recent decisions that are searched for open referrals.
 const RECENT_DECISIONS_MAX: usize = 100_000;
+
+/// The number of pages whose ids are stored in one step of retirement.
+const BATCH_PAGES: usize = 16;
 
 /// A stored decision or consent withdrawal.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -85,7 +93,7 @@ pub struct DecisionView {
 }
 
 /// Decision records in insertion order.
-pub(crate) type DecisionTable = PagedTable<DecisionRecord, { per_page::<DecisionRecord>() }>;
+pub(crate) type DecisionTable = TieredTable<DecisionRecord, { per_page::<DecisionRecord>() }>;
 
 /// The register of credit decisions. See the module documentation.
 #[derive(Default)]
@@ -154,7 +162,7 @@ impl Decisions {
     /// referred and their accounts have had no later decision. Only the most recent decisions are searched.
     pub fn referred(&self, limit: usize) -> Vec<u128> {
         let mut seen_accounts = BTreeSet::new();
-        let latest = self.records.iter().rev().take(RECENT_DECISIONS_MAX);
+        let latest = self.records.values().rev().take(RECENT_DECISIONS_MAX);
         let latest = latest.filter(|record| record.is_served() && record.outcome().is_some());
         let open = latest.filter(|record| {
             seen_accounts.insert(record.account) && record.outcome() == Some(DecisionOutcome::Refer)
@@ -172,8 +180,40 @@ impl Decisions {
         (position < self.records.len()).then(|| self.records.read(position).id)
     }
 
-    pub(crate) fn find(&self, id: u128) -> Option<&DecisionRecord> {
-        self.by_case.get(&id).map(|position| self.records.get(to_usize(*position)))
+    pub(crate) fn find(&self, id: u128) -> Option<Cow<'_, DecisionRecord>> {
+        let stored = || usize::try_from(*self.records.ids[0].find(id).last()?).ok();
+        let position = self.by_case.get(&id).map(|position| to_usize(*position)).or_else(stored)?;
+        Some(self.records.get(position))
+    }
+
+    /// Moves the ids of a batch of old decisions from memory to the stored index. Returns `false` if no full page
+    /// of decisions is old enough.
+    pub(crate) fn index_old(&mut self, horizon: Day) -> bool {
+        let (records, first) = (&self.records, self.records.indexed);
+        let end_of = |pages: usize| first.saturating_add(pages.saturating_mul(per_page::<DecisionRecord>()));
+        let is_old = |end: &usize| {
+            *end <= records.len() && records.read(end.saturating_sub(1)).day <= horizon.number()
+        };
+        let Some(end) = (1..=BATCH_PAGES).map(end_of).take_while(is_old).last() else { return false };
+        let mut batch = Vec::new();
+        for position in first..end {
+            let record = self.records.read(position);
+            if record.outcome != WITHDRAWN {
+                self.by_case.remove(&record.id);
+                batch.push((record.id, u64::from(to_u32(position))));
+            }
+        }
+        self.records.ids[0].insert(batch);
+        self.records.indexed = end;
+        true
+    }
+
+    /// Retires the decisions in the next resident page whose ids are stored. Returns the page after it.
+    pub(crate) fn retire_page(&mut self, from: usize) -> Option<usize> {
+        let page = self.records.next_resident_page(from, self.records.indexed)?;
+        let positions = self.records.select(page, &|_, record| record.outcome != WITHDRAWN);
+        self.records.evict(&positions);
+        Some(page.saturating_add(1))
     }
 
     /// Returns whether an identical decision was already recorded for the application.
@@ -257,15 +297,18 @@ impl Decisions {
     }
 
     fn index(&mut self, position: u32) {
-        let record = self.records.get(to_usize(position));
-        let index = if record.outcome == WITHDRAWN { &mut self.by_consent } else { &mut self.by_case };
-        index.insert(record.id, position);
+        let record = self.records.read(to_usize(position));
+        if record.outcome == WITHDRAWN {
+            self.by_consent.insert(record.id, position);
+        } else if to_usize(position) >= self.records.indexed {
+            self.by_case.insert(record.id, position);
+        }
     }
 
     /// Applies a shard split. Decisions move between shards with their customers.
     pub(crate) fn split(&mut self, moving: &Slots, side: Side) {
         for position in 0..self.records.len() {
-            let record = self.records.get(position);
+            let record = self.records.read(position);
             let moves = moving.holds(AccountId::new(record.account));
             let leaves = match side {
                 Side::Parent => moves || !record.is_served(),
@@ -278,12 +321,7 @@ impl Decisions {
     }
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
-        let remaining = pages_max.saturating_sub(pages.len());
-        pages.extend(self.records.take_frozen(remaining).into_iter().map(|copy| TablePage {
-            table: Table::DecisionRecords,
-            page: copy.page,
-            bytes: copy.bytes,
-        }));
+        self.records.take_frozen(Table::DecisionRecords, pages_max, pages);
     }
 
     /// Serializes the models, the policies and the table length. Empty for a book without decisions.
@@ -341,20 +379,28 @@ impl Decisions {
                     && to_usize(record.policy) < decisions.policies.len()
                     && record.outcome().is_some())
         };
-        if !reader.has_only_zeros() || !decisions.records.iter().all(is_valid) {
+        if !reader.has_only_zeros() || !decisions.records.resident().all(|(_, record)| is_valid(&record)) {
             return None;
         }
-        (0..to_u32(decisions.records.len())).for_each(|position| decisions.index(position));
+        let resident: Vec<u32> = decisions.records.resident().map(|(position, _)| to_u32(position)).collect();
+        for position in resident {
+            decisions.index(position);
+        }
         Some(decisions)
     }
 
     /// Passes the complete decision state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.feed_under(Behaviour::FIRST, sink);
+    }
+
+    /// Like [`Decisions::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
+    pub fn feed_under(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
         if self.records.is_empty() {
             return;
         }
         sink(&self.to_bytes());
-        self.records.values().for_each(|record| sink(record.as_bytes()));
+        self.records.feed(first_hashed_page(behaviour), sink);
     }
 }
 

@@ -337,10 +337,10 @@ impl Loans {
     }
     /// Returns the watch list up to the given length, most days past due first. It contains loans that are
     /// past due or are classified below normal for another reason, such as restructured loans under
-    /// observation. Like a portfolio, it reads every loan's record.
+    /// observation. It reads every loan that is not retired.
     pub fn to_watch(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
         let mut found = Vec::new();
-        for slot in self.register.served_slots() {
+        for slot in self.register.active_slots() {
             let PortfolioLoan { classification, lost_principal, category, .. } =
                 self.portfolio_entry(slot, accounts);
             let is_open = category == PortfolioState::Open && lost_principal.is_none();

@@ -64,6 +64,11 @@ impl Generation {
         self.manifest.pages.iter().map(|(id, location)| (*id, location))
     }
 
+    /// Returns the location of a page, or `None` if the page does not exist.
+    pub fn location(&self, id: PageId) -> Option<&PageLocation> {
+        self.manifest.pages.get(&id)
+    }
+
     /// Returns the manifest, from which the next checkpoint starts.
     pub(super) fn manifest(&self) -> &Manifest {
         &self.manifest
@@ -97,12 +102,25 @@ impl Generation {
     /// # Errors
     /// Returns an error for the first page that is corrupt or that `visit` rejects.
     pub fn load(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
-        if self.manifest.pages.len() >= READ_AHEAD_PAGES_MIN {
-            return self.load_ahead(visit);
+        self.load_where(&|_| true, visit)
+    }
+
+    /// Like [`Self::load`], for the pages that `is_wanted` selects. The others are not read.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Self::load`].
+    pub fn load_where(
+        &self,
+        is_wanted: &dyn Fn(PageId) -> bool,
+        visit: &mut PageVisitor<'_>,
+    ) -> Result<(), CheckpointError> {
+        let wanted: Run<'_> = self.pages().filter(|(id, _)| is_wanted(*id)).collect();
+        if wanted.len() >= READ_AHEAD_PAGES_MIN {
+            return self.load_ahead(wanted, visit);
         }
-        let buffer_bytes = self.manifest.pages.len().min(RUN_PAGES) * PAGE_BYTES;
+        let buffer_bytes = wanted.len().min(RUN_PAGES) * PAGE_BYTES;
         let (mut stored, mut pages) = (Blocks::zeroed(buffer_bytes), Blocks::zeroed(buffer_bytes));
-        for run in self.runs() {
+        for run in runs(wanted) {
             self.read_run(&run, &mut stored, &mut pages)?;
             visit_run(&run, &pages, visit)?;
         }
@@ -110,7 +128,7 @@ impl Generation {
     }
 
     /// Like [`Self::load`], but a separate thread reads ahead while pages are visited.
-    fn load_ahead(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
+    fn load_ahead(&self, wanted: Run<'_>, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
         thread::scope(|scope| {
             let (filled_tx, filled_rx) = bounded(READ_AHEAD_RUNS);
             let (empty_tx, empty_rx) = bounded(READ_AHEAD_RUNS);
@@ -119,7 +137,7 @@ impl Generation {
             }
             let read_all = move || {
                 let mut stored = Blocks::zeroed(RUN_PAGES * PAGE_BYTES);
-                for (run, mut pages) in self.runs().zip(&empty_rx) {
+                for (run, mut pages) in runs(wanted).zip(&empty_rx) {
                     let result = self.read_run(&run, &mut stored, &mut pages);
                     let is_last = result.is_err();
                     if filled_tx.send(result.map(|()| (run, pages))).is_err() || is_last {
@@ -136,21 +154,6 @@ impl Generation {
                 let _returned = empty_tx.send(pages);
             }
             Ok(())
-        })
-    }
-
-    /// Returns the pages in id order, grouped into contiguous runs.
-    fn runs(&self) -> impl Iterator<Item = Run<'_>> {
-        let mut rest = self.pages().peekable();
-        iter::from_fn(move || {
-            let mut run = vec![rest.next()?];
-            while run.len() < RUN_PAGES
-                && let Some((_, next)) = rest.peek()
-                && run.last().is_some_and(|(_, last)| last.end() == Some(next.slot))
-            {
-                run.extend(rest.next());
-            }
-            Some(run)
         })
     }
 
@@ -175,6 +178,21 @@ impl Generation {
         }
         Ok(())
     }
+}
+
+/// Groups pages into contiguous runs, keeping their order.
+fn runs(pages: Run<'_>) -> impl Iterator<Item = Run<'_>> {
+    let mut rest = pages.into_iter().peekable();
+    iter::from_fn(move || {
+        let mut run = vec![rest.next()?];
+        while run.len() < RUN_PAGES
+            && let Some((_, next)) = rest.peek()
+            && run.last().is_some_and(|(_, last)| last.end() == Some(next.slot))
+        {
+            run.extend(rest.next());
+        }
+        Some(run)
+    })
 }
 
 fn visit_run(run: &Run<'_>, pages: &Blocks, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {

@@ -5,7 +5,8 @@
 //! referenced by the number of its first line. An entry is its length followed by its bytes, zero-padded to a
 //! whole number of lines.
 
-use crate::pages::{PagedTable, per_page};
+use crate::pages::{TieredTable, per_page};
+use std::ops::Range;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The size of a line in bytes.
@@ -17,7 +18,7 @@ const LINE_BYTES: usize = 32;
 pub(crate) struct Line([u8; LINE_BYTES]);
 
 /// The lines of a blob store.
-pub(crate) type Lines = PagedTable<Line, { per_page::<Line>() }>;
+pub(crate) type Lines = TieredTable<Line, { per_page::<Line>() }>;
 
 /// An append-only blob store. See the module documentation.
 #[derive(Default)]
@@ -25,10 +26,15 @@ pub(crate) struct BlobStore {
     pub(crate) lines: Lines,
 }
 
+/// Returns the size of the entry that starts with these bytes, including its length field.
+fn stored_len(entry: &[u8]) -> Option<usize> {
+    usize::try_from(u32::from_le_bytes(*entry.first_chunk::<4>()?)).ok()?.checked_add(4)
+}
+
 impl BlobStore {
     /// Appends an entry and returns the number of its first line.
-    pub(crate) fn write(&mut self, bytes: &[u8]) -> u32 {
-        let position = u32::try_from(self.lines.len()).expect("a blob store has fewer than 2^32 lines");
+    pub(crate) fn write(&mut self, bytes: &[u8]) -> u64 {
+        let position = u64::try_from(self.lines.len()).unwrap_or(u64::MAX);
         let len = u32::try_from(bytes.len()).expect("an entry is no longer than a command");
         let mut entry = Vec::with_capacity(bytes.len().saturating_add(4));
         entry.extend_from_slice(&len.to_le_bytes());
@@ -41,33 +47,31 @@ impl BlobStore {
         position
     }
 
+    /// Returns the lines of the entry at a position, or `None` if no valid entry can start there.
+    pub(crate) fn lines_at(&self, position: u64) -> Option<Range<usize>> {
+        let first = usize::try_from(position).ok().filter(|first| *first < self.lines.len())?;
+        let end = first.checked_add(stored_len(&self.lines.read(first).0)?.div_ceil(LINE_BYTES))?;
+        (end <= self.lines.len()).then_some(first..end)
+    }
+
     /// Returns the entry at a position and the position of the next one, or `None` if no valid entry can
     /// start there.
-    pub(crate) fn read(&self, position: u32) -> Option<(Vec<u8>, u32)> {
-        let first = usize::try_from(position).ok()?;
-        if first >= self.lines.len() {
-            return None;
+    pub(crate) fn read(&self, position: u64) -> Option<(Vec<u8>, u64)> {
+        let lines = self.lines_at(position)?;
+        let next_position = u64::try_from(lines.end).ok()?;
+        let mut bytes = Vec::with_capacity(lines.len().saturating_mul(LINE_BYTES));
+        for line in lines {
+            bytes.extend_from_slice(&self.lines.read(line).0);
         }
-        let (head, _) = self.lines.get(first).0.split_first_chunk::<4>()?;
-        let len = usize::try_from(u32::from_le_bytes(*head)).ok()?;
-        let total_len = len.checked_add(4)?;
-        let next_position = first.checked_add(total_len.div_ceil(LINE_BYTES))?;
-        if next_position > self.lines.len() {
-            return None;
-        }
-        let mut bytes = Vec::with_capacity(total_len.next_multiple_of(LINE_BYTES));
-        for line in first..next_position {
-            bytes.extend_from_slice(&self.lines.get(line).0);
-        }
-        bytes.truncate(total_len);
+        bytes.truncate(stored_len(&bytes)?);
         bytes.drain(..4);
-        Some((bytes, u32::try_from(next_position).ok()?))
+        Some((bytes, next_position))
     }
 
     /// Returns all entries in the order in which they were written.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Option<Vec<u8>>> + '_ {
-        let mut position = 0_u32;
-        let end = u32::try_from(self.lines.len()).unwrap_or(u32::MAX);
+        let mut position = 0_u64;
+        let end = u64::try_from(self.lines.len()).unwrap_or(u64::MAX);
         core::iter::from_fn(move || {
             if position >= end {
                 return None;
@@ -87,12 +91,12 @@ mod tests {
     fn entries_round_trip() {
         let mut blobs = BlobStore::default();
         let entries: Vec<Vec<u8>> = (0..200_u8).map(|len| vec![len; usize::from(len)]).collect();
-        let positions: Vec<u32> = entries.iter().map(|entry| blobs.write(entry)).collect();
+        let positions: Vec<u64> = entries.iter().map(|entry| blobs.write(entry)).collect();
         for (entry, position) in entries.iter().zip(positions) {
             assert_eq!(&blobs.read(position).unwrap().0, entry);
         }
         let all: Vec<Vec<u8>> = blobs.entries().map(Option::unwrap).collect();
         assert_eq!(all, entries);
-        assert!(blobs.read(u32::try_from(blobs.lines.len()).unwrap()).is_none());
+        assert!(blobs.read(u64::try_from(blobs.lines.len()).unwrap()).is_none());
     }
 }

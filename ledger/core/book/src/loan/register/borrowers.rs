@@ -34,29 +34,46 @@ impl Borrower {
 pub(crate) struct Borrowers {
     /// The first loan of each borrower's list.
     first: SlotIndex,
-    /// The next loan on the same list, by slot. Unset for the last loan and for loans on no list.
-    next: Vec<LoanSlot>,
+    /// The next loan on the same list, under the [`link_key`] of each loan that has one.
+    next: SlotIndex,
 }
 
 impl Default for Borrowers {
     fn default() -> Self {
-        Self { first: SlotIndex::with_capacity(0), next: Vec::new() }
+        Self { first: SlotIndex::with_capacity(0), next: SlotIndex::default() }
     }
 }
 
-fn to_usize(slot: LoanSlot) -> usize {
-    usize::try_from(slot).unwrap_or(usize::MAX)
+/// Spreads slots over the range of hashes. The factor is odd, so no two slots have the same key.
+fn link_key(slot: LoanSlot) -> u32 {
+    slot.wrapping_mul(0x9e37_79b1)
 }
 
 impl Borrowers {
-    /// Rebuilds the lists from the open loans, given in slot order, out of `loans` in total. Also returns the
+    fn next(&self, slot: LoanSlot) -> LoanSlot {
+        self.next.candidate(link_key(slot)).unwrap_or(NONE)
+    }
+
+    /// Sets a loan's successor and returns the previous one.
+    fn replace_next(&mut self, slot: LoanSlot, next: LoanSlot) -> LoanSlot {
+        let previous = self.next(slot);
+        if previous != NONE {
+            self.next.remove(link_key(slot), previous);
+        }
+        if next != NONE {
+            self.next.insert(link_key(slot), next);
+        }
+        previous
+    }
+
+    /// Rebuilds the lists from the open loans, given in slot order, of which there are at most `loans`. Also returns the
     /// loans that are not their borrower's first.
     pub(crate) fn restore(
         loans: usize,
         open: impl Iterator<Item = LoanSlot>,
         borrower_of: impl Fn(LoanSlot) -> Borrower,
     ) -> (Self, Vec<LoanSlot>) {
-        let mut borrowers = Self { first: SlotIndex::with_capacity(loans), next: vec![NONE; loans] };
+        let mut borrowers = Self { first: SlotIndex::with_capacity(loans), next: SlotIndex::default() };
         let (mut additional, mut hashed) = (Vec::new(), HashedSlots::with_capacity(loans));
         open.for_each(|slot| hashed.push(borrower_of(slot).hash(), slot));
         for (hash, slot) in hashed.entries() {
@@ -86,24 +103,22 @@ impl Borrowers {
         let mut cursor =
             self.first.find(borrower.hash(), |slot| borrower_of(slot) == borrower).unwrap_or(NONE);
         core::iter::from_fn(move || {
-            let slot = cursor;
-            cursor = self.next.get(to_usize(slot)).copied().unwrap_or(NONE);
-            (slot != NONE).then_some(slot)
+            let slot = Some(cursor).filter(|slot| *slot != NONE)?;
+            cursor = self.next(slot);
+            Some(slot)
         })
     }
 
     /// Adds a loan to its borrower's list. Returns true if it is the first loan on the list.
     pub(crate) fn add(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
-        if self.next.len() <= to_usize(slot) {
-            self.next.resize(to_usize(slot).saturating_add(1), NONE);
-        }
         self.add_hashed(borrower_of(slot).hash(), slot, borrower_of)
     }
 
     fn add_hashed(&mut self, hash: u32, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
         let first = self.first.find(hash, |first| borrower_of(first) == borrower_of(slot));
         if let Some(first) = first {
-            self.next[to_usize(slot)] = core::mem::replace(&mut self.next[to_usize(first)], slot);
+            let second = self.replace_next(first, slot);
+            self.replace_next(slot, second);
         } else {
             self.first.insert(hash, slot);
         }
@@ -116,8 +131,7 @@ impl Borrowers {
         let hash = borrower.hash();
         let first = self.first.find(hash, |first| borrower_of(first) == borrower);
         let first = first.expect("an open loan is on its borrower's list");
-        let after = self.next[to_usize(slot)];
-        self.next[to_usize(slot)] = NONE;
+        let after = self.replace_next(slot, NONE);
         if first == slot {
             self.first.remove(hash, slot);
             if after != NONE {
@@ -126,11 +140,11 @@ impl Borrowers {
             return after == NONE;
         }
         let mut before = first;
-        while self.next[to_usize(before)] != slot {
-            before = self.next[to_usize(before)];
+        while self.next(before) != slot {
+            before = self.next(before);
             assert!(before != NONE, "an open loan is on its borrower's list");
         }
-        self.next[to_usize(before)] = after;
+        self.replace_next(before, after);
         false
     }
 }

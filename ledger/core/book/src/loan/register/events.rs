@@ -1,15 +1,19 @@
 //! Accepted loan commands, indexed by id. Each takes 48 bytes, and those that do not fit use a blob store.
+//!
+//! The ids of old commands are in the table's stored indexes, one for the ids of clients and one for those of the
+//! bank. The index in memory has the rest. It holds slots modulo 2^32 - 1, which is more than its capacity.
 
 use super::super::allocation::InAdvance;
 use super::super::event::EventId;
 use super::super::order::{LoanAction, LoanOrder};
 use super::blobs::BlobStore;
-use super::record::{EventRecord, EventTable};
-use crate::bank_ids::HighestIds;
+use super::record::{EventRecord, EventSlot, EventTable};
+use crate::bank_ids::{HighestIds, is_bank_id};
 use crate::codec::{Reader, Writer};
 use crate::packed::PackedIndex;
 use crate::quantity::{AccountId, Amount};
 use crate::slots::{SlotIndex, hash_of};
+use std::borrow::Cow;
 
 /// The table of accepted loan commands. See the module documentation.
 pub(crate) struct Events {
@@ -32,8 +36,29 @@ impl Default for Events {
     }
 }
 
-fn to_usize(slot: u32) -> usize {
+fn to_usize(slot: EventSlot) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
+}
+
+/// Converts an index of the event table to a slot.
+pub(super) fn to_event_slot(index: usize) -> EventSlot {
+    u64::try_from(index).unwrap_or(u64::MAX)
+}
+
+/// The number of different values in the index in memory.
+const INDEX_VALUES: u64 = 0xffff_ffff;
+
+/// Returns the value that represents a slot in the index in memory.
+#[inline]
+pub(super) fn index_value(slot: EventSlot) -> u32 {
+    u32::try_from(slot % INDEX_VALUES).unwrap_or(0)
+}
+
+/// Returns the first slot from `first` on that an index value represents.
+#[inline]
+fn indexed_slot(first: EventSlot, value: u32) -> EventSlot {
+    let distance = u64::from(value).saturating_add(INDEX_VALUES).saturating_sub(first % INDEX_VALUES);
+    first.saturating_add(distance % INDEX_VALUES)
 }
 
 /// Converts the amount of a loan event, which is bounded by [`MONEY_MAX`](super::super::money::MONEY_MAX).
@@ -69,20 +94,47 @@ impl Events {
     }
 
     /// Returns the slot of a command.
-    pub(crate) fn find(&self, id: EventId) -> Option<u32> {
+    pub(crate) fn find(&self, id: EventId) -> Option<EventSlot> {
+        let stored = || self.table.ids[usize::from(is_bank_id(id))].find(id).first().copied();
+        self.find_recent(id).or_else(stored)
+    }
+
+    fn find_recent(&self, id: EventId) -> Option<EventSlot> {
         if self.highest.is_below(id) {
             return None;
         }
-        let hash = hash_of(id);
-        let found = self.index.find(hash, |slot| self.table.get(to_usize(slot)).id == id);
-        found.or_else(|| self.packed_index.find(hash, |slot| self.table.read(to_usize(slot)).id == id))
+        let (hash, first) = (hash_of(id), to_event_slot(self.table.indexed));
+        // The packed index keeps the values of ids that have been stored since.
+        let is_match = |value| {
+            let slot = to_usize(indexed_slot(first, value));
+            slot < self.table.len() && self.table.read(slot).id == id
+        };
+        let found = self.index.find(hash, is_match).or_else(|| self.packed_index.find(hash, is_match));
+        found.map(|value| indexed_slot(first, value))
+    }
+
+    /// Moves the ids of the commands below a slot from memory to the stored indexes.
+    pub(super) fn store_ids_below(&mut self, end: usize) {
+        let mut batches = [Vec::new(), Vec::new()];
+        for index in self.table.indexed..end {
+            let (id, slot) = (self.table.read(index).id, to_event_slot(index));
+            self.index.discard(hash_of(id), index_value(slot));
+            batches[usize::from(is_bank_id(id))].push((id, slot));
+        }
+        for (stored, batch) in self.table.ids.iter_mut().zip(batches) {
+            stored.insert(batch);
+        }
+        self.table.indexed = end;
     }
 
     /// Packs the commands of the loans that `is_cold` selects by slot.
     pub(super) fn pack(&mut self, is_cold: &dyn Fn(u32) -> bool) {
-        let flags: Vec<bool> = self.table.values().map(|event| is_cold(event.loan)).collect();
-        self.table.pack(&|slot, _| flags[slot]);
-        self.packed_index.take_from(&mut self.index, &|slot| flags[to_usize(slot)]);
+        let recent = self.table.indexed..self.table.len();
+        let flags: Vec<bool> = recent.map(|slot| is_cold(self.table.read(slot).loan)).collect();
+        self.table.pack(&|_, event| is_cold(event.loan));
+        let first = to_event_slot(self.table.indexed);
+        let is_cold_value = |value| flags[to_usize(indexed_slot(first, value).saturating_sub(first))];
+        self.packed_index.take_from(&mut self.index, &is_cold_value);
     }
 
     /// Returns the bytes allocated for the records and their id index.
@@ -97,35 +149,50 @@ impl Events {
     }
 
     /// Returns the record of a command.
-    pub(crate) fn record(&self, slot: u32) -> &EventRecord {
+    #[inline]
+    pub(crate) fn record(&self, slot: EventSlot) -> Cow<'_, EventRecord> {
         self.table.get(to_usize(slot))
     }
 
     /// Reads a command whose fields are in the blob store.
     pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
-        let read = u32::try_from(event.amount).ok().and_then(|index| self.blobs.read(index));
+        let read = self.blobs.read(event.amount);
         let order = read.and_then(|(bytes, _)| Reader::new(&bytes).order());
         order.expect("the event blob store must contain only valid loan commands")
     }
 
     /// Writes a command to the blob store.
-    pub(super) fn write(&mut self, order: &LoanOrder) -> u32 {
+    pub(super) fn write(&mut self, order: &LoanOrder) -> u64 {
         let mut writer = Writer::default();
         writer.order(order);
         self.blobs.write(&writer.bytes)
     }
 
     /// Adds a record.
-    pub(super) fn add(&mut self, event: EventRecord) -> u32 {
-        let slot =
-            u32::try_from(self.table.push(event)).expect("a shard holds fewer than 2^32 loan commands");
-        self.index.insert(hash_of(event.id), slot);
+    pub(super) fn add(&mut self, event: EventRecord) -> EventSlot {
+        let slot = to_event_slot(self.table.push(event));
+        self.index.insert(hash_of(event.id), index_value(slot));
         self.highest.record(event.id);
         slot
     }
 
     /// Marks a command as reversed.
-    pub(crate) fn reverse(&mut self, slot: u32) {
+    pub(crate) fn reverse(&mut self, slot: EventSlot) {
         self.table.get_mut(to_usize(slot)).is_reversed = 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn index_values_identify_slots_across_the_wrap() {
+        for first in [0, 5, INDEX_VALUES - 2, INDEX_VALUES, 1 << 37] {
+            for slot in [0, 1, 2, 3, 3_000_000_000].map(|distance| first + distance) {
+                assert_ne!(index_value(slot), u32::MAX);
+                assert_eq!(indexed_slot(first, index_value(slot)), slot);
+            }
+        }
     }
 }

@@ -6,8 +6,8 @@
 //! materialized as a [`Loan`], because its events are linked from newest to oldest. The indexes (ids,
 //! calendar, borrowers) are derived from the records and rebuilt on restart.
 //!
-//! **Invariants.** A slot is never reused. A loan is in `folded` if and only if its record has no compact
-//! state. `borrowers` and `calendar` agree with the records' `owed` and `wakes_on`.
+//! **Invariants.** A slot is never reused. A loan is in `folded` if its record has no compact state, unless it
+//! has been retired (see `retirement`). `borrowers` and `calendar` agree with the records' `owed` and `wakes_on`.
 
 mod agreements;
 mod blobs;
@@ -16,6 +16,7 @@ mod calendar;
 mod events;
 mod packing;
 mod record;
+mod retirement;
 mod snapshot;
 mod unsettled;
 
@@ -24,7 +25,7 @@ pub(crate) use blobs::BlobStore;
 pub(crate) use borrowers::{Borrower, Borrowers, customer};
 pub(crate) use calendar::Calendar;
 pub(crate) use events::Events;
-pub(crate) use record::{EventRecord, EventTable, FactsRecord, FactsTable, LoanRecord, LoanTable};
+pub(crate) use record::{EventRecord, EventSlot, EventTable, FactsRecord, FactsTable, LoanRecord, LoanTable};
 pub(crate) use snapshot::{LoanCounts, LoanTables};
 
 use super::compact::{CompactLoan, CompactState, CompactSummary};
@@ -39,6 +40,7 @@ use crate::packed::PackedIndex;
 use crate::quantity::{AccountSlot, Amount, BusinessDate, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
 use fen_terms::Day;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The index of a loan's record. Slots are dense and in order of creation.
@@ -119,8 +121,10 @@ impl Register {
     pub(crate) fn find(&self, id: LoanId, has_moved_away: bool) -> Option<LoanSlot> {
         let is_match = |record: &LoanRecord| record.id == id && record.has_moved_away() == has_moved_away;
         let hash = hash_of(id);
-        let found = self.index.find(hash, |slot| is_match(self.record(slot)));
-        found.or_else(|| self.packed_index.find(hash, |slot| is_match(&self.records.read(to_usize(slot)))))
+        let is_match_at = |slot| is_match(&self.records.read(to_usize(slot)));
+        let found = self.index.find(hash, |slot| is_match(&self.record(slot)));
+        let found = found.or_else(|| self.packed_index.find(hash, is_match_at));
+        found.or_else(|| self.stored_slots_of(id).find(|slot| is_match_at(*slot)))
     }
 
     /// Prefetches the index entry in a loan's home bucket.
@@ -134,7 +138,8 @@ impl Register {
     }
 
     /// Returns a loan's record.
-    pub(crate) fn record(&self, slot: LoanSlot) -> &LoanRecord {
+    #[inline]
+    pub(crate) fn record(&self, slot: LoanSlot) -> Cow<'_, LoanRecord> {
         self.records.get(to_usize(slot))
     }
 
@@ -178,7 +183,7 @@ impl Register {
 
     /// Returns the borrower of a loan.
     pub(crate) fn borrower(&self, slot: LoanSlot, accounts: &Accounts) -> Borrower {
-        borrower_of(self.record(slot), &self.agreements, accounts)
+        borrower_of(&self.record(slot), &self.agreements, accounts)
     }
 
     /// Returns the principal that a borrower owes on a product, if any.
@@ -202,7 +207,7 @@ impl Register {
             self.calendar.schedule(day, slot);
         }
         let Self { records, agreements, borrowers, .. } = self;
-        let borrower_at = |slot| borrower_of(records.get(to_usize(slot)), agreements, accounts);
+        let borrower_at = |slot| borrower_of(&records.get(to_usize(slot)), agreements, accounts);
         match (before.owed().is_positive(), after.owed().is_positive()) {
             (false, true) => i32::from(borrowers.add(slot, borrower_at)),
             (true, false) => i32::from(borrowers.remove(slot, borrower_at)).saturating_neg(),
@@ -211,12 +216,12 @@ impl Register {
     }
 
     /// Returns the accepted command in a slot.
-    pub(crate) fn order_at(&self, event: u32, accounts: &Accounts) -> LoanOrder {
+    pub(crate) fn order_at(&self, event: EventSlot, accounts: &Accounts) -> LoanOrder {
         let event_record = *self.events.record(event);
         let slot = event_record.loan;
         let record = self.record(slot);
         let account_id = accounts.get(record.account).id;
-        let action = match event_record.form {
+        let action = match event_record.form() {
             record::FORM_FIRST_DRAW => {
                 let agreement = self.agreements.get(record.agreement);
                 LoanAction::Disburse(Box::new(Opening {
@@ -234,13 +239,16 @@ impl Register {
         LoanOrder { id: event_record.id, loan_id: record.id, effective_on, act: action }
     }
 
+    /// Returns the slots of a loan's commands, newest first.
+    pub(crate) fn event_slots(&self, slot: LoanSlot) -> impl Iterator<Item = EventSlot> {
+        core::iter::successors(self.record(slot).last_event(), |event| self.events.record(*event).previous())
+    }
+
     /// Returns a loan's events in order of arrival, excluding reversed ones.
     pub(crate) fn events_of(&self, slot: LoanSlot, accounts: &Accounts) -> Vec<Event> {
         let mut events = Vec::new();
-        let mut next = self.record(slot).last_event;
-        while let Some(event_slot) = next.checked_sub(1) {
+        for event_slot in self.event_slots(slot) {
             let event_record = *self.events.record(event_slot);
-            next = event_record.previous;
             if event_record.is_reversed != 0 {
                 continue;
             }
@@ -262,10 +270,7 @@ impl Register {
 
     /// Returns the behaviour versions of a loan's events.
     pub(crate) fn event_behaviours_of(&self, slot: LoanSlot) -> EventBehaviours {
-        let record_at = |link: u32| link.checked_sub(1).map(|event| self.events.record(event));
-        let newest_first = core::iter::successors(record_at(self.record(slot).last_event), |event| {
-            record_at(event.previous)
-        });
+        let newest_first = self.event_slots(slot).map(|event| self.events.record(event));
         let stored: Vec<(u64, Behaviour)> =
             newest_first.map_while(|event| Some((event.timestamp.get(), event.behaviour()?))).collect();
         let mut behaviours = EventBehaviours::default();
@@ -276,19 +281,15 @@ impl Register {
     }
 
     /// Returns the slot of a loan's first command.
-    pub(crate) fn first_event(&self, slot: LoanSlot) -> Option<u32> {
-        let mut first = self.record(slot).last_event.checked_sub(1)?;
-        while let Some(before) = self.events.record(first).previous.checked_sub(1) {
-            first = before;
-        }
-        Some(first)
+    pub(crate) fn first_event(&self, slot: LoanSlot) -> Option<EventSlot> {
+        self.event_slots(slot).last()
     }
 
     /// Returns the loan's credit line state. A loan is a credit line if its first command opened one.
     pub(crate) fn credit_line_of(&self, slot: LoanSlot, accounts: &Accounts) -> CreditLine {
         let Some(first) = self.first_event(slot) else { return CreditLine::None };
         let event_record = self.events.record(first);
-        if event_record.form != record::FORM_BLOB {
+        if event_record.form() != record::FORM_BLOB {
             return CreditLine::None;
         }
         let is_reversed = event_record.is_reversed != 0;
@@ -309,40 +310,34 @@ impl Register {
         (timestamp, behaviour): (Timestamp, Behaviour),
         accounts: &Accounts,
     ) {
-        let record = self.record(slot);
+        let record = *self.record(slot);
         let agreement = self.agreements.get(record.agreement);
         let account_id = accounts.get(record.account).id;
-        let mut event_record = EventRecord {
-            id: order.id,
-            timestamp,
-            loan: slot,
-            previous: record.last_event,
-            on: order.effective_on.get(),
-            ..EventRecord::default()
-        };
+        let mut event_record = EventRecord::after(record.last_event());
+        (event_record.id, event_record.timestamp) = (order.id, timestamp);
+        (event_record.loan, event_record.on) = (slot, order.effective_on.get());
         if let LoanAction::Disburse(opening) = &order.act
-            && record.last_event == 0
+            && record.last_event().is_none()
             && opening.account_id == account_id
             && opening.product_id == agreement.product_id
             && opening.terms == agreement.loan_terms
         {
-            event_record.form = record::FORM_FIRST_DRAW;
+            event_record.set_form(record::FORM_FIRST_DRAW);
             event_record.amount = events::to_u64(opening.amount);
         } else if let LoanAction::Repay { account_id: specified_account, amount, in_advance } = &order.act
             && (specified_account.is_zero() || *specified_account == account_id)
         {
-            event_record.form = record::FORM_REPAYMENT;
+            event_record.set_form(record::FORM_REPAYMENT);
             event_record.amount = events::to_u64(*amount);
             event_record.flags = u8::from(!specified_account.is_zero());
             event_record.in_advance = events::encode_in_advance(*in_advance);
         } else {
-            event_record.amount = u64::from(self.events.write(order));
+            event_record.amount = self.events.write(order);
         }
         if behaviour.applies_corrections_to_existing_loans() && behaviour > agreement.contract.behaviour {
             event_record.set_behaviour(behaviour);
         }
         let event = self.events.add(event_record);
-        let record = self.records.get_mut(to_usize(slot));
-        record.last_event = event.checked_add(1).expect("a shard holds fewer than 2^32 loan commands");
+        self.records.get_mut(to_usize(slot)).set_last_event(event);
     }
 }

@@ -15,7 +15,10 @@ impl Register {
     }
 
     pub(crate) fn pack_moved(&mut self) {
-        let has_moved: Vec<bool> = self.slots().map(|slot| self.has_moved_away(slot)).collect();
+        let mut has_moved = vec![false; self.len()];
+        for (slot, record) in self.records.resident() {
+            has_moved[slot] = record.has_moved_away();
+        }
         let is_cold = |slot: LoanSlot| has_moved[to_usize(slot)];
         self.records.pack(&|slot, _| has_moved[slot]);
         self.facts.pack(&|slot, _| has_moved[slot]);

@@ -5,13 +5,34 @@ use super::super::compact::CompactState;
 use super::super::money::Money;
 use super::super::order::Facts;
 use crate::behaviour::Behaviour;
-use crate::pages::{PagedTable, per_page};
+use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp};
 use fen_terms::Day;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The sentinel for an absent day.
 const NO_DAY: i32 = i32::MIN;
+
+/// The index of an event's record. Slots are dense and in order of arrival.
+pub(crate) type EventSlot = u64;
+
+/// The number of bits in a link to an event: its slot plus one, or zero for none. Records hold the lower 32 bits
+/// in one field and the rest in bits that earlier releases left zero.
+const LINK_BITS: u32 = 38;
+
+/// The number of bits that an event's storage form takes.
+const FORM_BITS: u32 = 2;
+
+fn split_link(event: Option<EventSlot>) -> (u32, u8) {
+    let link = event.map_or(0, |event| event.saturating_add(1));
+    assert!(link >> LINK_BITS == 0, "a shard has accepted fewer than 2^38 loan commands");
+    let [low @ .., high, _, _, _] = link.to_le_bytes();
+    (u32::from_le_bytes(low), high)
+}
+
+fn join_link(low: u32, high: u8) -> Option<EventSlot> {
+    ((u64::from(high) << 32) | u64::from(low)).checked_sub(1)
+}
 
 /// The record of a loan. Money is in minor units, and days are day numbers.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -36,21 +57,24 @@ pub(crate) struct LoanRecord {
     /// The date of the posted position.
     as_of: i32,
     wakes_on: i32,
-    /// The slot of the loan's last event, plus one.
-    pub(crate) last_event: u32,
+    /// The lower part of the link to the loan's last event.
+    last_event: u32,
     /// In the compact state, the number of settled instalments. For a folded loan, the behaviour version
     /// under which its position is posted, if that is 5 or later.
     settled: u16,
     /// Whether the loan has a compact state. Otherwise it is folded.
     is_compact: u16,
     /// Whether the loan has moved to another shard. The record here is then frozen.
-    has_moved_away: u32,
+    has_moved_away: u8,
+    /// The upper part of the link to the loan's last event.
+    last_event_high: u8,
+    reserved: u16,
 }
 
 const _: () = assert!(size_of::<LoanRecord>() == 96);
 
 /// The loan records.
-pub(crate) type LoanTable = PagedTable<LoanRecord, { per_page::<LoanRecord>() }>;
+pub(crate) type LoanTable = TieredTable<LoanRecord, { per_page::<LoanRecord>() }>;
 
 fn day(number: i32) -> Day {
     Day::from_number(number).unwrap_or(Day::MIN)
@@ -108,8 +132,10 @@ impl LoanRecord {
         subsidy_allowance: Money,
         behaviour: Behaviour,
     ) {
-        let Self { id, account, agreement, wakes_on, last_event, has_moved_away, .. } = *self;
-        *self = Self { id, account, agreement, wakes_on, last_event, has_moved_away, ..Self::default() };
+        let Self { id, account, agreement, wakes_on, last_event, last_event_high, has_moved_away, .. } =
+            *self;
+        *self = Self { id, account, agreement, wakes_on, has_moved_away, ..Self::default() };
+        (self.last_event, self.last_event_high) = (last_event, last_event_high);
         self.owed = to_u64(owed.or_zero());
         self.principal = to_u64(subsidy_allowance);
         self.as_of = as_of.number();
@@ -139,7 +165,17 @@ impl LoanRecord {
 
     /// Sets whether the loan has moved to another shard.
     pub(crate) fn set_moved_away(&mut self, has_moved_away: bool) {
-        self.has_moved_away = u32::from(has_moved_away);
+        self.has_moved_away = u8::from(has_moved_away);
+    }
+
+    /// Returns the slot of the loan's newest event.
+    pub(crate) fn last_event(&self) -> Option<EventSlot> {
+        join_link(self.last_event, self.last_event_high)
+    }
+
+    /// Sets the slot of the loan's newest event.
+    pub(crate) fn set_last_event(&mut self, event: EventSlot) {
+        (self.last_event, self.last_event_high) = split_link(Some(event));
     }
 
     /// Returns the date of the posted position.
@@ -171,7 +207,7 @@ pub(crate) struct FactsRecord {
 }
 
 /// The facts, indexed by loan slot.
-pub(crate) type FactsTable = PagedTable<FactsRecord, { per_page::<FactsRecord>() }>;
+pub(crate) type FactsTable = TieredTable<FactsRecord, { per_page::<FactsRecord>() }>;
 
 impl From<Facts> for FactsRecord {
     fn from(facts: Facts) -> Self {
@@ -209,12 +245,12 @@ pub(crate) struct EventRecord {
     pub(crate) amount: u64,
     /// The loan's slot.
     pub(crate) loan: u32,
-    /// The slot of the loan's previous event, plus one.
-    pub(crate) previous: u32,
+    /// The lower part of the link to the loan's previous event.
+    previous: u32,
     /// The value date.
     pub(crate) on: i32,
-    /// The storage form.
-    pub(crate) form: u8,
+    /// The storage form in the lowest bits, and the upper part of the link to the previous event above them.
+    form: u8,
     /// For a repayment that specifies how to allocate any excess, the index of that choice plus one.
     pub(crate) in_advance: u8,
     /// The lowest bit says whether a repayment specifies the account. The other bits hold the command's
@@ -228,6 +264,27 @@ const _: () = assert!(size_of::<EventRecord>() == 48);
 const _: () = assert!(Behaviour::NEWEST.get() < 128, "an event stores its behaviour version in seven bits");
 
 impl EventRecord {
+    /// Creates the record of a command that follows `previous` in its loan. Its form is [`FORM_BLOB`].
+    pub(crate) fn after(previous: Option<EventSlot>) -> Self {
+        let (previous, high) = split_link(previous);
+        Self { previous, form: high << FORM_BITS, ..Self::default() }
+    }
+
+    /// Returns the slot of the loan's previous event.
+    pub(crate) fn previous(&self) -> Option<EventSlot> {
+        join_link(self.previous, self.form >> FORM_BITS)
+    }
+
+    /// Returns the storage form.
+    pub(crate) fn form(&self) -> u8 {
+        self.form & !(u8::MAX << FORM_BITS)
+    }
+
+    /// Sets the storage form of a new record.
+    pub(crate) fn set_form(&mut self, form: u8) {
+        self.form |= form;
+    }
+
     /// Returns whether a repayment specifies the account.
     pub(crate) fn names_account(&self) -> bool {
         self.flags & 1 != 0
@@ -246,4 +303,24 @@ impl EventRecord {
 }
 
 /// The accepted commands in order of arrival.
-pub(crate) type EventTable = PagedTable<EventRecord, { per_page::<EventRecord>() }>;
+pub(crate) type EventTable = TieredTable<EventRecord, { per_page::<EventRecord>() }>;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_address_more_than_four_billion_events() {
+        for slot in [0, 7, (1 << 32) - 2, (1 << 32) - 1, 1 << 32, (1 << LINK_BITS) - 2] {
+            let mut event = EventRecord::after(Some(slot));
+            event.set_form(FORM_REPAYMENT);
+            assert_eq!((event.previous(), event.form()), (Some(slot), FORM_REPAYMENT));
+            let mut loan = LoanRecord::new(1, AccountSlot::ZERO, 0);
+            loan.set_last_event(slot);
+            loan.set_moved_away(true);
+            loan.set_folded(Money::ZERO, Day::MIN, Money::ZERO, Behaviour::NEWEST);
+            assert_eq!((loan.last_event(), loan.has_moved_away()), (Some(slot), true));
+        }
+        assert_eq!(EventRecord::after(None), EventRecord::default());
+    }
+}

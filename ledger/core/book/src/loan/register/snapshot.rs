@@ -7,6 +7,8 @@ use super::super::loans::{Loans, ProductVersions};
 use super::super::money::Money;
 use super::super::product::Product;
 use super::super::unbilled::{AccrualLine, Accruals};
+use super::events::{index_value, to_event_slot};
+use super::retirement::to_slot;
 use super::{
     Agreements, BlobStore, Borrowers, Calendar, EventTable, Events, FactsTable, LoanSlot, LoanTable,
     Register, to_usize,
@@ -15,15 +17,15 @@ use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
 use crate::codec::{Reader, Writer};
 use crate::loan::record::Loan;
-use crate::pages::PageCopy;
+use crate::pages::Tiered;
 use crate::quantity::Timestamp;
 use crate::restored_index::RestoredIndex;
+use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
 use fen_terms::{Clock, Day, TickRate};
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 use std::thread;
-use zerocopy::IntoBytes;
 
 /// The number of records in each of the register's tables.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -59,25 +61,51 @@ impl LoanTables {
         Self { counts, ids, event_ids, ..Self::default() }
     }
 
+    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 4] {
+        [
+            (Table::LoanRecords, &mut self.records),
+            (Table::LoanFacts, &mut self.facts),
+            (Table::LoanEvents, &mut self.events),
+            (Table::LoanOrders, &mut self.orders.lines),
+        ]
+    }
+
+    /// Sizes the id indexes for the loans and events that are not in the stored indexes alone.
+    pub(crate) fn size_indexes(&mut self) {
+        let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
+        self.ids =
+            RestoredIndex::of(self.counts.loans.saturating_sub(count(self.records.unrestored_count())));
+        self.event_ids = RestoredIndex::of(self.counts.events.saturating_sub(count(self.events.indexed)));
+    }
+
     pub(crate) fn restore_records(&mut self, bytes: &[u8]) {
         self.records.restore_page(bytes);
-        self.ids.add_page(self.records.last_restored_page().map(|(_, record)| record.id));
-        let exists = |slot: u32| u64::from(slot) < self.counts.loans;
-        for (slot, record) in self.records.last_restored_page().take_while(|(slot, _)| exists(*slot)) {
+        let records = self.records.last_restored_page().map(|(slot, record)| (to_slot(slot), record));
+        let records = records.take_while(|(slot, _)| u64::from(*slot) < self.counts.loans);
+        let mut ids = Vec::new();
+        for (slot, record) in records {
+            ids.push((record.id, slot));
             if let Some(day) = record.wakes_on() {
                 self.calendar.schedule(day, slot);
             }
         }
+        self.ids.add_entries(ids.into_iter());
     }
 
     pub(crate) fn restore_events(&mut self, bytes: &[u8]) {
         self.events.restore_page(bytes);
-        self.event_ids.add_page(self.events.last_restored_page().map(|(_, event)| event.id));
-        let exists = |slot: u32| u64::from(slot) < self.counts.events;
-        for (slot, event) in self.events.last_restored_page().take_while(|(slot, _)| exists(*slot)) {
-            self.highest_event.record(event.id);
-            self.has_invalid_event |= u64::from(event.loan) >= self.counts.loans || event.previous > slot;
+        let first_recent = to_event_slot(self.events.indexed);
+        let events = self.events.last_restored_page().map(|(slot, event)| (to_event_slot(slot), event));
+        let mut ids = Vec::new();
+        for (slot, event) in events.take_while(|(slot, _)| *slot < self.counts.events) {
+            self.has_invalid_event |=
+                u64::from(event.loan) >= self.counts.loans || event.previous() >= Some(slot);
+            if slot >= first_recent {
+                self.highest_event.record(event.id);
+                ids.push((event.id, index_value(slot)));
+            }
         }
+        self.event_ids.add_entries(ids.into_iter());
     }
 
     /// Finishes the restore. Returns false if the pages do not hold the expected record counts or an event
@@ -138,11 +166,7 @@ impl Register {
 
     /// Appends pages from the last freeze until there are `pages_max`.
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
-        each_table!(self, table, number => {
-            let remaining = pages_max.saturating_sub(pages.len());
-            let to_page = |copy: PageCopy| TablePage { table: number, page: copy.page, bytes: copy.bytes };
-            pages.extend(table.take_frozen(remaining).into_iter().map(to_page));
-        });
+        each_table!(self, table, number => { table.take_frozen(number, pages_max, pages); });
     }
 
     /// Returns whether any pages from the last freeze remain to be taken.
@@ -155,12 +179,12 @@ impl Register {
     }
 
     /// Passes the bytes of all tables to a callback, in an order that never changes.
-    pub(crate) fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.records.values().for_each(|record| sink(record.as_bytes()));
-        self.facts.values().for_each(|record| sink(record.as_bytes()));
-        self.events.table.values().for_each(|record| sink(record.as_bytes()));
-        self.events.blobs.lines.iter().for_each(|line| sink(line.as_bytes()));
-        self.agreements.blobs.lines.iter().for_each(|line| sink(line.as_bytes()));
+    fn feed(&self, hashed_from: usize, sink: &mut dyn FnMut(&[u8])) {
+        self.records.feed(hashed_from, sink);
+        self.facts.feed(hashed_from, sink);
+        self.events.table.feed(hashed_from, sink);
+        self.events.blobs.lines.feed(hashed_from, sink);
+        self.agreements.blobs.lines.feed(hashed_from, sink);
     }
 
     /// Restores the tables of a checkpoint and rebuilds their indexes. Folded loans are restored separately.
@@ -178,10 +202,10 @@ impl Register {
         };
         let agreements = Agreements::restore(terms, version)?;
         let is_within = |slot: u32, len: usize| to_usize(slot) < len;
-        let is_valid = records.iter().all(|record| {
+        let is_valid = records.resident().all(|(_, record)| {
             is_within(record.account.get(), accounts.len())
                 && is_within(record.agreement, agreements.len())
-                && record.last_event.checked_sub(1).is_none_or(|event| is_within(event, events.len()))
+                && record.last_event().is_none_or(|event| event < to_event_slot(events.len()))
         });
         is_valid.then(|| Self {
             index: ids.finish(),
@@ -210,10 +234,11 @@ impl Register {
     /// Derives the state from the records. Returns `None` if a record has a state that its contract does not
     /// allow.
     fn derive_state(&self, accounts: &Accounts) -> Option<DerivedState> {
-        let records = || (0..).zip(self.records.iter());
+        let records = || self.records.resident().map(|(slot, record)| (to_slot(slot), record));
         let list = || {
             let open = records().filter(|(_, record)| record.owed().is_positive()).map(|(slot, _)| slot);
-            Borrowers::restore(self.records.len(), open, |slot| self.borrower(slot, accounts))
+            let resident = self.records.len().saturating_sub(self.records.evicted_count());
+            Borrowers::restore(resident, open, |slot| self.borrower(slot, accounts))
         };
         thread::scope(|scope| {
             let list_builder = scope.spawn(list);
@@ -404,7 +429,7 @@ impl Loans {
     }
 
     /// Rebuilds a folded loan from its commands.
-    fn rebuild_folded(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
+    pub(super) fn rebuild_folded(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
         let mut loan = self.rebuild_loan(slot, accounts);
         let as_of = self.register.record(slot).as_of();
         let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;
@@ -417,6 +442,6 @@ impl Loans {
     /// replica.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
-        self.register.feed(sink);
+        self.register.feed(first_hashed_page(self.behaviour), sink);
     }
 }

@@ -1,0 +1,157 @@
+//! Decides which loans leave memory, and reads them back. See [`retirement`](crate::retirement).
+//!
+//! **Invariants.** A retired loan is on no list that a restart derives from the loans: it has no wake date, owes
+//! no principal, is not unsettled and holds no subsidy. Its id and account are in the stored indexes. An event
+//! leaves memory only after its loan.
+
+#![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
+
+use super::record::FORM_BLOB;
+use super::{EventRecord, LoanRecord, LoanSlot, Register, customer, to_usize};
+use crate::accounts::Accounts;
+use crate::loan::loans::Loans;
+use crate::loan::record::Loan;
+use crate::pages::{Tiered, per_page};
+use crate::quantity::AccountSlot;
+use crate::slots::hash_of;
+use crate::tables::Table;
+use fen_terms::Day;
+
+/// The stored indexes of the loan table. An account's key is its slot.
+const BY_ID: usize = 0;
+const BY_ACCOUNT: usize = 1;
+
+/// The number of event pages whose ids are stored in one step.
+const BATCH_PAGES: usize = 16;
+
+/// Converts an index of the loan table to a slot.
+pub(super) fn to_slot(index: usize) -> LoanSlot {
+    LoanSlot::try_from(index).expect("a shard holds fewer than 2^32 loans")
+}
+
+fn stored_slots(slots: Vec<u64>) -> impl Iterator<Item = LoanSlot> {
+    slots.into_iter().filter_map(|slot| LoanSlot::try_from(slot).ok())
+}
+
+impl Register {
+    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 4] {
+        [
+            (Table::LoanRecords, &mut self.records),
+            (Table::LoanFacts, &mut self.facts),
+            (Table::LoanEvents, &mut self.events.table),
+            (Table::LoanOrders, &mut self.events.blobs.lines),
+        ]
+    }
+
+    /// Returns the slots that the stored index has for a loan id.
+    #[inline]
+    pub(super) fn stored_slots_of(&self, id: u128) -> impl Iterator<Item = LoanSlot> {
+        stored_slots(self.records.ids[BY_ID].find(id))
+    }
+
+    /// Returns the served loans of an account, in order of creation.
+    pub(crate) fn slots_of_account(&self, account: AccountSlot) -> impl Iterator<Item = LoanSlot> {
+        let stored = stored_slots(self.records.ids[BY_ACCOUNT].find(u128::from(account.get())));
+        let recent = (self.records.indexed..self.len()).map(to_slot);
+        stored.chain(recent).filter(move |slot| {
+            let record = self.records.read(to_usize(*slot));
+            record.account == account && !record.has_moved_away()
+        })
+    }
+
+    /// Returns the served loans that are not retired. These include every loan with an outstanding amount.
+    pub(crate) fn active_slots(&self) -> impl Iterator<Item = LoanSlot> {
+        self.records.resident().filter(|(_, record)| !record.has_moved_away()).map(|(slot, _)| to_slot(slot))
+    }
+
+    /// Moves the ids of a batch of old events into the stored indexes, and adds the loans that they opened.
+    /// Returns `false` if no full page of events is old enough.
+    pub(crate) fn index_old_events(&mut self, horizon: Day) -> bool {
+        let (table, page_len) = (&self.events.table, per_page::<EventRecord>());
+        // A value date only approximates an event's age. Storing an id early or late changes no result.
+        let is_old = |end: &usize| {
+            *end <= table.len()
+                && table.read(end - 1).on.min(table.read(end - page_len).on) <= horizon.number()
+        };
+        let ends = (1..=BATCH_PAGES).map(|pages| table.indexed + pages * page_len);
+        let Some(end) = ends.take_while(is_old).last() else { return false };
+        let opened = (table.indexed..end).map(|slot| to_usize(table.read(slot).loan) + 1).max().unwrap_or(0);
+        self.events.store_ids_below(end);
+        let (mut by_id, mut by_account) = (Vec::new(), Vec::new());
+        for index in self.records.indexed..opened {
+            let (record, slot) = (self.records.read(index), u64::from(to_slot(index)));
+            by_id.push((record.id, slot));
+            by_account.push((u128::from(record.account.get()), slot));
+        }
+        self.records.ids[BY_ID].insert(by_id);
+        self.records.ids[BY_ACCOUNT].insert(by_account);
+        self.records.indexed = self.records.indexed.max(opened);
+        true
+    }
+
+    /// Evicts the facts of retired loans in the next resident page. Returns the page after it.
+    pub(crate) fn retire_facts(&mut self, from: usize) -> Option<usize> {
+        let page = self.facts.next_resident_page(from, self.records.indexed)?;
+        let slots = self.facts.select(page, &|slot, _| !self.records.is_resident(slot));
+        self.facts.evict(&slots);
+        Some(page + 1)
+    }
+
+    /// Evicts the events of retired loans in the next resident page. Returns the page after it.
+    pub(crate) fn retire_events(&mut self, from: usize) -> Option<usize> {
+        let table = &mut self.events.table;
+        let page = table.next_resident_page(from, table.indexed)?;
+        let slots = table.select(page, &|_, event| !self.records.is_resident(to_usize(event.loan)));
+        let evicted = table.evict(&slots);
+        let blobs = &mut self.events.blobs;
+        let in_blobs = evicted.iter().filter(|(_, event)| event.form() == FORM_BLOB);
+        let lines: Vec<usize> =
+            in_blobs.filter_map(|(_, event)| blobs.lines_at(event.amount)).flatten().collect();
+        blobs.lines.evict(&lines);
+        Some(page + 1)
+    }
+}
+
+impl Loans {
+    /// Returns the number of loans that are not in memory. Replicas may differ in it.
+    pub fn retired_count(&self) -> usize {
+        self.register.records.evicted_count()
+    }
+
+    /// Returns whether a loan has been inactive since `horizon` and nothing in memory is derived from it.
+    fn can_retire(&self, slot: LoanSlot, record: &LoanRecord, horizon: Day) -> bool {
+        let is_inactive = record.wakes_on().is_none() && record.owed().is_zero() && record.as_of() <= horizon;
+        let has_ended = |loan: &Loan| {
+            let state = self.life(loan);
+            state.sold.is_some() || state.charged_off.is_some() || !state.outstanding().total().is_positive()
+        };
+        is_inactive
+            && self.register.folded.get(&slot).is_none_or(|loan| {
+                loan.subsidy_held.is_zero()
+                    && !self.register.unsettled.contains(&(customer(loan.account_id), slot))
+                    && (record.has_moved_away() || has_ended(loan))
+            })
+    }
+
+    /// Retires the inactive loans in the next resident page. Returns the page after it.
+    pub(crate) fn retire_page(&mut self, from: usize, horizon: Day) -> Option<usize> {
+        let records = &self.register.records;
+        let page = records.next_resident_page(from, records.indexed)?;
+        let slots = records.select(page, &|slot, record| self.can_retire(to_slot(slot), record, horizon));
+        for (index, record) in self.register.records.evict(&slots) {
+            let (hash, slot) = (hash_of(record.id), to_slot(index));
+            self.register.index.discard(hash, slot);
+            self.register.folded.remove(&slot);
+        }
+        Some(page + 1)
+    }
+
+    /// Rebuilds a loan that is not among the folded loans in memory: it has a compact state, or it was retired.
+    pub(crate) fn load_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Loan {
+        if self.register.record(slot).compact().is_some() {
+            return self.rebuild_loan(slot, accounts);
+        }
+        let loan = self.rebuild_folded(slot, accounts);
+        loan.expect("a loan's events were folded successfully before they were accepted")
+    }
+}

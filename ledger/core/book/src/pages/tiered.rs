@@ -1,0 +1,396 @@
+//! A paged table whose old records can be evicted from memory. They remain in the pages of the checkpoint, are
+//! read from there on demand, and return to memory when they are written.
+//!
+//! **Invariants.** An evicted record equals its copy in the attached checkpoint and in every later one: it is
+//! compared with that copy before it is dropped, nothing is evicted while a checkpoint is being written, and a
+//! write makes it resident first. Only full pages are evicted. Eviction changes no value and no page content.
+
+#![allow(
+    clippy::arithmetic_side_effects,
+    reason = "slots and page numbers are bounded by the table's length"
+)]
+
+use super::id_index::IdIndex;
+use super::sparse::{Residency, SparsePage};
+use super::storage::Storage;
+use super::{PageState, PagedTable, Record, StoredPage, page_bytes};
+use crate::codec::{Reader, Writer};
+use crate::tables::{Table, TablePage};
+use sha2::{Digest, Sha256};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// Which records of a page were in memory when a checkpoint was taken.
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Layout {
+    Resident,
+    Absent,
+    Sparse(Residency),
+}
+
+/// See the module documentation.
+pub(crate) struct TieredTable<T, const PER_PAGE: usize> {
+    table: PagedTable<T, PER_PAGE>,
+    /// Two stored indexes, whose keys the table's owner chooses.
+    pub(crate) ids: [IdIndex; 2],
+    /// The stored indexes cover the slots below this one.
+    pub(crate) indexed: usize,
+    /// The layout of each page, while the table is being restored.
+    layouts: Vec<Layout>,
+}
+
+/// The operations of a [`TieredTable`] that do not depend on its record type.
+pub(crate) trait Tiered {
+    /// Switches to the durable checkpoint of the last freeze.
+    fn attach(&mut self, storage: &Arc<Storage>, table: Table);
+    /// Writes which records are in memory, and the bounds of the stored indexes.
+    fn encode_layout(&self, writer: &mut Writer);
+    /// Prepares an empty table for a restore. Returns for each page whether it must be skipped.
+    fn decode_layout(&mut self, reader: &mut Reader<'_>) -> Option<Vec<bool>>;
+    /// Returns the number of slots that the stored indexes cover.
+    fn indexed(&self) -> usize;
+    /// Returns the stored indexes.
+    fn stored_indexes(&mut self) -> &mut [IdIndex; 2];
+}
+
+/// The most pages that share a checkpoint's layout entry.
+const RUN_PAGES_MAX: usize = 1 << 15;
+
+fn page_number(page: usize) -> u32 {
+    u32::try_from(page).expect("a table has fewer than 2^32 pages")
+}
+
+impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
+    fn storage(&self) -> (&Storage, u16) {
+        let (storage, table) = self.storage.as_ref().expect("a table with evicted records has a checkpoint");
+        (storage, *table)
+    }
+
+    fn record_in(bytes: &[u8], index_in_page: usize) -> T {
+        let read = T::read_from_prefix(&bytes[index_in_page * size_of::<T>()..]);
+        read.ok().map(|(record, _)| record).expect("a page holds all of its records")
+    }
+
+    /// Reads a record from the checkpoint.
+    #[cold]
+    pub(super) fn read_evicted(&self, page: usize, index_in_page: usize) -> T {
+        let (storage, table) = self.storage();
+        Self::record_in(&storage.cached(table, page_number(page)), index_in_page)
+    }
+
+    /// Reads all records of a page from the checkpoint, without filling the cache.
+    pub(super) fn stored_records(&self, page: usize) -> Vec<T> {
+        let (storage, table) = self.storage();
+        let bytes = storage.read(table, page_number(page));
+        (0..PER_PAGE).map(|index_in_page| Self::record_in(&bytes, index_in_page)).collect()
+    }
+}
+
+impl<T: Record, const PER_PAGE: usize> Default for TieredTable<T, PER_PAGE> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
+    pub(crate) fn new() -> Self {
+        Self { table: PagedTable::new(), ids: Default::default(), indexed: 0, layouts: Vec::new() }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.table.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.table.is_empty()
+    }
+
+    /// Returns whether the record in `slot` is in memory.
+    #[inline]
+    pub(crate) fn is_resident(&self, slot: usize) -> bool {
+        match &self.table.pages[slot / PER_PAGE] {
+            StoredPage::Plain(_) | StoredPage::Packed(_) => true,
+            StoredPage::Sparse(page) => page.residency.contains(slot % PER_PAGE),
+            StoredPage::Absent => false,
+        }
+    }
+
+    /// Returns the record in `slot`, which must exist. It is borrowed if it is in memory.
+    #[inline]
+    pub(crate) fn get(&self, slot: usize) -> Cow<'_, T> {
+        if self.is_resident(slot) {
+            Cow::Borrowed(self.table.get(slot))
+        } else {
+            Cow::Owned(self.table.read_evicted(slot / PER_PAGE, slot % PER_PAGE))
+        }
+    }
+
+    /// See [`PagedTable::read`].
+    #[inline]
+    pub(crate) fn read(&self, slot: usize) -> T {
+        self.table.read(slot)
+    }
+
+    /// Returns a mutable reference to the record in `slot`, which must exist, and makes it resident.
+    #[inline]
+    pub(crate) fn get_mut(&mut self, slot: usize) -> &mut T {
+        if !self.is_resident(slot) {
+            self.revive(slot / PER_PAGE, slot % PER_PAGE);
+        }
+        self.table.get_mut(slot)
+    }
+
+    #[cold]
+    fn revive(&mut self, page: usize, index_in_page: usize) {
+        let record = self.table.read_evicted(page, index_in_page);
+        let stored = &mut self.table.pages[page];
+        if matches!(stored, StoredPage::Absent) {
+            *stored = StoredPage::Sparse(Box::new(SparsePage::new(Residency::empty(PER_PAGE), &[])));
+        }
+        if let StoredPage::Sparse(sparse) = stored {
+            sparse.insert(index_in_page, record);
+        }
+    }
+
+    pub(crate) fn push(&mut self, record: T) -> usize {
+        self.table.push(record)
+    }
+
+    /// Returns copies of all records in slot order, including evicted ones.
+    pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = T> {
+        self.table.values()
+    }
+
+    /// Returns the resident records of a page with their slots, including the empty ones after the table's end.
+    fn resident_in(&self, page: usize) -> impl Iterator<Item = (usize, T)> {
+        let count = if matches!(self.table.pages[page], StoredPage::Absent) { 0 } else { PER_PAGE };
+        let slots = (page * PER_PAGE..).take(count);
+        slots.filter(|slot| self.is_resident(*slot)).map(|slot| (slot, self.read(slot)))
+    }
+
+    /// Returns the records that are in memory, with their slots.
+    pub(crate) fn resident(&self) -> impl Iterator<Item = (usize, T)> {
+        let records = (0..self.table.pages.len()).flat_map(|page| self.resident_in(page));
+        records.filter(|(slot, _)| *slot < self.len())
+    }
+
+    /// Returns the number of records that are not in memory.
+    pub(crate) fn evicted_count(&self) -> usize {
+        let evicted = |page: &StoredPage<T, PER_PAGE>| match page {
+            StoredPage::Plain(_) | StoredPage::Packed(_) => 0,
+            StoredPage::Sparse(page) => PER_PAGE - page.residency.count(),
+            StoredPage::Absent => PER_PAGE,
+        };
+        self.table.pages.iter().map(evicted).sum()
+    }
+
+    /// Returns the first page at or after `page` that has resident records and lies entirely below slot `end`.
+    pub(crate) fn next_resident_page(&self, page: usize, end: usize) -> Option<usize> {
+        let mut pages = page..end.min(self.len()) / PER_PAGE;
+        pages.find(|page| !matches!(self.table.pages[*page], StoredPage::Absent))
+    }
+
+    /// Returns the resident records of a page that `is_cold` selects, if they are at least a quarter of all
+    /// resident ones. Fewer are not worth reading the page for.
+    pub(crate) fn select(&self, page: usize, is_cold: &dyn Fn(usize, &T) -> bool) -> Vec<usize> {
+        let (mut resident, mut cold) = (0, Vec::new());
+        for (slot, record) in self.resident_in(page) {
+            resident += 1;
+            if is_cold(slot, &record) {
+                cold.push(slot);
+            }
+        }
+        if cold.len() * 4 < resident { Vec::new() } else { cold }
+    }
+
+    /// Evicts those of the ascending slots that the checkpoint holds unchanged, and returns their records. The
+    /// checkpoint of the last freeze must be attached.
+    pub(crate) fn evict(&mut self, slots: &[usize]) -> Vec<(usize, T)> {
+        let mut evicted = Vec::new();
+        for slots in slots.chunk_by(|one, other| one / PER_PAGE == other / PER_PAGE) {
+            let page = slots[0] / PER_PAGE;
+            // The page was filled after the last freeze if the checkpoint does not have it.
+            let (storage, table) = self.table.storage();
+            if (page + 1) * PER_PAGE > self.len() || storage.source.hash(table, page_number(page)).is_none() {
+                continue;
+            }
+            let (mut records, mut residency) = (self.table.stored_records(page), Residency::empty(PER_PAGE));
+            for (slot, record) in self.resident_in(page) {
+                let stored = &mut records[slot % PER_PAGE];
+                if slots.binary_search(&slot).is_ok() && stored.as_bytes() == record.as_bytes() {
+                    evicted.push((slot, record));
+                } else {
+                    residency.insert(slot % PER_PAGE);
+                    *stored = record;
+                }
+            }
+            match residency.count() {
+                0 => self.table.pages[page] = StoredPage::Absent,
+                count if count == PER_PAGE => {}
+                _ => {
+                    self.table.pages[page] =
+                        StoredPage::Sparse(Box::new(SparsePage::new(residency, &records)))
+                }
+            }
+        }
+        evicted
+    }
+
+    /// Passes the table's content to a callback. Each full page from `hashed_from` on is represented by its hash,
+    /// which the checkpoint knows for a page that is evicted entirely.
+    pub(crate) fn feed(&self, hashed_from: usize, sink: &mut dyn FnMut(&[u8])) {
+        for (page, stored) in self.table.pages.iter().enumerate() {
+            let count = PER_PAGE.min(self.len() - page * PER_PAGE);
+            if page < hashed_from || count < PER_PAGE {
+                self.table.page_records(page)[..count].iter().for_each(|record| sink(record.as_bytes()));
+                continue;
+            }
+            let known = matches!(stored, StoredPage::Absent).then(|| self.table.storage());
+            match known.and_then(|(storage, table)| storage.source.hash(table, page_number(page))) {
+                Some(hash) => sink(&hash),
+                None => sink(&Sha256::digest(page_bytes(&self.table.page_records(page)))[..16]),
+            }
+        }
+    }
+
+    /// See [`PagedTable::pack`].
+    pub(crate) fn pack(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
+        self.table.pack(is_cold);
+    }
+
+    pub(crate) fn release_unpacked(&mut self) {
+        self.table.release_unpacked();
+    }
+
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        self.table.allocated_bytes()
+    }
+
+    pub(crate) fn freeze(&mut self) {
+        self.table.freeze();
+        self.ids.iter_mut().for_each(IdIndex::freeze);
+    }
+
+    pub(crate) fn has_frozen(&self) -> bool {
+        self.ids.iter().any(IdIndex::has_frozen) || self.table.has_frozen()
+    }
+
+    /// Appends pages of the last freeze until there are about `pages_max`.
+    pub(crate) fn take_frozen(&mut self, table: Table, pages_max: usize, pages: &mut Vec<TablePage>) {
+        let copies = self.table.take_frozen(pages_max.saturating_sub(pages.len()));
+        pages.extend(copies.into_iter().map(|copy| TablePage { table, page: copy.page, bytes: copy.bytes }));
+        for index in &mut self.ids {
+            index.take_frozen(pages_max, pages);
+        }
+    }
+
+    /// Returns the number of records that a restore will leave on disk.
+    pub(crate) fn unrestored_count(&self) -> usize {
+        let evicted = |layout: &Layout| match layout {
+            Layout::Resident => 0,
+            Layout::Sparse(residency) => PER_PAGE.saturating_sub(residency.count()),
+            Layout::Absent => PER_PAGE,
+        };
+        self.layouts.iter().map(evicted).sum()
+    }
+
+    fn restore_absent_pages(&mut self) {
+        while self.layouts.get(self.table.pages.len()) == Some(&Layout::Absent) {
+            self.table.pages.push(StoredPage::Absent);
+            self.table.states.push(PageState::Clean);
+            self.table.last_saved.push(0);
+        }
+    }
+
+    /// Appends the next checkpoint page that is not skipped.
+    pub(crate) fn restore_page(&mut self, bytes: &[u8]) {
+        self.restore_absent_pages();
+        let page = self.table.pages.len();
+        self.table.restore_page(bytes);
+        if let Some(Layout::Sparse(residency)) = self.layouts.get(page) {
+            let sparse = SparsePage::new(residency.clone(), &self.table.page_records(page));
+            self.table.pages[page] = StoredPage::Sparse(Box::new(sparse));
+        }
+    }
+
+    /// Returns the resident records of the most recently restored page. Those past the table's end are empty.
+    pub(crate) fn last_restored_page(&self) -> impl Iterator<Item = (usize, T)> {
+        self.resident_in(self.table.pages.len() - 1)
+    }
+
+    /// See [`PagedTable::restore_len`].
+    #[must_use]
+    pub(crate) fn restore_len(&mut self, len: usize) -> bool {
+        self.restore_absent_pages();
+        let layouts = core::mem::take(&mut self.layouts);
+        let evicts_only_full_pages =
+            layouts.iter().skip(len / PER_PAGE).all(|layout| *layout == Layout::Resident);
+        self.table.restore_len(len) && evicts_only_full_pages && self.indexed <= len
+    }
+}
+
+impl<T: Record, const PER_PAGE: usize> Tiered for TieredTable<T, PER_PAGE> {
+    fn attach(&mut self, storage: &Arc<Storage>, table: Table) {
+        self.table.storage = Some((Arc::clone(storage), table.number()));
+        for (index, which) in self.ids.iter_mut().zip([0, 1]) {
+            index.attach(storage, u32::from(table.number()) * 2 + which);
+        }
+    }
+
+    /// Pages are listed in runs: a kind (0 for the end, 1 resident, 2 absent, 3 sparse) and a length. A run of
+    /// sparse pages is followed by their bitmaps.
+    fn encode_layout(&self, writer: &mut Writer) {
+        writer.u64(u64::try_from(self.indexed).unwrap_or(u64::MAX));
+        for index in &self.ids {
+            index.encode(writer);
+        }
+        let kind = |page: &StoredPage<T, PER_PAGE>| match page {
+            StoredPage::Plain(_) | StoredPage::Packed(_) => 1_u8,
+            StoredPage::Absent => 2,
+            StoredPage::Sparse(_) => 3,
+        };
+        let runs = self.table.pages.chunk_by(|one, other| kind(one) == kind(other));
+        for run in runs.flat_map(|run| run.chunks(RUN_PAGES_MAX)) {
+            writer.u8(kind(&run[0]));
+            writer.list(run, |writer, page| {
+                if let StoredPage::Sparse(page) = page {
+                    page.residency.0.iter().for_each(|word| writer.u64(*word));
+                }
+            });
+        }
+        writer.u8(0);
+    }
+
+    fn decode_layout(&mut self, reader: &mut Reader<'_>) -> Option<Vec<bool>> {
+        self.indexed = usize::try_from(reader.u64()?).ok()?;
+        self.ids = [IdIndex::decode(reader)?, IdIndex::decode(reader)?];
+        loop {
+            let kind = reader.u8()?;
+            if kind == 0 {
+                return Some(self.layouts.iter().map(|layout| *layout == Layout::Absent).collect());
+            }
+            for _ in 0..reader.u16()? {
+                self.layouts.push(match kind {
+                    1 => Layout::Resident,
+                    2 => Layout::Absent,
+                    3 => {
+                        let mut residency = Residency::empty(PER_PAGE);
+                        for word in &mut residency.0 {
+                            *word = reader.u64()?;
+                        }
+                        Layout::Sparse(residency)
+                    }
+                    _ => return None,
+                });
+            }
+        }
+    }
+
+    fn indexed(&self) -> usize {
+        self.indexed
+    }
+
+    fn stored_indexes(&mut self) -> &mut [IdIndex; 2] {
+        &mut self.ids
+    }
+}

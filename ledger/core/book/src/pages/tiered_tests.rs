@@ -1,0 +1,140 @@
+//! A tiered table and its stored index against plain collections, through checkpoints and restarts.
+
+#![allow(clippy::arithmetic_side_effects, reason = "tests only use small numbers")]
+
+use super::{PageSource, Storage, Tiered, TieredTable, per_page};
+use crate::codec::{Reader, Writer};
+use crate::slots::hash_of;
+use crate::tables::Table;
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A record of which eight fit in a page.
+type Large = [[u64; 32]; 32];
+type LargeTable = TieredTable<Large, { per_page::<Large>() }>;
+const TABLE: Table = Table::LoanRecords;
+
+#[derive(Clone, Default)]
+struct Checkpoint(BTreeMap<(u16, u32), Arc<Vec<u8>>>);
+
+impl PageSource for Checkpoint {
+    fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, String> {
+        Ok(self.0.get(&(table, page)).map(|bytes| Vec::clone(bytes)))
+    }
+
+    fn hash(&self, table: u16, page: u32) -> Option<[u8; 16]> {
+        Sha256::digest(self.0.get(&(table, page))?.as_slice()).first_chunk().copied()
+    }
+}
+
+impl Checkpoint {
+    fn storage(&self) -> Arc<Storage> {
+        Arc::new(Storage::new(Arc::new(self.clone())))
+    }
+
+    /// Takes a checkpoint, calls `meanwhile` while it is being written, and returns the table's layout.
+    fn take(&mut self, table: &mut LargeTable, meanwhile: impl FnOnce(&mut LargeTable)) -> Vec<u8> {
+        let (mut layout, mut pages) = (Writer::default(), Vec::new());
+        table.encode_layout(&mut layout);
+        table.freeze();
+        meanwhile(table);
+        while table.has_frozen() {
+            table.take_frozen(TABLE, pages.len() + 2, &mut pages);
+        }
+        self.0.extend(pages.into_iter().map(|page| ((page.table.number(), page.page), Arc::new(page.bytes))));
+        table.attach(&self.storage(), TABLE);
+        layout.bytes
+    }
+
+    fn restore(&self, layout: &[u8], len: usize) -> LargeTable {
+        let mut table = LargeTable::new();
+        let skipped = table.decode_layout(&mut Reader::new(layout)).unwrap();
+        table.attach(&self.storage(), TABLE);
+        for (page, _) in (0..).zip(skipped).filter(|(_, is_skipped)| !is_skipped) {
+            table.restore_page(&self.0[&(TABLE.number(), page)]);
+        }
+        assert!(table.restore_len(len));
+        table
+    }
+}
+
+fn random(step: usize, salt: u128) -> usize {
+    usize::try_from(hash_of(u128::try_from(step).unwrap() << 8 | salt)).unwrap()
+}
+
+fn values(table: &LargeTable) -> Vec<u64> {
+    table.values().map(|record| record[31][31]).collect()
+}
+
+fn fed(table: &LargeTable) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    table.feed(2, &mut |part| bytes.extend_from_slice(part));
+    bytes
+}
+
+#[test]
+fn eviction_changes_no_record_checkpoint_or_digest() {
+    let (mut table, mut plain, mut checkpoint) =
+        (LargeTable::new(), LargeTable::new(), Checkpoint::default());
+    let mut most_evicted = 0;
+    for round in 0..14 {
+        for _ in 0..5 {
+            let record = [[u64::try_from(table.len()).unwrap(); 32]; 32];
+            assert_eq!(table.push(record), plain.push(record));
+        }
+        let (at_freeze, slot) = (values(&plain), random(round, 1) % plain.len());
+        plain.get_mut(slot)[31][31] += 1_000;
+        let layout = checkpoint.take(&mut table, |table| table.get_mut(slot)[31][31] += 1_000);
+        let mut restored = checkpoint.restore(&layout, at_freeze.len());
+        assert_eq!(values(&restored), at_freeze, "round {round}");
+        if round % 4 == 3 {
+            restored.get_mut(slot)[31][31] += 1_000;
+            table = restored;
+        }
+        let is_cold = |other: &usize| *other == slot || !random(round * 100 + other, 2).is_multiple_of(3);
+        let cold: Vec<usize> = (0..table.len()).filter(is_cold).collect();
+        table.evict(&cold);
+        assert!(table.is_resident(slot), "a record that differs from the checkpoint stays in memory");
+        assert_eq!(table.resident().count() + table.evicted_count(), table.len());
+        assert_eq!(values(&table), values(&plain), "round {round}");
+        most_evicted = most_evicted.max(table.evicted_count());
+    }
+    assert!(most_evicted > 50, "only {most_evicted} records were evicted");
+    assert!(table.allocated_bytes() < plain.allocated_bytes() / 3);
+    assert!(fed(&table) == fed(&plain));
+}
+
+#[test]
+fn stored_index_finds_every_slot_of_every_id() {
+    let (mut table, mut checkpoint) = (LargeTable::new(), Checkpoint::default());
+    let mut model: BTreeMap<u128, Vec<u64>> = BTreeMap::new();
+    let mut layout = checkpoint.take(&mut table, |_| {});
+    let mut slot = 0_u64;
+    for round in 0..30 {
+        let mut batch = Vec::new();
+        for _ in 0..=random(round, 3) % 120 {
+            let drawn = u128::try_from(random(usize::try_from(slot).unwrap(), 4)).unwrap();
+            // Ascending ids, random ids, and a few ids with many slots.
+            let id = [(1 << 40) + u128::from(slot), drawn, drawn % 5][round % 3];
+            model.entry(id).or_default().push(slot);
+            batch.push((id, slot));
+            slot += 1;
+        }
+        table.ids[1].insert(batch);
+        while table.ids[1].compact_step() {}
+        if round % 10 == 9 {
+            let (older_layout, older) = (layout, checkpoint.clone());
+            layout = checkpoint.take(&mut table, |_| {});
+            // The pages of the older checkpoint's leaves are intact in the newer one.
+            let (old, mixed) = (older.restore(&older_layout, 0), checkpoint.restore(&older_layout, 0));
+            assert!(model.keys().step_by(29).all(|id| old.ids[1].find(*id) == mixed.ids[1].find(*id)));
+            table = checkpoint.restore(&layout, 0);
+        }
+    }
+    assert!(slot > 1_200, "the index has three levels");
+    for (id, slots) in &model {
+        assert_eq!(table.ids[1].find(*id), *slots, "id {id}");
+        assert_eq!(table.ids[1].find(id + 1).is_empty(), !model.contains_key(&(id + 1)));
+    }
+}

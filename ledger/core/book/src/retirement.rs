@@ -1,0 +1,137 @@
+//! Retirement: loans that have been inactive for [`RETIREMENT_DAYS`], their events, and credit decisions of that
+//! age leave memory. They stay in the pages of the checkpoint, and their ids move into indexes that the
+//! checkpoint stores as well.
+//!
+//! ```text
+//! freeze -> checkpoint is durable -> Book::attach_checkpoint -> Book::retire_step, until false -> freeze
+//! ```
+//!
+//! A retired record is read from the checkpoint whenever a command or query needs it, and a write brings it back
+//! into memory. The next checkpoint lists the retired records, so that a restart skips them. Backups, snapshots
+//! and splits copy every page of a checkpoint and therefore need no special case.
+//!
+//! **Invariants.** Retirement changes no status, view or digest. It is not in the log, and replicas need not agree
+//! on it. If a retired record cannot be read, the stack unwinds and
+//! [`Book::storage_failure`](crate::Book::storage_failure) returns the reason. If that happens during a command,
+//! the book is partly changed: the owner must discard it, and must not skip the command.
+
+pub use crate::pages::PageSource;
+
+use crate::behaviour::Behaviour;
+use crate::codec::{Reader, Writer};
+use crate::pages::{Storage, Tiered};
+use crate::tables::Table;
+use fen_terms::Day;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The number of days after its last change on which a loan without outstanding amounts may be retired. Decisions
+/// and the ids of loan events leave memory at the same age.
+pub const RETIREMENT_DAYS: i32 = 90;
+
+/// The version of the layout in [`Table::Retirement`].
+const LAYOUT_VERSION: u8 = 1;
+
+/// The tables with records that can be retired, in the order in which the checkpoint lists them.
+pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn Tiered); 5];
+
+/// The next piece of work of a sweep. The numbers are the pages at which to continue.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Stage {
+    Index,
+    Loans(usize),
+    Facts(usize),
+    Events(usize),
+    Decisions(usize),
+}
+
+/// A book's checkpoint, and the progress of retiring records to it.
+#[derive(Default)]
+pub(crate) struct Retirement {
+    pub(crate) storage: Option<Arc<Storage>>,
+    /// `None` unless a sweep is running, which requires the checkpoint of the last freeze.
+    pub(crate) stage: Option<Stage>,
+    /// The business date on which a sweep last left nothing to retire.
+    pub(crate) swept_on: Option<Day>,
+    /// The business date on which the running sweep began, unless it has deferred work.
+    pub(crate) sweeping_on: Option<Day>,
+}
+
+/// The pages of a checkpoint that a restore does not need.
+#[derive(Clone, Default, Debug)]
+pub struct SkippedPages {
+    absent: BTreeMap<u16, Vec<bool>>,
+}
+
+impl SkippedPages {
+    /// Returns whether a page must be left out of the restore.
+    pub fn contains(&self, table: u16, page: u32) -> bool {
+        let flag = |flags: &Vec<bool>| flags.get(usize::try_from(page).ok()?).copied();
+        describes_retirement(table) || self.absent.get(&table).and_then(flag).unwrap_or(false)
+    }
+}
+
+/// Returns whether a table only describes retired records. A restore that loads every record ignores it.
+pub(crate) fn describes_retirement(table: u16) -> bool {
+    matches!(Table::from_number(table), Some(Table::Retirement | Table::RetiredIds))
+}
+
+/// Returns the first page of a table that a digest covers through the page's hash instead of its records, so that
+/// retired pages need not be read. A table below 16 MiB has the same digest under every behaviour version.
+pub(crate) fn first_hashed_page(behaviour: Behaviour) -> usize {
+    if behaviour.retires_closed_loans() { 256 } else { usize::MAX }
+}
+
+/// Returns the content of [`Table::Retirement`], which is empty until the first ids have left memory.
+pub(crate) fn encode_layouts(tables: &TieredTables<'_>) -> Vec<u8> {
+    let mut writer = Writer::default();
+    if tables.iter().any(|(_, table)| table.indexed() > 0) {
+        writer.u8(LAYOUT_VERSION);
+        for (_, table) in tables {
+            table.encode_layout(&mut writer);
+        }
+    }
+    writer.bytes
+}
+
+impl Retirement {
+    /// Switches to the durable checkpoint of the last freeze and starts a sweep.
+    pub(crate) fn attach(&mut self, source: Arc<dyn PageSource>, tables: TieredTables<'_>) {
+        let storage = Arc::new(Storage::new(source));
+        for (number, table) in tables {
+            table.attach(&storage, number);
+        }
+        (self.storage, self.stage, self.sweeping_on) = (Some(storage), Some(Stage::Index), None);
+    }
+
+    /// Prepares empty tables to be restored from a checkpoint without its retired records.
+    pub(crate) fn resume(
+        &mut self,
+        source: Arc<dyn PageSource>,
+        mut tables: TieredTables<'_>,
+    ) -> Result<SkippedPages, String> {
+        let (mut bytes, mut skipped) = (Vec::new(), SkippedPages::default());
+        for page in 0..u32::MAX {
+            let Some(more) = source.read(Table::Retirement.number(), page)? else { break };
+            bytes.extend(more);
+        }
+        let mut reader = Reader::new(&bytes);
+        match reader.u8() {
+            None => {}
+            Some(LAYOUT_VERSION) => {
+                for (number, table) in &mut tables {
+                    let absent = table.decode_layout(&mut reader);
+                    let absent = absent.ok_or("the list of retired records in the checkpoint is corrupt")?;
+                    skipped.absent.insert(number.number(), absent);
+                }
+            }
+            Some(version) => {
+                return Err(format!(
+                    "the list of retired records has format {version}, from a newer release"
+                ));
+            }
+        }
+        self.attach(source, tables);
+        Ok(skipped)
+    }
+}
