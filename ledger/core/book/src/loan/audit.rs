@@ -118,7 +118,7 @@ impl Loans {
         let mut sums: BTreeMap<ProductId, ProductSums> = BTreeMap::new();
         for slot in slots {
             let record = self.register.record(slot);
-            let (posted, unbilled) = self.posted_state(slot);
+            let (posted, unbilled) = self.posted_state(slot, accounts);
             let sum = sums.entry(self.register.agreement(slot).product_id).or_default();
             sum.posted.add(&posted);
             sum.exposure += record.owed();
@@ -135,12 +135,12 @@ impl Loans {
         sums
     }
 
-    /// Returns a loan's posted position and unbilled interest without folding its events.
-    pub(crate) fn posted_state(&self, slot: LoanSlot) -> (Position, Unbilled) {
-        if let Some(loan) = self.register.folded.get(&slot) {
+    /// Returns a loan's posted position and unbilled interest without folding its events, unless it is retired.
+    pub(crate) fn posted_state(&self, slot: LoanSlot, accounts: &Accounts) -> (Position, Unbilled) {
+        let Some(mut run) = self.register.run(slot) else {
+            let loan = self.loan_at(slot, accounts);
             return (loan.posted, loan.unbilled.clone());
-        }
-        let Some(mut run) = self.register.run(slot) else { return Default::default() };
+        };
         let posted = run.position();
         // During day-end, a loan may be ahead of the business date.
         run.advance_to(self.today().max(self.register.record(slot).as_of()));

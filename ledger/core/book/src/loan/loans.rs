@@ -174,12 +174,10 @@ impl Loans {
         self.register.slots().map(|slot| self.loan_at(slot, accounts))
     }
 
-    /// Returns an account's loans and credit lines, drawn or not, in order of creation. Scans every record.
+    /// Returns an account's loans and credit lines, drawn or not, in order of creation. Scans the recent records.
     pub fn of_account(&self, account: AccountId, accounts: &Accounts) -> Vec<LoanId> {
         let Some(account) = accounts.slot_of(account) else { return Vec::new() };
-        let records = self.register.served_slots().map(|slot| self.register.record(slot));
-        let matching = records.filter(|record| record.account == account);
-        matching.map(|record| record.id).collect()
+        self.register.slots_of_account(account).map(|slot| self.register.record(slot).id).collect()
     }
 
     /// Returns a loan's borrower account, even if the loan has moved to another shard.
@@ -192,7 +190,7 @@ impl Loans {
     pub(crate) fn loan_at(&self, slot: LoanSlot, accounts: &Accounts) -> Cow<'_, Loan> {
         match self.register.folded.get(&slot) {
             Some(loan) => Cow::Borrowed(loan),
-            None => Cow::Owned(self.rebuild_loan(slot, accounts)),
+            None => Cow::Owned(self.load_loan(slot, accounts)),
         }
     }
 
