@@ -10,6 +10,7 @@
 //! | [`skipped`] | commands that fail an assertion, and how replicas agree to skip them |
 //! | `new_ids` | ids of loans, receivables and decisions that the leader is about to accept |
 //! | `id_records`, `id_entries` | forwarding records for those ids whose home is this shard, and their encoding |
+//! | `lending_quotas` | this shard's share of the limits of loan products |
 //! | `reads` | serves queries on the leader or on any replica |
 //! | `slot_ownership` | which customers the shard serves after a split |
 //! | `snapshot`, [`shard_dir`] | ledger copies for backups and new replicas; the ledger's on-disk location |
@@ -22,10 +23,12 @@ pub(crate) mod customer_records;
 pub(crate) mod id_entries;
 mod id_records;
 pub mod kind;
+pub(crate) mod lending_quotas;
 pub mod machine;
 pub(crate) mod membership;
 mod meta;
 pub(crate) mod new_ids;
+mod page_changes;
 pub mod proposer;
 pub(crate) mod reads;
 pub mod shard_dir;

@@ -2,8 +2,10 @@
 //! balance on one shard and on several. `docs/concepts/consistency.md` lists the exceptions.
 
 mod approvals;
+mod lending;
 mod random;
 mod receivables;
 mod reservations;
 mod scripts;
+mod trial_balance;
 mod twins;

@@ -35,6 +35,8 @@ const OPEN_CALLS_MAX: usize = 256;
 const FORWARDED_MAX: usize = 1_024;
 /// Maximum number of queued frames per incoming snapshot.
 const STATE_SNAPSHOT_FRAMES_MAX: usize = 8;
+/// How long the target of a leadership transfer waits for the rest of the leader's log.
+const TRANSFER_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval between keepalives to the sender while a snapshot is being installed.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -410,7 +412,19 @@ impl Replica {
             }
             kind::TRANSFER => {
                 let request = codec::read_transfer_request(message)?;
-                let response = self.raft.handle_transfer_leader(request).await;
+                // The leader accepts no more writes, so giving up would leave the group to an election. The
+                // library waits for the remaining entries only for one minimum election timeout.
+                let deadline = tokio::time::Instant::now() + TRANSFER_CATCH_UP_TIMEOUT;
+                let response = loop {
+                    let response = self.raft.handle_transfer_leader(request.clone()).await;
+                    let is_behind = matches!(
+                        response,
+                        Ok(Err(openraft::raft::TransferLeaderError::LogNotFlushed { .. }))
+                    );
+                    if !is_behind || tokio::time::Instant::now() >= deadline {
+                        break response;
+                    }
+                };
                 Ok(network::transfer_response(&response.map_err(io::Error::other)?))
             }
             kind::TERM_STARTS => {

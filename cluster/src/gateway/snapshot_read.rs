@@ -32,10 +32,11 @@ use crate::shard::books::cut::sum_by_ledger;
 use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::records::{self, halves, wide};
-use fen_api::wire;
+use fen_api::{reports, wire};
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, home};
-use fen_book::{AccountId, Behaviour, EVENTS_MAX};
+use fen_book::{AccountId, Amount, Behaviour, EVENTS_MAX};
+use fen_ledger::reports::TrialBalanceLine;
 use fen_raft::GroupId;
 use futures_util::future::{BoxFuture, try_join_all};
 use std::collections::BTreeMap;
@@ -101,11 +102,11 @@ impl Gateway {
         call: &Call,
     ) -> Result<Vec<(GroupId, wire::GeneralLedgerPart)>, ServeError> {
         let query = ShardQuestion::GeneralLedger(request);
-        // A past day includes the clearing entries, so that it agrees with that day's journal and export.
-        if request.as_of.is_some() {
-            return self.query_all_as(&query, call).await;
-        }
-        let Some(cut) = self.sums_at_cut(ShardQuestion::GeneralLedgerAtCut, call).await? else {
+        let cut = match request.as_of {
+            None => self.sums_at_cut(ShardQuestion::GeneralLedgerAtCut, call).await?,
+            Some(_past_day) => None,
+        };
+        let Some(cut) = cut else {
             let mut parts = self.query_all_as(&query, call).await?;
             // Until the upgrade, every node reports the same lines, whichever release it runs.
             if Behaviour::new(self.context.router.directory().behaviour).reads_consistent_cuts() {
@@ -313,8 +314,8 @@ fn replace_part(
     replaced.map(halves).ok_or_else(malformed_response)
 }
 
-/// Replaces the parts of each clearing account with their difference, which is zero unless the shards were
-/// read while a transfer was in flight.
+/// Replaces the parts of each clearing account with their difference, so that a cross-shard transfer counts once.
+/// The difference is the money in transit: transfers that only one of the two shards had booked.
 fn net_clearing_accounts(parts: &mut [(GroupId, wire::GeneralLedgerPart)]) {
     let mut clearing: BTreeMap<u128, (wire::Account, u128, u128)> = BTreeMap::new();
     for (_, part) in parts.iter_mut() {
@@ -325,12 +326,16 @@ fn net_clearing_accounts(parts: &mut [(GroupId, wire::GeneralLedgerPart)]) {
         }
     }
     let unsettled = clearing.into_values().filter(|(_, debits, credits)| debits != credits);
-    let net = unsettled.map(|(account, debits, credits)| wire::Account {
-        debits_posted: halves(debits.saturating_sub(credits)),
-        credits_posted: halves(credits.saturating_sub(debits)),
-        ..account
+    let lines = unsettled.map(|(account, debits, credits)| {
+        let code = u16::try_from(account.code).unwrap_or_default();
+        let mut line =
+            TrialBalanceLine { ledger: account.ledger, code, accounts: 1, ..TrialBalanceLine::default() };
+        line.debits.add(Amount::new(debits.saturating_sub(credits)));
+        line.credits.add(Amount::new(credits.saturating_sub(debits)));
+        (line.debit_balances, line.credit_balances) = (line.debits, line.credits);
+        reports::line_message(&line)
     });
     if let Some((_, first)) = parts.first_mut() {
-        first.own.extend(net);
+        first.lines.extend(lines);
     }
 }

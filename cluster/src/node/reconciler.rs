@@ -180,6 +180,7 @@ impl Round<'_> {
             MembershipStep::SetVoters(nodes) => Some(MembershipRequest::SetVoters(ids(nodes))),
             MembershipStep::RemoveLearners(nodes) => Some(MembershipRequest::RemoveLearners(ids(nodes))),
             MembershipStep::TransferLeadership(node) => {
+                let node = self.ready_successor(group, node, desired).await;
                 Some(MembershipRequest::TransferLeadership(ids(vec![node])))
             }
         };
@@ -193,6 +194,23 @@ impl Round<'_> {
         }
         self.steps.push(description);
         false
+    }
+
+    /// Returns the replica to which a departing leader hands over: the preferred one, unless only another has
+    /// applied the log. A new replica can have every entry and still need seconds to apply them, during which it
+    /// would acknowledge nothing.
+    async fn ready_successor(&self, group: GroupId, preferred: u64, desired: &[u64]) -> u64 {
+        if group == GroupId::DIRECTORY {
+            return preferred;
+        }
+        let mut candidates = desired.to_vec();
+        candidates.sort_by_key(|node| *node != preferred);
+        for node in candidates {
+            if !self.timers.is_down(node) && self.router.is_caught_up(NodeId(node), group).await {
+                return node;
+            }
+        }
+        preferred
     }
 
     /// Returns a prospective voter that is unresponsive. It must not be promoted, because the group's quorum

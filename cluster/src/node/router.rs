@@ -1,6 +1,7 @@
 //! Routes a request to the leader of a shard, on whichever node it is, and retries until there is a response
 //! or the deadline passes.
 
+mod closed_payees;
 mod directory;
 mod directory_leader;
 pub(crate) mod gather;
@@ -8,6 +9,7 @@ mod id_backfill;
 mod id_claims;
 mod id_homes;
 mod peers;
+mod quota_rounds;
 mod read_authorisation;
 mod sites;
 mod unique_ids;
@@ -78,6 +80,8 @@ pub struct Router {
     sites: Arc<SiteState>,
     slow_shards: gather::SlowShards,
     backfill: Arc<tokio::sync::Mutex<id_backfill::Backfill>>,
+    /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
+    quota_rounds: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// A response and the node that sent it.
@@ -125,6 +129,7 @@ impl Router {
             sites: Arc::default(),
             slow_shards: gather::SlowShards::default(),
             backfill: Arc::default(),
+            quota_rounds: Arc::default(),
         }
     }
 
@@ -536,6 +541,10 @@ impl Router {
         self.check_writable(&request)?;
         if let PeerRequest::Submit(command) = request {
             return self.submit_locally(&proposer, command).await;
+        }
+        if let PeerRequest::CrossShard(batch) = request {
+            let batch = self.mark_closed_payees(&proposer, batch).await?;
+            return proposer.serve(PeerRequest::CrossShard(batch)).await;
         }
         if let PeerRequest::Customers(request) = request {
             return self.serve_customers(group, request).await;

@@ -13,6 +13,7 @@ mod customers;
 pub(crate) mod cut;
 pub(crate) mod grants;
 mod id_homes;
+mod quotas;
 mod source;
 pub mod split_command;
 mod target;
@@ -31,6 +32,7 @@ use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTrans
 use crate::shard::customer_records::{self, CustomerRecords};
 use crate::shard::id_entries;
 use crate::shard::id_records::IdRecords;
+use crate::shard::lending_quotas::{self, LendingQuotas};
 use crate::shard::slot_ownership::SlotOwnership;
 use bytes::Bytes;
 use fen_access::ShardGrants;
@@ -72,6 +74,7 @@ pub struct ShardLedger {
     /// The slots that this shard serves, if its ledger also holds customers that it does not serve.
     slot_ownership: Option<SlotOwnership>,
     id_records: IdRecords,
+    lending_quotas: LendingQuotas,
     /// The newest behaviour version that this binary supports; see [`fen_net::Release`].
     behaviour_max: u16,
     pace: ClockSlew,
@@ -110,6 +113,7 @@ impl ShardLedger {
             customer_records: CustomerRecords::default(),
             slot_ownership,
             id_records: IdRecords::default(),
+            lending_quotas: LendingQuotas::default(),
             behaviour_max,
             pace,
             caller,
@@ -259,6 +263,7 @@ impl ShardLedger {
             hasher.update(slot_ownership.bytes());
         }
         hasher.update(self.id_records.bytes());
+        hasher.update(self.lending_quotas.bytes());
         if self.behaviour() > INITIAL_BEHAVIOUR {
             hasher.update(self.behaviour().to_le_bytes());
             // Time advances even when nothing changes, so a digest that includes it cannot be compared with
@@ -285,6 +290,7 @@ impl ShardLedger {
             self.apply_split_command(proposed_time_ns, number, body)?;
             self.split_id_records(number);
             self.drop_unserved_customer_records();
+            self.lending_quotas.revoke_all();
             return Ok(Bytes::new());
         }
         if number == customer_records::KIND {
@@ -300,10 +306,24 @@ impl ShardLedger {
         if id_entries::is_record_command(number) {
             return self.apply_record_command(number, body);
         }
+        if number == lending_quotas::KIND {
+            return self.apply_quota_command(body);
+        }
         self.proposed_time = proposed_time_ns;
         if let Some(rejection) = self.check_access(number, body)? {
             return Ok(rejection);
         }
+        let limited_products = match self.enforce_quotas(number, body) {
+            Ok(products) => products,
+            Err(response) => return Ok(response),
+        };
+        let response = self.apply_admitted(proposed_time_ns, number, body);
+        self.lift_quotas(&limited_products);
+        response
+    }
+
+    /// Applies a command that this shard serves and that its caller may submit.
+    fn apply_admitted(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
         let counts = self.usage_of(number, body);
         let response = match number {
             steps::kind::OUT => self.apply_outgoing(

@@ -6,14 +6,14 @@
 //! all. A record's version only grows. An erased record stays as a tombstone, so that no older copy can
 //! replace it. Erasing a customer erases their payment texts.
 //!
-//! **Limits.** Records are held in memory, and every checkpoint contains all of them. A clone shares the
-//! slots with the original, so it costs nothing and shows which slots have changed since.
+//! **Limits.** Records are held in memory. A clone shares the slots with
+//! the original, so it costs nothing and shows which slots have changed since.
 
 mod codec;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use codec::RecordPages;
+pub(crate) use codec::{RecordPages, page_group};
 
 use bytes::Bytes;
 use fen_book::AccountId;

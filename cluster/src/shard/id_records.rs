@@ -4,14 +4,18 @@
 //! **Invariant.** Every write gives the record a generation that no record of this id has had before, so a
 //! change that names a generation has no effect if anything was written in between.
 //!
-//! **Limit.** The records stay in memory, and every checkpoint writes all of them.
+//! **Checkpoints.** A record's generation determines its page. New records therefore fill the last page, and a
+//! checkpoint writes only that and the pages that lost a record. Page 0 has the latest generation and the stage.
+//!
+//! **Limit.** The records stay in memory.
 
 use crate::shard::id_entries::{self, BackfillStage, ByteCode, ENTRY_BYTES, IdEntry, RecordChange};
 use crate::shard::new_ids::{IdKind, OwnedId, Owner, home_slot};
+use crate::shard::page_changes::PageChanges;
 use bytes::BufMut;
 use fen_book::home::Slots;
-use fen_store::checkpoint::PAGE_BYTES;
-use std::collections::BTreeMap;
+use fen_store::checkpoint::{PAGE_BYTES, PageId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The table number of the records in a checkpoint.
 pub(crate) const TABLE: u16 = 270;
@@ -20,6 +24,22 @@ pub(crate) const TABLE: u16 = 270;
 const HEADER_BYTES: usize = 11;
 const RECORDS_PER_PAGE: usize = (PAGE_BYTES - HEADER_BYTES) / ENTRY_BYTES;
 
+/// Returns the page of the record with this generation.
+fn page_of(generation: u64) -> u32 {
+    u32::try_from(1 + generation / RECORDS_PER_PAGE as u64).unwrap_or(u32::MAX)
+}
+
+/// Encodes a page. Only page 0 has a generation and a stage.
+fn encode_page(generation: u64, stage: BackfillStage, records: &[u8]) -> Vec<u8> {
+    let mut page = Vec::with_capacity(PAGE_BYTES);
+    page.put_u64_le(generation);
+    page.put_u16_le(u16::try_from(records.len() / ENTRY_BYTES).expect("a page has few records"));
+    page.put_u8(stage.number());
+    page.put_slice(records);
+    page.resize(PAGE_BYTES, 0);
+    page
+}
+
 /// The forwarding records. See the module documentation.
 #[derive(Default)]
 pub(crate) struct IdRecords {
@@ -27,6 +47,10 @@ pub(crate) struct IdRecords {
     records: BTreeMap<(IdKind, u128), (Owner, u64)>,
     generation: u64,
     stage: BackfillStage,
+    /// The keys on each page, in order of generation. Ids are stored as bytes, which need no padding.
+    pages: BTreeMap<u32, Vec<(IdKind, [u8; 16])>>,
+    /// The pages that have changed since the last checkpoint. After a restart, those are all.
+    dirty: BTreeSet<u32>,
 }
 
 impl IdRecords {
@@ -53,25 +77,44 @@ impl IdRecords {
     }
 
     pub(crate) fn apply(&mut self, change: &IdEntry<RecordChange>) {
-        let OwnedId { kind, id, owner } = change.object;
+        let OwnedId { kind, id, .. } = change.object;
         let is_expected = self.get(kind, id).is_some_and(|record| record.generation == change.generation);
         match change.code {
             RecordChange::Claim if !is_expected && self.conflicts_with(&change.object) => {}
             RecordChange::Claim | RecordChange::Register => {
                 self.generation += 1;
-                self.records.insert((kind, id), (owner, self.generation));
+                self.insert(change.object, self.generation);
             }
             RecordChange::Release => {
                 if is_expected {
-                    self.records.remove(&(kind, id));
+                    self.remove(kind, id);
                 }
             }
         }
     }
 
+    fn insert(&mut self, OwnedId { kind, id, owner }: OwnedId, generation: u64) {
+        self.remove(kind, id);
+        self.records.insert((kind, id), (owner, generation));
+        self.pages.entry(page_of(generation)).or_default().push((kind, id.to_le_bytes()));
+        self.dirty.insert(page_of(generation));
+    }
+
+    fn remove(&mut self, kind: IdKind, id: u128) {
+        let Some((_, generation)) = self.records.remove(&(kind, id)) else { return };
+        let page = page_of(generation);
+        self.pages.entry(page).or_default().retain(|key| *key != (kind, id.to_le_bytes()));
+        self.dirty.insert(page);
+    }
+
     /// Drops the records whose home slot is not one of these.
     pub(crate) fn retain(&mut self, served: &Slots) {
         self.records.retain(|(_, id), _| served.has(home_slot(*id)));
+        for (page, keys) in &mut self.pages {
+            keys.retain(|(_, id)| served.has(home_slot(u128::from_le_bytes(*id))));
+            keys.shrink_to_fit();
+            self.dirty.insert(*page);
+        }
     }
 
     /// Encodes all records, in order.
@@ -83,22 +126,27 @@ impl IdRecords {
         bytes
     }
 
-    /// Encodes the table as checkpoint pages. An unused table has none, so that earlier releases can read the
-    /// checkpoint.
-    pub(crate) fn pages(&self) -> Vec<Vec<u8>> {
-        let page = |records: &[u8]| {
-            let mut page = Vec::with_capacity(PAGE_BYTES);
-            page.put_u64_le(self.generation);
-            page.put_u16_le(u16::try_from(records.len() / ENTRY_BYTES).expect("a page has few records"));
-            page.put_u8(self.stage.number());
-            page.put_slice(records);
-            page.resize(PAGE_BYTES, 0);
-            page
-        };
-        if self.is_empty() && (self.generation > 0 || self.stage != BackfillStage::Pending) {
-            return vec![page(&[])];
+    /// Returns the changes since the previous call, in which each page is a group of its own. An unused table has
+    /// no pages, so that earlier releases can read the checkpoint.
+    pub(crate) fn take_changes(&mut self) -> PageChanges {
+        let (mut changes, dirty) = (PageChanges::default(), std::mem::take(&mut self.dirty));
+        let id = |page| PageId { table: TABLE, page };
+        if self.generation > 0 || self.stage != BackfillStage::Pending {
+            changes.written.push((id(0), encode_page(self.generation, self.stage, &[])));
         }
-        self.bytes().chunks(RECORDS_PER_PAGE * ENTRY_BYTES).map(page).collect()
+        self.pages.retain(|_, keys| !keys.is_empty());
+        for (page, keys) in &self.pages {
+            if !dirty.contains(page) {
+                changes.kept.insert(*page);
+                continue;
+            }
+            let mut records = Vec::with_capacity(keys.len() * ENTRY_BYTES);
+            for record in keys.iter().filter_map(|(kind, id)| self.get(*kind, u128::from_le_bytes(*id))) {
+                record.put(&mut records);
+            }
+            changes.written.push((id(*page), encode_page(0, BackfillStage::Pending, &records)));
+        }
+        changes
     }
 
     /// Restores one checkpoint page, or returns why it is invalid.
@@ -110,12 +158,53 @@ impl IdRecords {
         let (generation, rest) = page.split_first_chunk::<8>()?;
         let (count, rest) = rest.split_first_chunk::<2>()?;
         let (stage, rest) = rest.split_first()?;
-        (self.generation, self.stage) =
-            (u64::from_le_bytes(*generation), BackfillStage::from_number(*stage)?);
+        self.generation = self.generation.max(u64::from_le_bytes(*generation));
+        self.advance_to(BackfillStage::from_number(*stage)?);
         let records = rest.get(..usize::from(u16::from_le_bytes(*count)) * ENTRY_BYTES)?;
         for IdEntry { object, generation, .. } in id_entries::decode::<()>(records)? {
-            self.records.insert((object.kind, object.id), (object.owner, generation));
+            self.insert(object, generation);
         }
         Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Writes a checkpoint, checks that it restores the records, and returns the number of pages written.
+    fn checkpoint(records: &mut IdRecords, disk: &mut BTreeMap<u32, Vec<u8>>) -> usize {
+        let changes = records.take_changes();
+        let written = changes.written.len();
+        disk.retain(|page, _| changes.kept.contains(page));
+        disk.extend(changes.written.into_iter().map(|(id, bytes)| (id.page, bytes)));
+        let mut restored = IdRecords::default();
+        for page in disk.values() {
+            assert_eq!(restored.restore(page), Ok(()));
+        }
+        assert_eq!((restored.generation, restored.bytes()), (records.generation, records.bytes()));
+        written
+    }
+
+    #[test]
+    fn checkpoint_writes_only_changed_pages() {
+        let change = |id, generation, code| IdEntry {
+            object: OwnedId { kind: IdKind::Loan, id, owner: Owner(7) },
+            generation,
+            code,
+        };
+        let (mut records, mut disk) = (IdRecords::default(), BTreeMap::new());
+        assert_eq!(checkpoint(&mut records, &mut disk), 0);
+        for id in 1..=6_000 {
+            records.apply(&change(id, 0, RecordChange::Claim));
+        }
+        assert_eq!(checkpoint(&mut records, &mut disk), 1 + 4);
+        assert_eq!(checkpoint(&mut records, &mut disk), 1);
+        records.apply(&change(5, 5, RecordChange::Release));
+        assert_eq!(checkpoint(&mut records, &mut disk), 1 + 1);
+        records.apply(&change(2_000, 0, RecordChange::Register));
+        assert_eq!(checkpoint(&mut records, &mut disk), 1 + 2);
+        records.retain(&Slots::NONE);
+        assert_eq!((checkpoint(&mut records, &mut disk), disk.len()), (1, 1));
     }
 }

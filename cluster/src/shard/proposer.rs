@@ -249,9 +249,10 @@ impl Proposer {
         let kib = u32::try_from(command.body.len() >> 10).unwrap_or(u32::MAX).saturating_add(1);
         let memory_budget =
             self.memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
-        // A backup that has an object must also have its forwarding record.
-        let is_cross_shard_step =
-            steps::kind::is_from_another_shard(command.kind) || id_entries::is_record_command(command.kind);
+        // A backup that has an object must also have its forwarding record, and one with a grant its freezes.
+        let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind)
+            || id_entries::is_record_command(command.kind)
+            || command.kind == crate::shard::lending_quotas::KIND;
         let step = if is_cross_shard_step { Some(self.snapshot_leader.admit_step()?) } else { None };
         let (response, receiver) = oneshot::channel();
         let waiter = Waiter {

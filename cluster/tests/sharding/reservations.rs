@@ -65,6 +65,30 @@ async fn closed_payer_cannot_post_a_cross_shard_reservation() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn closed_payee_receives_no_cross_shard_post() {
+    let [anna, _, carl, dora] = customers();
+    let mut twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
+    let close = Transfer { flags, ..pay(11, carl, dora, 0) };
+    let reopen =
+        Transfer { flags: TransferFlags::VOID_PENDING_TRANSFER, amount: close.amount, ..post_of(13, 11) };
+    let stamped = Transfer { timestamp: fen_book::Timestamp::new(u64::MAX), ..post_of(15, 10) };
+    for (event, status) in [
+        (reserve(10, anna, carl, 100), "created"),
+        (stamped, "timestamp_must_be_zero"),
+        (close, "created"),
+        (post_of(12, 10), "credit_account_already_closed"),
+        (Transfer { debit_account_id: anna, ..post_of(16, 10) }, "credit_account_already_closed"),
+        (reopen, "created"),
+        (post_of(12, 10), "id_already_failed"),
+        (post_of(14, 10), "created"),
+    ] {
+        twins.expect(Request::Transfers(vec![event]), &[status]).await;
+    }
+    twins.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn ambiguous_post_pays_nothing() {
     let [anna, bea, carl, dora] = customers();
     let twins = Twins::with_customers(2, &customers(), 1_000).await;

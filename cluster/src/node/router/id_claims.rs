@@ -71,8 +71,8 @@ impl IdPlan {
 }
 
 impl Router {
-    /// Appends a command to the log of a shard that this node leads.
-    pub(super) async fn submit_locally(
+    /// Claims a command's new ids, and appends it to the log of a shard that this node leads.
+    pub(super) async fn submit_claiming_ids(
         &self,
         proposer: &Proposer,
         command: PackedCommand,

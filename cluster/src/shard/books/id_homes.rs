@@ -23,6 +23,10 @@ impl ShardLedger {
         &self.id_records
     }
 
+    pub(crate) fn id_records_mut(&mut self) -> &mut IdRecords {
+        &mut self.id_records
+    }
+
     #[must_use]
     pub(crate) fn with_id_records(self, id_records: IdRecords) -> Self {
         Self { id_records, ..self }

@@ -14,6 +14,7 @@ use fen_book::purpose::rule::SpendingRule;
 use fen_book::{
     AccountId, Amount, Command, CreateTransferStatus as Status, Outcome, Transfer, TransferFlags, TransferId,
 };
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
@@ -54,7 +55,8 @@ impl ShardLedger {
         events: &[Transfer],
         trust: CrossShardFlags,
     ) -> io::Result<Bytes> {
-        let limited = self.limit_balancing(events)?;
+        let (unmarked, closed_payees) = self.take_closed_payees(events, trust);
+        let limited = self.limit_balancing(&unmarked)?;
         let events = &limited[..];
         let has_resolutions = events.iter().any(|event| event.flags.intersects(RESOLVES_PENDING));
         let mut created_in_batch = BTreeSet::new();
@@ -97,9 +99,32 @@ impl ShardLedger {
             && steps.iter().any(|step| matches!(step, SourceStep::End))
         {
             self.shard.expect_client_posts();
+            self.shard.expect_closed_payees(closed_payees);
         }
         let outcomes = self.post_due(proposal, &records, due)?;
         self.outgoing_results(events, &steps, records.iter().zip(outcomes))
+    }
+
+    /// Removes the marks from the posts to closed payees, and returns the ids of those posts.
+    fn take_closed_payees<'a>(
+        &self,
+        events: &'a [Transfer],
+        trust: CrossShardFlags,
+    ) -> (Cow<'a, [Transfer]>, BTreeSet<TransferId>) {
+        let (mut unmarked, mut posts) = (Cow::Borrowed(events), BTreeSet::new());
+        if trust == CrossShardFlags::Trusted
+            && self.shard.book().behaviour().rejects_cross_shard_posts_to_closed_payees()
+        {
+            for (index, event) in events.iter().enumerate() {
+                if event.timestamp == steps::PAYEE_CLOSED
+                    && event.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
+                {
+                    unmarked.to_mut()[index].timestamp = fen_book::Timestamp::ZERO;
+                    posts.insert(event.id);
+                }
+            }
+        }
+        (unmarked, posts)
     }
 
     /// Builds the results of `out` and records the transfers that are now in flight.

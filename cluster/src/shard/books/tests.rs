@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod clearing;
+mod discounts;
 mod operations;
 
 use super::split_command::{SplitCommand, kind as split_order};

@@ -69,6 +69,10 @@ pub const CROSS_SHARD: TransferFlags = TransferFlags::from_bits(1 << 13);
 /// may not set this flag, and no book sees it.
 pub const LEDGER_INITIATED: TransferFlags = TransferFlags::from_bits(1 << 11);
 
+/// The timestamp with which the source's leader marks a post whose payee's account is closed. No book sees it.
+/// Since behaviour version 6.
+pub(crate) const PAYEE_CLOSED: Timestamp = Timestamp::new(u64::MAX);
+
 /// Marks a payment as initiated by the ledger.
 pub fn mark_ledger_initiated(payment: &Transfer) -> Transfer {
     Transfer { flags: payment.flags.with(LEDGER_INITIATED), ..*payment }

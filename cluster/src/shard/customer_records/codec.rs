@@ -6,12 +6,27 @@
 //! command     id 16, completes migration 1; for each write: id, expected version 8, record
 //! checkpoint  is migrated 1, count 8, recent command ids 16 each; for each record: id, record
 //! ```
+//! A checkpoint has a group of pages for the header, and one for each bucket of slots. Only the buckets that have
+//! changed are written. Their number doubles with the number of records, which rewrites all of them once.
 
 use super::{CustomerRecords, RecordId, RecordWrite, RecordsCommand, RecordsState, StoredRecord, TABLE};
+use crate::shard::page_changes::PageChanges;
 use crate::shard::slot_ownership::to_pages;
 use bytes::{Buf as _, BufMut as _, Bytes};
+use fen_book::home::{SLOTS, Slot};
 use fen_store::checkpoint::PageId;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The average number of records up to which a bucket is not divided. They fill about one page.
+const BUCKET_RECORDS_MAX: usize = 256;
+/// The low bits of a page number, which count the pages of its group.
+const GROUP_SHIFT: u32 = 19;
+
+/// Returns the group of a checkpoint page, as in [`PageChanges::kept`].
+pub(crate) fn page_group(page: u32) -> u32 {
+    page >> GROUP_SHIFT
+}
 
 fn take_flag(bytes: &mut &[u8]) -> Option<bool> {
     bytes.try_get_u8().ok().filter(|flag| *flag <= 1).map(|flag| flag == 1)
@@ -77,6 +92,12 @@ impl RecordsCommand {
 impl CustomerRecords {
     /// Encodes the whole state. The result is identical on all replicas, and empty for unused records.
     pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut out = self.encode_header();
+        self.encode_slots(&self.slots().collect::<Vec<_>>(), &mut out);
+        out
+    }
+
+    fn encode_header(&self) -> Vec<u8> {
         let mut out = Vec::new();
         if self.is_unused() {
             return out;
@@ -86,11 +107,14 @@ impl CustomerRecords {
         for command in &self.0.recent_commands {
             out.put_u128_le(*command);
         }
-        for (id, record) in self.slots().flat_map(|slot| self.in_slot(slot)) {
-            id.encode(&mut out);
-            record.encode(&mut out);
-        }
         out
+    }
+
+    fn encode_slots(&self, slots: &[Slot], out: &mut Vec<u8>) {
+        for (id, record) in slots.iter().flat_map(|slot| self.in_slot(*slot)) {
+            id.encode(out);
+            record.encode(out);
+        }
     }
 
     fn decode(mut bytes: &[u8]) -> Option<Self> {
@@ -109,13 +133,38 @@ impl CustomerRecords {
         Some(records)
     }
 
-    /// Encodes the state as checkpoint pages.
-    pub(crate) fn pages(&self) -> impl Iterator<Item = (PageId, Vec<u8>)> {
-        (0..).zip(to_pages(&self.encode())).map(|(page, bytes)| (PageId { table: TABLE, page }, bytes))
+    fn bucket_count(&self) -> u32 {
+        let records: usize = self.0.slots.values().map(|records| records.len()).sum();
+        let buckets = u32::try_from(records.div_ceil(BUCKET_RECORDS_MAX)).unwrap_or(u32::MAX);
+        buckets.min(SLOTS.into()).next_power_of_two()
+    }
+
+    /// Returns the changes to the checkpoint that holds `previous`.
+    pub(crate) fn changes_since(&self, previous: &Self) -> PageChanges {
+        let buckets = self.bucket_count();
+        let group_of = |slot: Slot| 1 + u32::from(slot.number()) % buckets;
+        let changed: BTreeSet<u32> = self.changed_slots(previous).into_iter().map(group_of).collect();
+        let has_same_buckets = buckets == previous.bucket_count();
+        let mut groups: BTreeMap<u32, Vec<Slot>> = BTreeMap::from([(0, Vec::new())]);
+        for slot in self.slots() {
+            groups.entry(group_of(slot)).or_default().push(slot);
+        }
+        let mut changes = PageChanges::default();
+        for (group, slots) in groups {
+            if group > 0 && has_same_buckets && !changed.contains(&group) {
+                changes.kept.insert(group);
+                continue;
+            }
+            let mut bytes = if group == 0 { self.encode_header() } else { Vec::new() };
+            self.encode_slots(&slots, &mut bytes);
+            let ids = (group << GROUP_SHIFT..).map(|page| PageId { table: TABLE, page });
+            changes.written.extend(ids.zip(to_pages(&bytes)));
+        }
+        changes
     }
 }
 
-/// Accumulates the pages that [`CustomerRecords::pages`] wrote.
+/// Accumulates the pages of a checkpoint, in order.
 #[derive(Default)]
 pub(crate) struct RecordPages(Vec<u8>);
 

@@ -28,12 +28,12 @@ fn state_and_commands_survive_their_encoding() {
     let text = RecordId { customer: 1, payment: Some(9) };
     let writes = vec![write(RecordId::details(1), (0, 5), b"a"), write(text, (0, 6), &[7; 100_000])];
     let (mut records, logged) = (CustomerRecords::default(), command(1, writes));
-    assert_eq!(records.pages().count(), 0);
+    assert!(records.changes_since(&CustomerRecords::default()).written.is_empty());
     assert_eq!(RecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
     assert_eq!(RecordsCommand::decode(&logged.encode()[..200]), None);
     assert!(records.apply(logged));
     let mut pages = RecordPages::default();
-    for (_, page) in records.pages() {
+    for (_, page) in records.changes_since(&CustomerRecords::default()).written {
         pages.push_page(&page).unwrap();
     }
     let mut restored = pages.decode().unwrap();
@@ -41,4 +41,33 @@ fn state_and_commands_survive_their_encoding() {
     assert_eq!(restored.text_of(9), Some(text));
     assert!(restored.apply(command(2, vec![write(RecordId::details(1), (5, 7), b"")])));
     assert_eq!(restored.text_of(9), None, "the text is erased with its payer");
+}
+
+#[test]
+fn checkpoint_writes_only_changed_buckets() {
+    let (mut previous, mut disk) = (CustomerRecords::default(), BTreeMap::new());
+    let mut checkpoint = |records: &CustomerRecords| {
+        let changes = records.changes_since(&previous);
+        let written = changes.written.len();
+        disk.retain(|page: &u32, _: &mut Vec<u8>| changes.kept.contains(&page_group(*page)));
+        disk.extend(changes.written.into_iter().map(|(id, bytes)| (id.page, bytes)));
+        let mut pages = RecordPages::default();
+        for page in disk.values() {
+            pages.push_page(page).unwrap();
+        }
+        assert_eq!(pages.decode().unwrap().encode(), records.encode());
+        previous = records.clone();
+        written
+    };
+    let create = |customer| write(RecordId::details(customer), (0, 1), b"name");
+    let mut records = CustomerRecords::default();
+    assert!(records.apply(command(1, (1..=1_000).map(create).collect())));
+    assert_eq!(checkpoint(&records), 1 + 4);
+    assert_eq!(checkpoint(&records), 1);
+    assert!(records.apply(command(2, vec![write(RecordId::details(9), (1, 2), b"")])));
+    assert_eq!(checkpoint(&records), 1 + 1);
+    assert!(records.apply(command(3, (1_001..=1_030).map(create).collect())));
+    assert_eq!(checkpoint(&records), 1 + 8, "the buckets are divided");
+    records.retain_slots(|slot| slot == slot_of(9));
+    assert_eq!(checkpoint(&records), 1 + 1);
 }

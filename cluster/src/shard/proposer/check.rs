@@ -8,6 +8,7 @@ use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, STEP_
 use crate::shard::customer_records::{self, RecordsCommand};
 use crate::shard::id_entries;
 use crate::shard::kind::{self, BodyLayout};
+use crate::shard::lending_quotas::{self, QuotaCommand};
 use fen_access::allowed_sums::SumCommand;
 use fen_access::shard_grants::Update;
 use fen_book::agreement::command::AgreementCommand;
@@ -45,6 +46,10 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
         let is_valid =
             command.body.len() <= BODY_BYTES_MAX && RecordsCommand::decode(&command.body).is_some();
         return if is_valid { Ok(()) } else { reject("malformed customer command".to_owned()) };
+    }
+    if command.kind == lending_quotas::KIND {
+        let is_valid = serde_json::from_slice::<QuotaCommand>(&command.body).is_ok();
+        return if is_valid { Ok(()) } else { reject("malformed quota command".to_owned()) };
     }
     if command.kind == steps::kind::BEHAVE {
         return if command.body.len() == 2 {

@@ -8,11 +8,13 @@
 //! fen-sim --sites 7            a standby site takes over from a lost one; also with --seeds and --minutes
 //! fen-sim --failures           a command that fails on every replica of its shard
 //! fen-sim --scripts            the golden scripts on three nodes whose leaders are killed
+//! fen-sim --growth             three nodes join three under load; prints the longest pause
+//! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```
 
 use clap::Parser;
 use fen_sim::batch::{SeedBudget, SeedKind};
-use fen_sim::{batch, entropy, failures, marks, run, scripts, sites};
+use fen_sim::{batch, entropy, failures, growth, marks, run, scale, scripts, sites};
 use std::process::ExitCode;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -47,6 +49,15 @@ struct SimOptions {
     /// Runs only seeds in which a node restarts from an older disk image.
     #[arg(long, conflicts_with_all = ["seed", "sites", "scripts", "failures"])]
     old_disks: bool,
+    /// Three nodes join a cluster of three under load; fails if payments pause for a second.
+    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures"])]
+    growth: bool,
+    /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.
+    #[arg(long, requires = "shards", value_parser = clap::value_parser!(u64).range(3..=1_000))]
+    nodes: Option<u64>,
+    /// The number of shards for `--nodes`.
+    #[arg(long, requires = "nodes", value_parser = clap::value_parser!(u32).range(2..=256))]
+    shards: Option<u32>,
     /// The number of parallel processes.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
@@ -72,12 +83,21 @@ fn main() -> ExitCode {
     if options.planted {
         return fen_sim::mutations::run(options.jobs);
     }
-    if options.scripts || options.failures {
-        let (seed, run) =
-            (options.seed.unwrap_or(0), if options.failures { failures::run } else { scripts::run });
+    let size = options.nodes.zip(options.shards);
+    if options.scripts || options.failures || options.growth || size.is_some() {
+        let seed = options.seed.unwrap_or(0);
+        let run = move || match size {
+            Some((nodes, shards)) => scale::run(seed, nodes, shards),
+            None if options.growth => growth::run(seed),
+            None if options.failures => failures::run(seed),
+            None => scripts::run(seed),
+        };
         entropy::set_seed(seed);
+        if options.log {
+            marks::install_subscriber(true);
+        }
         // A new thread reinitialises its random state, now that the seed is set.
-        let result = std::thread::spawn(move || run(seed)).join();
+        let result = std::thread::spawn(run).join();
         return result.unwrap_or(ExitCode::from(1));
     }
     if let Some(seed) = options.seed {

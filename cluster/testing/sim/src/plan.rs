@@ -10,7 +10,9 @@
 
 use crate::disk::BadWrite;
 use crate::rng::Rng;
+use crate::sim_cluster::PASSIVE_BALANCER;
 use crate::wire::NetworkConditions;
+use fen_cluster::config::BalancerConfig;
 use fen_net::Release;
 
 /// One fault to inject.
@@ -78,6 +80,10 @@ pub enum MembershipChange {
     Move { shard: u32, random: usize },
     /// A new shard takes over half of another shard's customers.
     Split { random: usize },
+    /// Once a split is in progress and after a further delay, one of the new shard's nodes is killed.
+    KillDuringSplit { random: usize, delay_ms: u64, down_ms: u64 },
+    /// Once a split is in progress and after a further delay, it is cancelled.
+    CancelSplit { delay_ms: u64 },
     /// The next release is installed on a node.
     InstallRelease { node: usize },
     /// The behaviour of that release is activated.
@@ -109,6 +115,8 @@ pub struct RunPlan {
     pub retained_entries: u64,
     /// The node whose disk silently corrupts data, if any.
     pub corrupting_node: Option<u64>,
+    /// The balancer's grace periods.
+    pub balancer: BalancerConfig,
     /// The faults and their injection times, in order.
     pub faults: Vec<(u64, PlannedFault)>,
 }
@@ -163,6 +171,7 @@ impl RunPlan {
             grants,
             retained_entries: [1, 10, 1_000][rng.index(3)],
             corrupting_node: has_corruption.then_some(corrupting_node as u64 + 1),
+            balancer: balancer(seed),
             faults,
         }
     }
@@ -213,11 +222,36 @@ fn rolling_upgrade(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
     changes.map(|change| (rng.between(500, FAULT_PHASE_MS), PlannedFault::Membership(change))).collect()
 }
 
-/// In some runs, splits a shard.
-fn shard_split(seed: u64) -> Option<(u64, PlannedFault)> {
+/// In some runs, splits a shard. Some of those lose a node of the new shard or cancel the split.
+fn shard_split(seed: u64) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "growth");
-    let split = PlannedFault::Membership(MembershipChange::Split { random: rng.index(1_000) });
-    rng.chance(200_000).then(|| (rng.between(500, FAULT_PHASE_MS), split))
+    let mut changes = vec![MembershipChange::Split { random: rng.index(1_000) }];
+    if !rng.chance(200_000) {
+        return Vec::new();
+    }
+    let (at, delay_ms) = (rng.between(500, FAULT_PHASE_MS), rng.below(500));
+    let (random, down_ms) = (rng.index(1_000), rng.between(0, 12_000));
+    match rng.below(5) {
+        0 | 1 => changes.push(MembershipChange::KillDuringSplit { random, delay_ms, down_ms }),
+        2 => changes.push(MembershipChange::CancelSplit { delay_ms }),
+        _undisturbed => {}
+    }
+    changes.into_iter().map(|change| (at, PlannedFault::Membership(change))).collect()
+}
+
+/// In half of the runs, the balancer moves replicas and leaders, replaces lost replicas and restarts stalled
+/// splits within seconds.
+fn balancer(seed: u64) -> BalancerConfig {
+    let mut rng = Rng::new(seed, "balancer");
+    if rng.chance(500_000) {
+        return PASSIVE_BALANCER;
+    }
+    BalancerConfig {
+        settle_seconds: rng.between(0, 3),
+        hold_seconds: rng.between(1, 10),
+        lost_seconds: rng.between(1, 12),
+        split_seconds: rng.between(1, 8),
+    }
 }
 
 /// In some runs with several shards, takes backups.

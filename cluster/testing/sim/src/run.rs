@@ -148,6 +148,7 @@ impl SimRun {
         let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: plan.retained_entries };
         let mut sim_cluster = SimCluster::build(seed, plan.nodes, plan.shards, limits, trace.clone());
         sim_cluster.replicas = plan.replicas;
+        sim_cluster.balancer = plan.balancer.clone();
         sim_cluster.bootstrap().await;
         let accounts_by_shard = accounts_by_shard(&sim_cluster);
         let accounts = std::iter::once(BANK).chain(accounts_by_shard.iter().flatten().copied()).collect();
@@ -467,7 +468,11 @@ impl SimRun {
         oracle::check_clearing(&self.sim_cluster).await;
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
         let replay = |shard| (shard, self.sim_cluster.log_record.replay(shard, &self.digests));
-        let replays = (1..=self.sim_cluster.shards).map(replay).collect();
+        let shards = self.directory().map(|directory| directory.shards.clone()).unwrap_or_default();
+        let replays: BTreeMap<_, _> = shards.iter().map(|shard| shard.group).map(replay).collect();
+        if replays.is_empty() {
+            self.trace.fail("no running node has the cluster directory");
+        }
         if !self.sim_cluster.has_split {
             let mut rng = Rng::new(self.seed, "moment");
             oracle::backups::check_restored(

@@ -23,9 +23,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The scenario decides where replicas are, and the oracles expect consecutive shard numbers. The balancer's
-/// grace periods therefore outlast every run.
-const PASSIVE_BALANCER: BalancerConfig = BalancerConfig {
+/// Grace periods that outlast every run, so that the scenario decides where replicas are.
+pub(crate) const PASSIVE_BALANCER: BalancerConfig = BalancerConfig {
     settle_seconds: u64::MAX,
     hold_seconds: u64::MAX,
     lost_seconds: u64::MAX,
@@ -167,6 +166,8 @@ pub struct SimCluster {
     pub limits: Limits,
     /// The Raft timing of every node.
     pub timing: TimingConfig,
+    /// The balancer's grace periods on every node.
+    pub balancer: BalancerConfig,
     seed: u64,
     started_at: Instant,
 }
@@ -218,6 +219,7 @@ impl SimCluster {
             is_lost: false,
             limits,
             timing: TimingConfig::default(),
+            balancer: PASSIVE_BALANCER,
             seed,
             started_at: Instant::now(),
         };
@@ -299,7 +301,7 @@ impl SimCluster {
             archive: self.archives.own.as_ref().map(|_| archive),
             audit: AuditConfig::default(),
             zone: None,
-            balancer: PASSIVE_BALANCER,
+            balancer: self.balancer.clone(),
         }
     }
 

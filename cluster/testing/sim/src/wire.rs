@@ -7,6 +7,7 @@
 
 use crate::rng::Rng;
 use crate::trace::Trace;
+use crate::traffic::{FrameCounter, PeerTraffic};
 use bytes::{Buf, Bytes};
 use fen_net::{Acceptor, BoxedStream, Transport, TransportFuture};
 use std::collections::{BTreeMap, VecDeque};
@@ -58,6 +59,8 @@ struct NetworkState {
     /// The number of active blocks on each directed route.
     blocked: BTreeMap<(u64, u64), u64>,
     connections: Vec<Weak<Mutex<Connection>>>,
+    /// The traffic that each node has sent.
+    sent: BTreeMap<u64, PeerTraffic>,
 }
 
 /// Both directions between endpoints 0 and 1.
@@ -76,6 +79,7 @@ struct PipeDirection {
     bytes: usize,
     last: Option<Instant>,
     closed: bool,
+    frames: FrameCounter,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
@@ -101,6 +105,7 @@ impl SimNetwork {
             listeners: BTreeMap::new(),
             blocked: BTreeMap::new(),
             connections: Vec::new(),
+            sent: BTreeMap::new(),
         };
         Self { state: Arc::new(Mutex::new(state)), trace }
     }
@@ -108,6 +113,11 @@ impl SimNetwork {
     /// Returns one node's interface to the network.
     pub fn wire(&self, node: u64) -> Arc<dyn Transport> {
         Arc::new(NodeWire { network: self.clone(), node })
+    }
+
+    /// Returns the traffic that each node has sent since the last call.
+    pub fn take_traffic(&self) -> BTreeMap<u64, PeerTraffic> {
+        std::mem::take(&mut lock(&self.state).sent)
     }
 
     /// Changes the network conditions.
@@ -345,6 +355,9 @@ impl AsyncWrite for PipeEnd {
             return Poll::Pending;
         }
         let chunk = &buffer[..buffer.len().min(WINDOW_BYTES)];
+        connection.directions[self.side]
+            .frames
+            .count(chunk, lock(&self.network.state).sent.entry(from).or_default());
         let Some((delay, chunk)) = self.network.send(from, to, chunk) else {
             self.network.trace.cover("connection broken");
             connection.reset = true;

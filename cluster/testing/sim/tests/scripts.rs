@@ -27,3 +27,8 @@ fn panicking_command_does_not_stop_other_commands() {
 fn standby_failover_keeps_all_guaranteed_data() {
     simulate(&["--sites", "5"]);
 }
+
+#[test]
+fn growing_from_three_to_six_nodes_pauses_payments_for_less_than_a_second() {
+    simulate(&["--growth"]);
+}

@@ -5,7 +5,10 @@
 //! no journal is produced. Only closed days have a journal, so it never changes. [Late entries](crate::late)
 //! appear in the journal of their booking date, each with its effective date.
 //!
-//! Memory use: one small record per account that had an entry on the day.
+//! Memory use: one small record per account that had an entry on the day, and one per cross-shard transfer of
+//! which only one side has been read.
+
+mod cross_shard;
 
 use crate::balances::{BalanceSource, is_posting};
 use crate::chart::Chart;
@@ -14,13 +17,20 @@ use crate::error::AccountingError;
 use crate::late;
 use crate::statements::chart_index;
 use crate::sum::DebitsAndCredits;
-use fen_book::{AccountId, BusinessDate};
+use cross_shard::UnpairedLegs;
+use fen_book::AccountId;
 use fen_connection::Connection;
 use fen_ledger::export::ExportRequest;
 use fen_ledger::{Period, Total, Transfer};
 use fen_messages::message;
 use fen_terms::{Currency, Day};
 use std::collections::{BTreeMap, HashMap};
+
+/// The account code of the clearing accounts between shards.
+const CLEARING_CODE: u16 = 1;
+
+/// Totals by ledger and account code.
+type CodeTotals = BTreeMap<(u32, u16), DebitsAndCredits>;
 
 /// The sum of a day's transfers with the same debited chart account, credited chart account and effective
 /// date.
@@ -121,7 +131,7 @@ struct JournalTally {
     accounts: HashMap<AccountId, JournalAccount>,
     /// Keyed by ledger, the chart indexes of both accounts, and effective date.
     entries: BTreeMap<(u32, usize, usize, Day), (Total, u64)>,
-    by_code: BTreeMap<(u32, u16), DebitsAndCredits>,
+    by_code: CodeTotals,
 }
 
 /// Builds the journal of a closed day.
@@ -133,49 +143,35 @@ pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal
     ensure_closed(books, day)?;
     let period = Period::Booked { first: date(day), last: date(day) };
     let request = ExportRequest { period, ..ExportRequest::default() };
-    let (mut tally, mut after) = (JournalTally::default(), None);
+    let (mut tally, mut legs, mut after) = (JournalTally::default(), UnpairedLegs::default(), None);
     loop {
         let page = books.export(request.clone(), after)?;
         if !page.errors.is_empty() {
             return Err(AccountingError::Corrupt(page.errors.join("; ")));
         }
-        let records: Vec<Transfer> =
-            page.lines.iter().map(|(_, line)| line.record).filter(is_posting).collect();
-        tally.load_accounts(books, chart, &records)?;
-        for record in &records {
-            tally.add(record, late::effective_date(record).unwrap_or(day));
-        }
+        let postings = page.lines.iter().map(|(_, line)| line.record).filter(is_posting);
+        let records: Vec<Transfer> = postings.filter_map(|record| legs.pair(record)).collect();
+        tally.add_all(books, chart, day, &records)?;
         after = page.next;
         if after.is_none() {
             break;
         }
     }
-    tally.check_against(&movements(books, day)?)?;
+    let has_clearing = legs.has_seen_any;
+    tally.add_all(books, chart, day, &legs.into_rest())?;
+    let opening = day.plus_days(-1).map(|before| totals(books, before)).transpose()?.unwrap_or_default();
+    tally.check_against(&opening, &totals(books, day)?, has_clearing)?;
     Ok(DayJournal { day, entries: tally.into_entries(chart) })
 }
 
-/// Returns the change in the trial balance from the previous day to `day`, by ledger and code.
-fn movements(
-    books: &dyn Connection,
-    day: Day,
-) -> Result<BTreeMap<(u32, u16), DebitsAndCredits>, AccountingError> {
-    let balances = |date: BusinessDate| -> Result<BTreeMap<(u32, u16), DebitsAndCredits>, AccountingError> {
-        let lines = books.trial_balance(Some(date))?;
-        let sum = |line: &fen_ledger::reports::TrialBalanceLine| DebitsAndCredits {
-            debits: line.debits,
-            credits: line.credits,
-        };
-        Ok(lines.iter().map(|line| ((line.ledger, line.code), sum(line))).collect())
+/// Returns the totals of the trial balance at the end of a day.
+fn totals(books: &dyn Connection, day: Day) -> Result<CodeTotals, AccountingError> {
+    let lines = books.trial_balance(Some(date(day)))?;
+    let sum = |line: &fen_ledger::reports::TrialBalanceLine| DebitsAndCredits {
+        debits: line.debits,
+        credits: line.credits,
     };
-    let mut movements = balances(date(day))?;
-    let before = day.plus_days(-1).map(|before| balances(date(before))).transpose()?.unwrap_or_default();
-    for (key, earlier) in before {
-        let sum = movements.entry(key).or_default();
-        *sum = sum
-            .since(&earlier)
-            .ok_or_else(|| mismatch_error(key, "the trial balance totals decreased during the day"))?;
-    }
-    Ok(movements)
+    Ok(lines.iter().map(|line| ((line.ledger, line.code), sum(line))).collect())
 }
 
 fn mismatch_error((ledger, code): (u32, u16), detail: &str) -> AccountingError {
@@ -215,6 +211,20 @@ impl JournalTally {
         Ok(())
     }
 
+    fn add_all(
+        &mut self,
+        books: &dyn Connection,
+        chart: &Chart,
+        day: Day,
+        records: &[Transfer],
+    ) -> Result<(), AccountingError> {
+        self.load_accounts(books, chart, records)?;
+        for record in records {
+            self.add(record, late::effective_date(record).unwrap_or(day));
+        }
+        Ok(())
+    }
+
     fn add(&mut self, record: &Transfer, effective_date: Day) {
         let [debit, credit] =
             [record.debit_account_id, record.credit_account_id].map(|id| self.accounts[&id]);
@@ -227,14 +237,28 @@ impl JournalTally {
         self.by_code.entry((ledger, credit.code)).or_default().credits.add(record.amount);
     }
 
-    /// Checks that the totals of the records match the movements of the accounts.
+    /// Checks that the totals of the records match the movements of the accounts. The trial balance has only the
+    /// balance of clearing accounts, so on a day with cross-shard transfers their code is checked by its balance.
     fn check_against(
         &self,
-        movements: &BTreeMap<(u32, u16), DebitsAndCredits>,
+        opening: &CodeTotals,
+        closing: &CodeTotals,
+        has_clearing: bool,
     ) -> Result<(), AccountingError> {
-        for key in self.by_code.keys().chain(movements.keys()) {
-            let [journal, balance] =
-                [&self.by_code, movements].map(|sums| sums.get(key).copied().unwrap_or_default());
+        for key in self.by_code.keys().chain(opening.keys()).chain(closing.keys()) {
+            let [journal, opening, closing] =
+                [&self.by_code, opening, closing].map(|sums| sums.get(key).copied().unwrap_or_default());
+            if has_clearing && key.1 == CLEARING_CODE {
+                let mut rest = DebitsAndCredits { debits: closing.credits, credits: closing.debits };
+                rest.include(&opening);
+                rest.include(&journal);
+                if rest.debits == rest.credits {
+                    continue;
+                }
+            }
+            let balance = closing
+                .since(&opening)
+                .ok_or_else(|| mismatch_error(*key, "the trial balance totals decreased during the day"))?;
             if journal != balance {
                 let detail = format!(
                     "debits {} and credits {} in the journal, {} and {} in the trial balance, in minor units",

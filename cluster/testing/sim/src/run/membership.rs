@@ -11,7 +11,7 @@ use crate::plan::MembershipChange;
 use crate::sim_cluster::{SimHost, address};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
-use fen_cluster::directory::Directory;
+use fen_cluster::directory::{Directory, ShardEntry};
 use fen_cluster::gateway::Gateway;
 use fen_net::{NodeId, Release};
 use fen_store::disk::MemoryDisk;
@@ -21,6 +21,8 @@ use tonic::{Request, Status};
 
 /// The number of retries before a change that involves an unresponsive node is abandoned.
 const RETRIES_MAX: u32 = 10;
+/// The number of supervision rounds for which a fault waits for a split to start.
+const SPLIT_START_ROUNDS: u32 = 40;
 /// A backup that takes longer than this is abandoned.
 const BACKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -32,6 +34,7 @@ pub(super) enum OperatorRequest {
     Move(wire::MoveReplicaRequest),
     Upgrade(wire::UpgradeRequest),
     AddShard(wire::AddShardRequest),
+    CancelSplit(wire::CancelSplitRequest),
 }
 
 async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Result<(), Status> {
@@ -41,6 +44,7 @@ async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Re
         OperatorRequest::Move(request) => gateway.move_replica(Request::new(request)).await,
         OperatorRequest::Upgrade(request) => gateway.upgrade(Request::new(request)).await,
         OperatorRequest::AddShard(request) => gateway.add_shard(Request::new(request)).await,
+        OperatorRequest::CancelSplit(request) => gateway.cancel_split(Request::new(request)).await,
     }
     .map(|_response| ())
 }
@@ -65,11 +69,39 @@ impl SimRun {
             }
             MembershipChange::Upgrade => Some(OperatorRequest::Upgrade(wire::UpgradeRequest::default())),
             MembershipChange::Split { random } => self.split_request(random),
+            MembershipChange::KillDuringSplit { random, delay_ms, down_ms } => {
+                let nodes = self.await_split(delay_ms).await.map(|shard| shard.wanted).unwrap_or_default();
+                let node = nodes.get(random % nodes.len().max(1));
+                let Some(index) = self.sim_cluster.hosts.iter().position(|host| Some(&host.id) == node)
+                else {
+                    return;
+                };
+                self.trace.cover("node of a new shard killed during the split");
+                return self.stop(index, false, Duration::from_millis(down_ms)).await;
+            }
+            MembershipChange::CancelSplit { delay_ms } => {
+                let shard = self.await_split(delay_ms).await;
+                shard.map(|shard| {
+                    OperatorRequest::CancelSplit(wire::CancelSplitRequest { shard: shard.group })
+                })
+            }
         };
         match operator_request {
             Some(operator_request) => self.spawn_request(operator_request),
             None => self.trace.cover("membership change not possible"),
         }
+    }
+
+    /// Waits for a split to start, and then for a further delay. Returns the new shard.
+    async fn await_split(&mut self, delay_ms: u64) -> Option<ShardEntry> {
+        for _round in 0..SPLIT_START_ROUNDS {
+            if let Some(shard_split) = self.directory().and_then(|directory| directory.shard_split.clone()) {
+                tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+                return Some(shard_split.shard);
+            }
+            self.supervise().await;
+        }
+        None
     }
 
     /// Spawns an operator who retries a change until it is persisted.
@@ -102,6 +134,7 @@ impl SimRun {
                 (OperatorRequest::Move(_), _) => "replica moved",
                 (OperatorRequest::Upgrade(_), _) => "behaviour version upgraded",
                 (OperatorRequest::AddShard(_), _) => "shard split requested",
+                (OperatorRequest::CancelSplit(_), _) => "shard split cancelled",
             });
         }));
     }
@@ -225,9 +258,12 @@ impl SimRun {
     /// Updates the shard count, once the cluster is reconciled and every node has the current directory.
     pub(super) fn update_shard_count(&mut self) {
         let Some(directory) = self.directory() else { return };
-        let highest = directory.shards.iter().map(|shard| shard.group).max().unwrap_or(0);
+        // An abandoned split uses up a number, and may have converted reservations.
+        let highest = directory.next_shard() - 1;
         if highest > self.sim_cluster.shards {
-            self.trace.cover("shard created by a split");
+            if directory.shards.len() > self.sim_cluster.shards as usize {
+                self.trace.cover("shard created by a split");
+            }
             (self.sim_cluster.shards, self.sim_cluster.has_split) = (highest, true);
         }
     }

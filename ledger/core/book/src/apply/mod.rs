@@ -92,6 +92,7 @@ impl Book {
         self.payment_steps.clear();
         self.is_cross_shard = false;
         self.has_client_posts = false;
+        self.posts_to_closed_payees.clear();
         self.release_unpacked();
         reply
     }

@@ -72,7 +72,9 @@ impl View<'_> {
         if self.account(pending.debit).flags.contains(AccountFlags::CLOSED) {
             return request.reject_with(Status::DebitAccountAlreadyClosed);
         }
-        if self.account(pending.credit).flags.contains(AccountFlags::CLOSED) {
+        if self.account(pending.credit).flags.contains(AccountFlags::CLOSED)
+            || self.book.posts_to_closed_payees.contains(&request.transfer.id)
+        {
             return request.reject_with(Status::CreditAccountAlreadyClosed);
         }
         Ok(())

@@ -12,7 +12,7 @@
 //!
 //! **Invariant.** A holder's lines are those of the parts that it bought and still holds, according to the
 //! claims' assignments ([`Receivables::bought_by`]). **Limit.** A part bought by an account on a different
-//! shard from the debtor's earns nothing here.
+//! shard from the debtor's earns nothing here, unless a split separated the two.
 
 mod register;
 

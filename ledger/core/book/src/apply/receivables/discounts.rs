@@ -1,7 +1,7 @@
 //! Day-end recognition of discount income on the parts of claims that the bank has purchased.
 
-use crate::account::Account;
-use crate::bank_ids::bank_id;
+use crate::account::{Account, AccountFlags};
+use crate::bank_ids::{ONES, bank_id};
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, PostingBatch, run};
 use crate::loan::day_end::PRODUCTS_PER_UNIT;
@@ -11,6 +11,17 @@ use crate::receivables::{DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
+
+/// A role number that no control account uses.
+const ACCRUED_DISCOUNT_ROLE: u128 = 0xf9;
+
+/// Returns the account that accrues discounts in place of holders with this code on other shards. It has the
+/// same code, so that the general ledger is that of a single shard.
+fn accrued_discount(ledger: LedgerCode, code: Code) -> AccountId {
+    AccountId::new(
+        ONES << 64 | u128::from(code.get()) << 40 | u128::from(ledger.get()) << 8 | ACCRUED_DISCOUNT_ROLE,
+    )
+}
 
 impl Book {
     /// Posts the discount earned on purchased parts up to the start of a day, in one transfer per bank
@@ -26,9 +37,11 @@ impl Book {
         let due: Vec<(AccountId, i128)> =
             earned.map(|(holder, earned)| (*holder, earned.to_post(day))).collect();
         for (holder, amount) in &due {
-            // A posting needs at most two timestamps. If they are not available, it is included in the next
-            // day's.
-            if last.get().saturating_sub(timestamp.get()) < 2 {
+            // A posting needs a timestamp for itself and for each account that it opens. If they are not
+            // available, it is included in the next day's.
+            if last.get().saturating_sub(timestamp.get())
+                < 2 + u64::from(self.moved_holder(*holder).is_some())
+            {
                 break;
             }
             if *amount == 0 || self.post_discount(*holder, *amount, timestamp, prefetch) {
@@ -38,21 +51,36 @@ impl Book {
         due.len() / PRODUCTS_PER_UNIT
     }
 
-    /// Posts one account's discount income. Returns `false` if the account has moved to another shard or
-    /// rejects the transfer, in which case each day-end retries.
+    /// Returns an account of the bank that a split has moved to another shard, if it still earns discounts here.
+    pub(super) fn moved_holder(&self, holder: AccountId) -> Option<Account> {
+        if self.accounts.serves(holder) || !self.behaviour().accrues_discounts_across_splits() {
+            return None;
+        }
+        let account = self.accounts.read(self.accounts.any_slot_of(holder)?);
+        (!account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)).then_some(account)
+    }
+
+    /// Posts one account's discount income. Returns `false` if the account is missing or rejects the transfer,
+    /// in which case each day-end retries.
     fn post_discount(
         &mut self,
-        holder: AccountId,
+        mut holder: AccountId,
         amount: i128,
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
+        if let Some(Account { ledger, code, .. }) = self.moved_holder(holder) {
+            holder = accrued_discount(ledger, code);
+            self.open_if_missing(
+                Account { id: holder, ledger, code, ..Account::default() },
+                timestamp,
+                prefetch,
+            );
+        }
         let Some(slot) = self.accounts.slot_of(holder) else { return false };
         let ledger = self.accounts.get(slot).ledger;
-        let income = discount_income(ledger);
-        if self.accounts.slot_of(income).is_none() {
-            self.open_discount_income(income, ledger, timestamp, prefetch);
-        }
+        let (income, code) = (discount_income(ledger), Code::new(DISCOUNT_INCOME_CODE));
+        self.open_if_missing(Account { id: income, ledger, code, ..Account::default() }, timestamp, prefetch);
         *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let (debit, credit) = if amount > 0 { (holder, income) } else { (income, holder) };
         let transfer = Transfer {
@@ -68,15 +96,10 @@ impl Book {
         outcomes.first().is_some_and(|outcome| outcome.status == CreateTransferStatus::Created)
     }
 
-    fn open_discount_income(
-        &mut self,
-        id: AccountId,
-        ledger: LedgerCode,
-        timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
-    ) {
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
-        let account = Account { id, ledger, code: Code::new(DISCOUNT_INCOME_CODE), ..Account::default() };
-        run::<AccountBatch>(self, &[account], *timestamp, prefetch);
+    fn open_if_missing(&mut self, account: Account, timestamp: &mut Timestamp, prefetch: &Prefetch) {
+        if self.accounts.slot_of(account.id).is_none() {
+            *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+            run::<AccountBatch>(self, &[account], *timestamp, prefetch);
+        }
     }
 }

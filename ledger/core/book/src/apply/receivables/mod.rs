@@ -346,7 +346,8 @@ impl Book {
             return;
         }
         let existing = *self.receivables.assignment(assignment);
-        let is_bank = [existing.from, existing.to].map(|account| self.is_bank_account(account));
+        let is_bank = [existing.from, existing.to]
+            .map(|account| self.is_bank_account(account) || self.moved_holder(account).is_some());
         if existing.kind() == Some(Hand::Sold) && is_bank[1] {
             self.receivables.mark_bought_by_bank(assignment);
         }

@@ -118,10 +118,12 @@ impl Planner<'_> {
         } else {
             None
         };
-        if owed.is_none() && limits.borrowers.is_some_and(|limit| versions.borrowers >= limit) {
+        let exposure = versions.exposure + Money::new(versions.elsewhere[0]);
+        let borrowers = i128::from(versions.borrowers) + versions.elsewhere[1];
+        if owed.is_none() && limits.borrowers.is_some_and(|limit| borrowers >= i128::from(limit)) {
             return Err(Status::ExceedsBorrowers);
         }
-        if limits.exposure.is_some_and(|limit| versions.exposure + draw.exposure_increase > limit) {
+        if limits.exposure.is_some_and(|limit| exposure + draw.exposure_increase > limit) {
             return Err(Status::ExceedsExposure);
         }
         if limits

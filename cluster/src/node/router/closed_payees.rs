@@ -1,0 +1,110 @@
+//! Checks the payees of cross-shard reservations just before they are posted. The payer's shard decides how such
+//! a reservation ends, so its leader reads the payees' accounts and marks the posts to closed ones in the command.
+//!
+//! **Limit.** The read and the post are not atomic: a post that is concurrent with the closing succeeds. So does
+//! one whose payee's shard does not respond in time, because a reservation must not expire over an outage.
+
+use super::Router;
+use crate::error::ServeError;
+use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::shard::books::ShardLedger;
+use crate::shard::caller::Caller;
+use crate::shard::cross_shard_transfer::steps::{self, PAYEE_CLOSED};
+use crate::shard::proposer::Proposer;
+use bytes::Bytes;
+use fen_api::{records, wire};
+use fen_book::clearing::{Step, step_id};
+use fen_book::home::{Home, home};
+use fen_book::{AccountFlags, AccountId, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+use zerocopy::IntoBytes;
+
+/// How long the payees' shards have to respond.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
+
+fn is_post(event: &Transfer) -> bool {
+    event.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
+}
+
+/// Returns the payee of each pending id that names an open cross-shard reservation.
+fn remote_payees(books: &ShardLedger, pending_ids: &[TransferId]) -> BTreeMap<TransferId, AccountId> {
+    let table = books.cross_shard_transfers();
+    if !books.shard().book().behaviour().rejects_cross_shard_posts_to_closed_payees() {
+        return BTreeMap::new();
+    }
+    let payee = |id: &TransferId| {
+        let carried_over = || books.slot_ownership().and_then(|_| table.get(step_id(*id, Step::Hold)));
+        Some((*id, table.get(*id).or_else(carried_over)?.transfer.credit_account_id))
+    };
+    pending_ids.iter().filter_map(payee).collect()
+}
+
+impl Router {
+    /// Returns a batch of `out` in which the posts to closed payees are marked with [`PAYEE_CLOSED`].
+    pub(super) async fn mark_closed_payees(
+        &self,
+        proposer: &Proposer,
+        batch: Bytes,
+    ) -> Result<Bytes, ServeError> {
+        if !steps::each::<Transfer>(&batch).is_some_and(|mut events| events.any(|event| is_post(&event))) {
+            return Ok(batch);
+        }
+        Box::pin(self.mark_posts(proposer, steps::copy(&batch).unwrap_or_default())).await
+    }
+
+    async fn mark_posts(&self, proposer: &Proposer, mut events: Vec<Transfer>) -> Result<Bytes, ServeError> {
+        let (group, status) = (proposer.group(), proposer.group().status());
+        if !status.is_leader {
+            return Err(ServeError::NotLeader(status.leader));
+        }
+        // A new leader may not have applied the reservation yet.
+        if status.applied.is_none_or(|applied| applied.term < status.term) {
+            group.read_index().await?;
+        }
+        let ids: Vec<TransferId> =
+            events.iter().filter(|event| is_post(event)).map(|post| post.pending_id).collect();
+        let payees = group.read_local(move |machine| remote_payees(machine.books(), &ids)).await?;
+        let closed =
+            Arc::new(Caller::cluster()).scope(self.closed_accounts(payees.values().copied().collect())).await;
+        for post in events.iter_mut().filter(|event| is_post(event)) {
+            if post.timestamp == PAYEE_CLOSED {
+                // A client cannot set the mark. The book rejects this timestamp with the same status.
+                post.timestamp = Timestamp::new(PAYEE_CLOSED.get() - 1);
+            } else if post.timestamp.is_zero()
+                && payees.get(&post.pending_id).is_some_and(|payee| closed.contains(payee))
+            {
+                post.timestamp = PAYEE_CLOSED;
+            }
+        }
+        Ok(Bytes::copy_from_slice(events.as_bytes()))
+    }
+
+    /// Returns those of the accounts that their shards report as closed in time.
+    async fn closed_accounts(&self, accounts: BTreeSet<AccountId>) -> BTreeSet<AccountId> {
+        let (directory, deadline) = (self.directory(), Instant::now() + READ_TIMEOUT);
+        let mut by_shard: BTreeMap<GroupId, wire::Ids> = BTreeMap::new();
+        for account in accounts {
+            if let Home::Slot(slot) = home(account)
+                && let Some(group) = directory.shard_of(slot)
+            {
+                by_shard.entry(group).or_default().ids.extend(records::halves(account.get()));
+            }
+        }
+        let reads = by_shard.into_iter().map(|(group, ids)| async move {
+            let request = PeerRequest::Read(ShardQuestion::Accounts(ids));
+            let response = self.request(group, &request, deadline).await.ok()?;
+            peer_request::decode_message::<wire::Accounts>(response.bytes).ok()
+        });
+        let found = join_all(reads).await.into_iter().flatten().flat_map(|part| part.found);
+        let found = found.filter_map(|entry| records::account(&entry.account?).ok());
+        found
+            .filter(|account| account.flags.contains(AccountFlags::CLOSED))
+            .map(|account| account.id)
+            .collect()
+    }
+}

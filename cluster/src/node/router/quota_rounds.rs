@@ -1,0 +1,132 @@
+//! Divides a loan product's limits among the shards, on the leader of a shard whose quota is too small for a
+//! command. `shard/lending_quotas.rs` describes the protocol.
+
+use super::Router;
+use crate::directory::Directory;
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::peer_request::PeerRequest;
+use crate::shard::caller::Caller;
+use crate::shard::kind;
+use crate::shard::lending_quotas::{self, NEEDS_QUOTA, QuotaCommand, QuotaDemand, QuotaResponse};
+use crate::shard::proposer::Proposer;
+use bytes::Bytes;
+use fen_raft::GroupId;
+use futures_util::future::{join_all, try_join_all};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The timeout for one round.
+const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
+/// The number of rounds after which the client is asked to retry.
+const ROUNDS_MAX: u32 = 6;
+/// The unit of the delay after a round that another node's round has superseded.
+const BACKOFF: Duration = Duration::from_millis(3);
+
+/// Returns the demands if a response asks for larger quotas.
+fn unmet_demands(response: &[u8]) -> Option<Vec<QuotaDemand>> {
+    serde_json::from_slice(response.strip_prefix(&[NEEDS_QUOTA])?).ok()
+}
+
+impl Router {
+    /// Appends a command to the log of a shard that this node leads.
+    pub(super) async fn submit_locally(
+        &self,
+        proposer: &Proposer,
+        command: PackedCommand,
+    ) -> Result<Bytes, ServeError> {
+        if !matches!(command.kind, kind::LOANS | kind::AGREEMENTS) {
+            return self.submit_claiming_ids(proposer, command).await;
+        }
+        let response = self.submit_claiming_ids(proposer, command.clone()).await?;
+        match unmet_demands(&response) {
+            None => Ok(response),
+            Some(demands) => Box::pin(self.submit_with_rounds(proposer, command, demands)).await,
+        }
+    }
+
+    async fn submit_with_rounds(
+        &self,
+        proposer: &Proposer,
+        command: PackedCommand,
+        mut demands: Vec<QuotaDemand>,
+    ) -> Result<Bytes, ServeError> {
+        let group = proposer.group().id();
+        let _turn = if let Ok(turn) = self.quota_rounds.try_lock() {
+            turn
+        } else {
+            // The round in progress may leave enough for this command.
+            demands.clear();
+            self.quota_rounds.lock().await
+        };
+        for attempt in 0..ROUNDS_MAX {
+            for demand in &demands {
+                Arc::new(Caller::cluster()).scope(self.run_round(group, demand)).await?;
+            }
+            let response = self.submit_claiming_ids(proposer, command.clone()).await?;
+            let Some(unmet) = unmet_demands(&response) else { return Ok(response) };
+            demands = unmet;
+            // Competing shards wait for different times.
+            tokio::time::sleep(BACKOFF * ((1 + (group.0 + attempt) % 8) << attempt)).await;
+        }
+        Err(ServeError::Busy)
+    }
+
+    /// Runs one round. It has no effect on this shard's quota if another round supersedes it.
+    async fn run_round(&self, local: GroupId, demand: &QuotaDemand) -> Result<(), ServeError> {
+        let (directory, deadline) = (self.directory(), Instant::now() + ROUND_TIMEOUT);
+        // Reading first also keeps the quotas of healthy shards intact while another shard is down.
+        let read = QuotaCommand { product: demand.product, ballot: 0, grant: None };
+        let seen = self.send_to_all(&directory, read, deadline).await?;
+        let ballot = 1 + seen.iter().map(|response| response.ballot).max().unwrap_or(0);
+        let frozen = self.send_to_all(&directory, QuotaCommand { ballot, ..read }, deadline).await?;
+        if !frozen.iter().all(|response| response.is_accepted) {
+            return Ok(());
+        }
+        let usages: Vec<_> = frozen.iter().map(|response| response.usage).collect();
+        let (own, other) = lending_quotas::divide(demand, &usages);
+        let grants = directory.shards.iter().map(|shard| {
+            let grant = Some(if shard.group == local.0 { own } else { other });
+            self.send_quota_command(GroupId(shard.group), QuotaCommand { ballot, grant, ..read }, deadline)
+        });
+        // A shard that misses its grant starts a round of its own when it needs one.
+        join_all(grants).await;
+        Ok(())
+    }
+
+    /// Sends a command to all shards, and checks that together they serve every customer.
+    async fn send_to_all(
+        &self,
+        directory: &Directory,
+        command: QuotaCommand,
+        deadline: Instant,
+    ) -> Result<Vec<QuotaResponse>, ServeError> {
+        let requests = directory.shards.iter().map(|shard| async move {
+            let group = GroupId(shard.group);
+            let response = self.send_quota_command(group, command, deadline).await?;
+            let is_current = response.slots == 0 || response.slots == directory.slot_count(group);
+            if is_current { Ok(response) } else { Err(ServeError::Busy) }
+        });
+        try_join_all(requests).await
+    }
+
+    async fn send_quota_command(
+        &self,
+        group: GroupId,
+        command: QuotaCommand,
+        deadline: Instant,
+    ) -> Result<QuotaResponse, ServeError> {
+        let body = Bytes::from(serde_json::to_vec(&command).expect("a quota command always serialises"));
+        let request = PeerRequest::Submit(PackedCommand { kind: lending_quotas::KIND, body });
+        let response = self.request(group, &request, deadline).await.map_err(|error| {
+            if error.is_unavailable() {
+                ServeError::Unavailable(format!("cannot check the limits of the loan product: {error}"))
+            } else {
+                error
+            }
+        })?;
+        serde_json::from_slice(&response.bytes)
+            .map_err(|_| ServeError::Unavailable("malformed response from a shard".to_owned()))
+    }
+}

@@ -1,0 +1,103 @@
+//! Keeps a shard's loans within its share of each product's limits; see `shard/lending_quotas.rs`.
+
+use super::{ShardLedger, WRONG_SHARD, invalid_entry};
+use crate::shard::kind;
+use crate::shard::lending_quotas::{LendingQuotas, NEEDS_QUOTA, QuotaCommand, QuotaDemand, QuotaResponse};
+use bytes::Bytes;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::loan::product::ProductId;
+use std::collections::BTreeMap;
+use std::io;
+
+/// A draw can add more exposure than its amount, such as a financed fee, so its demand is this multiple.
+const DEMAND_FACTOR: u128 = 2;
+
+fn loan_events(number: u16, body: &[u8]) -> Vec<LoanOrder> {
+    if number == kind::LOANS
+        && let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body)
+    {
+        return orders;
+    }
+    if number == kind::AGREEMENTS
+        && let Ok(AgreementCommand::Lend(loans)) = AgreementCommand::decode(body)
+    {
+        return loans.into_iter().map(|loan| loan.order).collect();
+    }
+    Vec::new()
+}
+
+impl ShardLedger {
+    pub(crate) fn lending_quotas(&self) -> &LendingQuotas {
+        &self.lending_quotas
+    }
+
+    /// Sets the quotas that a checkpoint contains.
+    #[must_use]
+    pub(crate) fn with_lending_quotas(self, lending_quotas: LendingQuotas) -> Self {
+        Self { lending_quotas, ..self }
+    }
+
+    pub(super) fn apply_quota_command(&mut self, body: &[u8]) -> io::Result<Bytes> {
+        let command: QuotaCommand = serde_json::from_slice(body).map_err(invalid_entry)?;
+        if !self.shard.book().behaviour().limits_products_across_shards() {
+            return Ok(Bytes::from_static(WRONG_SHARD));
+        }
+        let usage = self.shard.book().product_usage(command.product);
+        let (is_accepted, ballot) = self.lending_quotas.apply(&command, usage);
+        let response = QuotaResponse { is_accepted, ballot, usage, slots: self.served_slot_count() };
+        Ok(serde_json::to_vec(&response).map_err(invalid_entry)?.into())
+    }
+
+    /// Returns the demand of a command for each product with limits.
+    fn quota_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
+        let book = self.shard.book();
+        if !matches!(number, kind::LOANS | kind::AGREEMENTS)
+            || !book.behaviour().limits_products_across_shards()
+            || !book.has_product_limits()
+        {
+            return Vec::new();
+        }
+        let mut demands: BTreeMap<ProductId, QuotaDemand> = BTreeMap::new();
+        for order in loan_events(number, body) {
+            let LoanAction::Disburse(opening) = &order.act else { continue };
+            let (product, limits) = (opening.product_id, book.product_limits(opening.product_id));
+            if limits == [None; 2] || book.loans().holds_event(order.id) {
+                continue;
+            }
+            let exposure =
+                i128::try_from(opening.amount.get().saturating_mul(DEMAND_FACTOR)).unwrap_or(i128::MAX);
+            let amount =
+                &mut demands.entry(product).or_insert(QuotaDemand { product, limits, amount: [0; 2] }).amount;
+            *amount = [amount[0].saturating_add(exposure), amount[1] + 1];
+        }
+        demands.into_values().collect()
+    }
+
+    /// Restricts the book to this shard's quotas for one command, and returns the products concerned. If a quota
+    /// may not suffice, returns the command's response instead.
+    pub(super) fn enforce_quotas(&mut self, number: u16, body: &[u8]) -> Result<Vec<ProductId>, Bytes> {
+        let (demands, book) = (self.quota_demands(number, body), self.shard.book());
+        let is_unmet =
+            |demand: &&QuotaDemand| !self.lending_quotas.covers(demand, book.product_usage(demand.product));
+        let unmet: Vec<&QuotaDemand> = demands.iter().filter(is_unmet).collect();
+        if !unmet.is_empty() {
+            let mut response = vec![NEEDS_QUOTA];
+            serde_json::to_writer(&mut response, &unmet).expect("demands always serialise");
+            return Err(response.into());
+        }
+        let products: Vec<ProductId> = demands.iter().map(|demand| demand.product).collect();
+        for product in &products {
+            self.shard.set_lent_elsewhere(*product, self.lending_quotas.start_command(*product));
+        }
+        Ok(products)
+    }
+
+    /// Ends the restrictions of [`Self::enforce_quotas`], which no checkpoint contains.
+    pub(super) fn lift_quotas(&mut self, products: &[ProductId]) {
+        for product in products {
+            self.shard.set_lent_elsewhere(*product, [0; 2]);
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! A shard's share of the limits that loan products set on their total exposure and number of borrowers.
+//!
+//! The limits are held in escrow: each shard has a quota, and lends within it without contacting any other. When
+//! a command may exceed the quota, the shard does not apply it, and its leader divides the limits anew
+//! (`node/router/quota_rounds.rs`):
+//! ```text
+//! 1. read     every shard reports the highest ballot that it has seen
+//! 2. freeze   under a higher ballot, every shard lowers its quota to what it has lent, and reports that
+//! 3. grant    every shard that is still frozen under this ballot receives a part of what is left
+//! ```
+//! If what is left may not cover the command, the shard receives all of it. Its next command is then applied
+//! regardless, and the book rejects exactly the loans that a single ledger would.
+//!
+//! **Invariant.** No round grants more than the limit less what all shards have lent. A freeze revokes every
+//! earlier grant, whether it has arrived or not, so rounds may overlap, fail or be repeated. A new limit or a
+//! split revokes the quota too. Tested here with random interleavings, and in `tests/sharding/lending.rs`.
+
+#[cfg(test)]
+mod tests;
+
+use fen_book::loan::product::ProductId;
+use fen_book::other_shards::ProductUsage;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The command kind of a [`QuotaCommand`], in JSON. Since behaviour version 6.
+pub(crate) const KIND: u16 = 340;
+/// The checkpoint table of the quotas. Present once the shard has any.
+pub(crate) const TABLE: u16 = 290;
+/// The first byte of the response to a command that needs larger quotas. A JSON list of [`QuotaDemand`]s follows.
+/// No protobuf message starts with it, because 7 is not a wire type.
+pub(crate) const NEEDS_QUOTA: u8 = 0xf7;
+
+/// A product's limit on each quantity of [`ProductUsage`].
+pub(crate) type UsageLimits = [Option<i128>; 2];
+
+/// An upper bound on what a command adds to a product's usage.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct QuotaDemand {
+    pub(crate) product: ProductId,
+    pub(crate) limits: UsageLimits,
+    pub(crate) amount: ProductUsage,
+}
+
+/// A shard's part of what is left of the limits. It is negative if they are exceeded already.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct QuotaGrant {
+    pub(crate) limits: UsageLimits,
+    pub(crate) headroom: ProductUsage,
+    /// Whether this is all that is left.
+    pub(crate) is_exclusive: bool,
+}
+
+/// A step of a round. Without a grant it is a freeze; a freeze under ballot zero only reads.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct QuotaCommand {
+    pub(crate) product: ProductId,
+    pub(crate) ballot: u64,
+    pub(crate) grant: Option<QuotaGrant>,
+}
+
+/// The response to a [`QuotaCommand`], in JSON.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct QuotaResponse {
+    pub(crate) is_accepted: bool,
+    pub(crate) ballot: u64,
+    pub(crate) usage: ProductUsage,
+    /// The number of slots that the shard serves, or zero if it was never split.
+    pub(crate) slots: u32,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+struct LendingQuota {
+    ballot: u64,
+    is_frozen: bool,
+    is_exclusive: bool,
+    /// The limits that the quota is a share of. It is valid only while the product has the same.
+    limits: UsageLimits,
+    usage_max: ProductUsage,
+}
+
+/// The quotas of one shard. See the module documentation.
+#[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct LendingQuotas(BTreeMap<ProductId, LendingQuota>);
+
+impl LendingQuotas {
+    /// Encodes the quotas in JSON. The result is empty if there are none.
+    pub(crate) fn bytes(&self) -> Vec<u8> {
+        if self.0.is_empty() {
+            Vec::new()
+        } else {
+            serde_json::to_vec(self).expect("quotas always serialise")
+        }
+    }
+
+    /// Applies a step, given the shard's usage of the product. Returns whether it was accepted, and the ballot.
+    pub(crate) fn apply(&mut self, command: &QuotaCommand, usage: ProductUsage) -> (bool, u64) {
+        let mut quota = self.0.get(&command.product).copied().unwrap_or_default();
+        match command.grant {
+            None if command.ballot > quota.ballot => {
+                let ballot = command.ballot;
+                quota = LendingQuota { ballot, is_frozen: true, usage_max: usage, ..LendingQuota::default() };
+            }
+            Some(QuotaGrant { limits, headroom, is_exclusive })
+                if quota.is_frozen && command.ballot == quota.ballot =>
+            {
+                let usage_max = [0, 1].map(|index| quota.usage_max[index].saturating_add(headroom[index]));
+                quota = LendingQuota { is_frozen: false, is_exclusive, limits, usage_max, ..quota };
+            }
+            None | Some(_) => return (false, quota.ballot),
+        }
+        self.0.insert(command.product, quota);
+        (true, quota.ballot)
+    }
+
+    /// Returns whether a command can be applied under the current quota.
+    pub(crate) fn covers(&self, demand: &QuotaDemand, usage: ProductUsage) -> bool {
+        self.0.get(&demand.product).filter(|quota| quota.limits == demand.limits).is_some_and(|quota| {
+            let fits = |index: usize| {
+                quota.limits[index].is_none()
+                    || usage[index].saturating_add(demand.amount[index]) <= quota.usage_max[index]
+            };
+            quota.is_exclusive || (fits(0) && fits(1))
+        })
+    }
+
+    /// Returns the part of the limits that is not this shard's, for a command that the quota covers. An exclusive
+    /// grant ends with that command, because repayments on other shards make it outdated.
+    pub(crate) fn start_command(&mut self, product: ProductId) -> ProductUsage {
+        let Some(quota) = self.0.get_mut(&product) else { return [0; 2] };
+        quota.is_exclusive = false;
+        [0, 1]
+            .map(|index| quota.limits[index].map_or(0, |limit| limit.saturating_sub(quota.usage_max[index])))
+    }
+
+    /// Revokes all quotas, and the grants that are in flight.
+    pub(crate) fn revoke_all(&mut self) {
+        for quota in self.0.values_mut() {
+            *quota = LendingQuota { ballot: quota.ballot, ..LendingQuota::default() };
+        }
+    }
+}
+
+/// Divides what is left of the limits, given every shard's usage. Returns the grant for the shard that has the
+/// demand, and that for each other shard.
+pub(crate) fn divide(demand: &QuotaDemand, usages: &[ProductUsage]) -> (QuotaGrant, QuotaGrant) {
+    let limits = demand.limits;
+    let left = [0, 1].map(|index| {
+        limits[index].map(|limit| usages.iter().fold(limit, |left, usage| left.saturating_sub(usage[index])))
+    });
+    let is_exclusive =
+        left.iter().zip(demand.amount).any(|(left, amount)| left.is_some_and(|left| left < amount));
+    let shards = i128::try_from(usages.len()).unwrap_or(i128::MAX).max(1);
+    let shares = [0, 1].map(|index| match left[index] {
+        None => (0, 0),
+        Some(left) if is_exclusive => (left, left.min(0)),
+        Some(left) => {
+            let share = (left - demand.amount[index]) / shards;
+            (share + demand.amount[index], share)
+        }
+    });
+    (
+        QuotaGrant { limits, headroom: shares.map(|(own, _)| own), is_exclusive },
+        QuotaGrant { limits, headroom: shares.map(|(_, other)| other), is_exclusive: false },
+    )
+}
