@@ -62,11 +62,26 @@ pub fn write(
     store: &mut PageStore,
     checkpoint: &Checkpoint<'_>,
     work: &Receiver<CheckpointWork>,
+    journal: (&Journal, &Receiver<u32>),
+    disk_space: &DiskSpace,
+) -> Result<bool, CheckpointError> {
+    write_keeping(store, (checkpoint, &|_page| false), work, journal, disk_space)
+}
+
+/// Like [`write()`], but keeps the existing pages outside the book that `is_unchanged` selects.
+///
+/// # Errors
+/// See [`write()`].
+pub fn write_keeping(
+    store: &mut PageStore,
+    (checkpoint, is_unchanged): (&Checkpoint<'_>, &dyn Fn(PageId) -> bool),
+    work: &Receiver<CheckpointWork>,
     (journal, sealed): (&Journal, &Receiver<u32>),
     disk_space: &DiskSpace,
 ) -> Result<bool, CheckpointError> {
     let is_replaced = |id: &PageId| {
-        id.table >= OTHER_TABLES || Table::OF_OPEN_CHUNK.iter().any(|table| table.number() == id.table)
+        (id.table >= OTHER_TABLES && !is_unchanged(*id))
+            || Table::OF_OPEN_CHUNK.iter().any(|table| table.number() == id.table)
     };
     let mut stale_pages: BTreeSet<PageId> =
         store.current().pages().map(|(id, _)| id).filter(is_replaced).collect();

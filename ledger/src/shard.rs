@@ -385,6 +385,16 @@ impl Shard {
         self.book.expect_client_posts();
     }
 
+    /// See [`Book::expect_closed_payees`].
+    pub fn expect_closed_payees(&mut self, posts: std::collections::BTreeSet<TransferId>) {
+        self.book.expect_closed_payees(posts);
+    }
+
+    /// See [`Book::set_lent_elsewhere`].
+    pub fn set_lent_elsewhere(&mut self, product: u128, usage: fen_book::other_shards::ProductUsage) {
+        self.book.set_lent_elsewhere(product, usage);
+    }
+
     /// See [`Book::forget_sent`].
     pub fn forget_sent(&mut self, payments: &[TransferId]) {
         for id in payments {

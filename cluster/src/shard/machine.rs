@@ -25,6 +25,7 @@ use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
 use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
 use crate::shard::customer_records::{self, RecordPages};
 use crate::shard::id_records::{self, IdRecords};
+use crate::shard::lending_quotas;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::slot_ownership::{self, OwnershipPages};
@@ -410,12 +411,13 @@ pub(crate) fn read_books(
         Default::default();
     let mut pace = ClockSlew::default();
     let mut forwarding_records = IdRecords::default();
-    let mut record_pages = RecordPages::default();
+    let (mut record_pages, mut quotas) = (RecordPages::default(), OwnershipPages::default());
     let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
         table::TABLE => cross_shard_table.restore(bytes),
         customer_records::TABLE => record_pages.push_page(bytes),
         slot_ownership::TABLE => ownership_pages.push_page(bytes),
         id_records::TABLE => forwarding_records.restore(bytes),
+        lending_quotas::TABLE => quotas.push_page(bytes),
         GRANTS_TABLE => grants.push_page(bytes),
         INITIATORS_TABLE => initiators.push_page(bytes),
         TIME_TABLE => {
@@ -441,6 +443,9 @@ pub(crate) fn read_books(
         .with_customer_records(record_pages.decode().map_err(io::Error::other)?)
         .with_behaviour(behaviour, behaviour_max)?
         .with_id_records(forwarding_records)
+        .with_lending_quotas(
+            quotas.decode("the lending quotas").map_err(io::Error::other)?.unwrap_or_default(),
+        )
         .with_pace(pace)
         .with_grants(grants.unwrap_or_default()))
 }
@@ -572,7 +577,8 @@ impl StateMachine for ShardMachine {
             followed::set_followed(&mut page, self.followed);
             extra_pages.push((TIME_PAGE, page));
         }
-        extra_pages.extend(paged(id_records::TABLE, self.books.id_records().pages()));
+        let quotas = slot_ownership::to_pages(&self.books.lending_quotas().bytes());
+        extra_pages.extend(paged(lending_quotas::TABLE, quotas));
         self.cuts[1] = Arc::new(self.cut());
         let mut header = frozen.as_bytes().to_vec();
         write_meta(&mut header, &meta);
@@ -580,7 +586,8 @@ impl StateMachine for ShardMachine {
             backup_request.on_checkpoint_started(meta.position);
         }
         let customers = self.books.customer_view().records;
-        self.checkpoint_writer.begin((&frozen, pages), header, (extra_pages, customers), meta)?;
+        let beside = (extra_pages, self.books.id_records_mut().take_changes(), customers);
+        self.checkpoint_writer.begin((&frozen, pages), header, beside, meta)?;
         Ok(Checkpoint::InProgress)
     }
 

@@ -6,7 +6,9 @@
 //! first and then written at once. A checkpoint is reported as durable once the records that it allows to retire
 //! have left memory, so that the next one lists them.
 
-use crate::shard::customer_records::CustomerRecords;
+use crate::shard::customer_records::{self, CustomerRecords};
+use crate::shard::id_records;
+use crate::shard::page_changes::PageChanges;
 use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, unbounded};
 use fen_book::snapshot::TablePage;
 use fen_ledger::checkpoint::{self, CheckpointWork};
@@ -35,6 +37,7 @@ struct Job {
     header: Vec<u8>,
     chunk: u32,
     extra_pages: Vec<(PageId, Vec<u8>)>,
+    forwarding: PageChanges,
     /// Encoded by the writer, because they can be large.
     customers: CustomerRecords,
     work: Receiver<CheckpointWork>,
@@ -80,12 +83,27 @@ impl CheckpointWriter {
         sealed: Receiver<u32>,
         disk_space: DiskSpace,
     ) -> io::Result<Self> {
+        // The records in the last checkpoint that this writer wrote. Its first checkpoint has all records.
+        let mut previous = CustomerRecords::default();
         let work = move |mut job: Job| {
-            job.extra_pages.extend(job.customers.pages());
+            let mut customers = job.customers.changes_since(&previous);
+            previous = job.customers;
+            job.extra_pages.append(&mut job.forwarding.written);
+            job.extra_pages.append(&mut customers.written);
+            let is_unchanged = |id: PageId| match id.table {
+                id_records::TABLE => job.forwarding.kept.contains(&id.page),
+                customer_records::TABLE => customers.kept.contains(&customer_records::page_group(id.page)),
+                _rewritten => false,
+            };
             let request =
                 checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.extra_pages };
-            let written =
-                checkpoint::write(&mut store, &request, &job.work, (&journal, &sealed), &disk_space);
+            let written = checkpoint::write_keeping(
+                &mut store,
+                (&request, &is_unchanged),
+                &job.work,
+                (&journal, &sealed),
+                &disk_space,
+            );
             let result = match written {
                 Ok(true) => Ok(store.current()),
                 Ok(false) => Err(io::Error::other(
@@ -106,13 +124,13 @@ impl CheckpointWriter {
         &mut self,
         (frozen, pages): (&CheckpointHeader, Vec<TablePage>),
         header: Vec<u8>,
-        (extra_pages, customers): (Vec<(PageId, Vec<u8>)>, CustomerRecords),
+        (extra_pages, forwarding, customers): (Vec<(PageId, Vec<u8>)>, PageChanges, CustomerRecords),
         meta: SnapshotMark,
     ) -> io::Result<()> {
         let (page_sender, work) = if self.may_block { bounded(STEPS_MAX) } else { unbounded() };
         let (done_sender, done) = bounded(1);
         let chunk = frozen.book.chunk;
-        let job = Job { header, chunk, extra_pages, customers, work, done: done_sender };
+        let job = Job { header, chunk, extra_pages, forwarding, customers, work, done: done_sender };
         let job = if self.may_block {
             self.writer.send(job)?;
             None

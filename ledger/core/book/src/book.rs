@@ -50,6 +50,8 @@ pub struct Book {
     pub(crate) is_cross_shard: bool,
     /// Whether the current command's posts of cross-shard reservations come from a client.
     pub(crate) has_client_posts: bool,
+    /// The current command's posts whose payee is on another shard and closed.
+    pub(crate) posts_to_closed_payees: BTreeSet<TransferId>,
     /// Claims against accounts, and their holders.
     pub(crate) receivables: Receivables,
     /// Payment files.
@@ -90,6 +92,7 @@ impl Book {
             payment_steps: BTreeMap::new(),
             is_cross_shard: false,
             has_client_posts: false,
+            posts_to_closed_payees: BTreeSet::new(),
             receivables: Receivables::default(),
             batches: Batches::default(),
             callers: Callers::default(),

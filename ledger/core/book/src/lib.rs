@@ -49,6 +49,7 @@ pub mod movement;
 pub mod non_money;
 pub mod opening;
 pub mod operations;
+pub mod other_shards;
 mod outcome;
 mod packed;
 mod packing;

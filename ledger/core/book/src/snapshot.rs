@@ -390,6 +390,7 @@ impl Restore {
             payment_steps: BTreeMap::new(),
             is_cross_shard: false,
             has_client_posts: false,
+            posts_to_closed_payees: BTreeSet::new(),
             receivables: Receivables::restore(self.receivables)?,
             deposits: Deposits::restore(
                 &self.deposits,

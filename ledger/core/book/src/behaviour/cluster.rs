@@ -68,6 +68,12 @@ rules! {
     burns_ids_of_rejected_posts since SIXTH;
     /// A cross-shard reservation cannot be posted while the payer's account is closed.
     rejects_cross_shard_posts_of_closed_payers since SIXTH;
+    /// A cross-shard reservation cannot be posted while the payee's account is closed.
+    rejects_cross_shard_posts_to_closed_payees since SIXTH;
+    /// A loan product's limits on exposure and borrowers apply to the sum of all shards.
+    limits_products_across_shards since SIXTH;
+    /// A receivable keeps earning its discount after a split has separated the bank's account from the debtor.
+    accrues_discounts_across_splits since SIXTH;
 
     /// Closed loans and old decisions leave memory. Checkpoints list them, and a digest hashes large tables by page.
     retires_closed_loans since SIXTH;

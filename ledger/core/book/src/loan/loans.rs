@@ -39,6 +39,8 @@ pub(crate) struct ProductVersions {
     pub(crate) exposure: Money,
     /// The number of borrowers with an outstanding balance.
     pub(crate) borrowers: u32,
+    /// The exposure and the borrowers that other shards may have; see [`crate::Book::set_lent_elsewhere`].
+    pub(crate) elsewhere: [i128; 2],
     /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
     pub(crate) subsidies: BTreeMap<u128, Money>,
     /// The interest that the loans have accrued but not billed.
@@ -325,6 +327,7 @@ impl Loans {
             settled: Position::default(),
             exposure: Money::ZERO,
             borrowers: 0,
+            elsewhere: [0; 2],
             subsidies: BTreeMap::new(),
             accruals: Accruals::default(),
             announces_rates: false,
