@@ -40,6 +40,8 @@ const AMBIGUOUS: Status = Status::DebitAccountIdMustNotBeZero;
 pub(super) struct PendingRoutes {
     /// The shard of each pending id.
     pub(super) found: BTreeMap<TransferId, GroupId>,
+    /// The pending ids whose reservation has its payee on another shard.
+    pub(super) cross_shard: BTreeSet<TransferId>,
     /// The indexes of the events that match several reservations.
     ambiguous: BTreeSet<usize>,
     /// The events whose pending id no shard has, by index.
@@ -151,6 +153,12 @@ impl Gateway {
             };
             if shards.len() > 1 || *routes.found.entry(event.pending_id).or_insert(shard) != shard {
                 routes.ambiguous.insert(index);
+            }
+            let is_cross_shard =
+                |record: &Transfer| is_reservation(record) && is_clearing(record.credit_account_id);
+            if matches.get(&event.pending_id).and_then(|found| found.get(&shard)).is_some_and(is_cross_shard)
+            {
+                routes.cross_shard.insert(event.pending_id);
             }
         }
         routes.follow_chains(directory, &events);

@@ -1,5 +1,7 @@
 //! Command submission: splits a command by shard, forwards each part to its leader and merges the responses.
 
+mod chain_ends;
+
 use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::batch_split::{self, Parts, Unrouted};
 use crate::directory::command_content::CommandContent;
@@ -213,21 +215,6 @@ impl Gateway {
     ) -> Result<wire::ChainResults, ServeError> {
         let content = CommandContent::Records(kind::END_CHAINS, &records);
         self.authorize_and_run(content, call, || self.chain_ends_admitted(&records, call)).await
-    }
-
-    async fn chain_ends_admitted(
-        &self,
-        records: &Bytes,
-        call: &Call,
-    ) -> Result<wire::ChainResults, ServeError> {
-        let directory = self.context.router.directory();
-        let routes = self.route_chain_ends(&directory, records, call).await?;
-        let (events, parts) =
-            batch_split::chain_ends(&directory, records, &routes.found).map_err(ServeError::Rejected)?;
-        let responses = self.submit_parts(kind::END_CHAINS, parts, call).await?;
-        let results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
-        self.burn_unmatched(&routes, || results.iter().map(|result| result.status).collect(), call).await?;
-        Ok(wire::ChainResults { results })
     }
 }
 

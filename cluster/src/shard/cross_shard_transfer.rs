@@ -43,7 +43,7 @@
 //! is limited too (`books/amount_limit.rs`).
 //!
 //! Deliberately not implemented: chains that span shards, and ending a cross-shard reservation with
-//! `end_chains` or with receipts.
+//! receipts. The gateway turns `end_chains` for one into a post or void.
 //!
 //! Tested by `cross_shard_transfer/tests.rs` (three books with repeated, lost and reordered steps) and
 //! `tests/cross_shard.rs` (three nodes whose leaders are killed). `testing/sim/tests/cross_shard_model.rs` checks a

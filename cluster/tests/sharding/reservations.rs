@@ -89,6 +89,31 @@ async fn closed_payee_receives_no_cross_shard_post() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn batch_keeps_its_order_for_one_payer_and_chain_ends_cross_shards() {
+    let [anna, bea, carl, dora] = customers();
+    let mut twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let batch = vec![
+        reserve(10, anna, carl, 600),
+        pay(11, anna, bea, 401),
+        reserve(12, anna, bea, 300),
+        pay(13, anna, dora, 101),
+        pay(14, anna, dora, 100),
+    ];
+    let (created, short) = ("created", "exceeds_credits");
+    twins.expect(Request::Transfers(batch), &[created, short, created, short, created]).await;
+    let ends = [(20, 10), (21, 12), (22, 10)].map(|(id, pending)| ChainEnd {
+        id: TransferId::new(id),
+        pending_id: TransferId::new(pending),
+        flags: TransferFlags::POST_PENDING_TRANSFER,
+        reserved: [0; 7],
+    });
+    let late = "pending_transfer_already_posted";
+    twins.expect(Request::ChainEnds(ends.to_vec()), &[created, created, late]).await;
+    twins.expect(Request::ChainEnds(ends.to_vec()), &["exists", "exists", late]).await;
+    twins.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn ambiguous_post_pays_nothing() {
     let [anna, bea, carl, dora] = customers();
     let twins = Twins::with_customers(2, &customers(), 1_000).await;

@@ -1,0 +1,76 @@
+//! Posts and voids chains of reservations. A cross-shard reservation is never linked, so it is a chain of one and
+//! is ended by an ordinary post or void, which also reaches the payee's shard.
+
+use super::merge_responses;
+use crate::command_subjects;
+use crate::directory::batch_split;
+use crate::error::ServeError;
+use crate::gateway::{Call, Gateway, malformed_response};
+use crate::shard::kind;
+use bytes::Bytes;
+use fen_api::{records, wire};
+use fen_book::{Amount, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags};
+use std::collections::{BTreeMap, BTreeSet};
+use zerocopy::IntoBytes;
+
+/// Returns the transfer that ends a chain of one, or `None` if the event is invalid.
+fn as_transfer(end: &ChainEnd) -> Option<Transfer> {
+    let posts = end.flags == TransferFlags::POST_PENDING_TRANSFER;
+    let is_valid = (posts || end.flags == TransferFlags::VOID_PENDING_TRANSFER) && end.reserved == [0; 7];
+    let amount = if posts { Amount::MAX } else { Amount::ZERO };
+    is_valid.then(|| Transfer {
+        id: end.id,
+        pending_id: end.pending_id,
+        amount,
+        flags: end.flags,
+        ..Transfer::default()
+    })
+}
+
+fn as_chain_result(result: records::PackedResult) -> Option<wire::ChainResult> {
+    let status = Status::from_number(result.status)?;
+    Some(wire::ChainResult {
+        timestamp: result.timestamp.get(),
+        status: result.status.into(),
+        name: status.name().to_owned(),
+        members: (status == Status::Created).into(),
+    })
+}
+
+impl Gateway {
+    pub(super) async fn chain_ends_admitted(
+        &self,
+        body: &Bytes,
+        call: &Call,
+    ) -> Result<wire::ChainResults, ServeError> {
+        let directory = self.context.router.directory();
+        let routes = self.route_chain_ends(&directory, body, call).await?;
+        let (mut chains, mut cross_shard) = (Vec::new(), BTreeMap::new());
+        for (index, end) in command_subjects::records::<ChainEnd>(body).enumerate() {
+            if let Some(transfer) = as_transfer(&end).filter(|_| routes.cross_shard.contains(&end.pending_id))
+            {
+                cross_shard.insert(index, transfer);
+            } else {
+                chains.push(end);
+            }
+        }
+        let (events, parts) = batch_split::chain_ends(&directory, chains.as_bytes(), &routes.found)
+            .map_err(ServeError::Rejected)?;
+        let transfers: Vec<Transfer> = cross_shard.values().copied().collect();
+        let posts = batch_split::transfers(&directory, transfers.as_bytes(), &routes.found, &BTreeSet::new())
+            .map_err(ServeError::Rejected)?;
+        let responses = self.submit_parts(kind::END_CHAINS, parts, call).await?;
+        let mut results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
+        if !transfers.is_empty() {
+            let responses = self.submit_parts(kind::CREATE_TRANSFERS, posts.parts, call).await?;
+            let packed =
+                batch_split::merge_results(transfers.len(), &responses).ok_or_else(malformed_response)?;
+            let posted = records::unpack_results(&packed).ok_or_else(malformed_response)?;
+            for (index, result) in cross_shard.into_keys().zip(posted) {
+                results.insert(index, as_chain_result(result).ok_or_else(malformed_response)?);
+            }
+        }
+        self.burn_unmatched(&routes, || results.iter().map(|result| result.status).collect(), call).await?;
+        Ok(wire::ChainResults { results })
+    }
+}
