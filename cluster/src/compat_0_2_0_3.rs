@@ -30,7 +30,10 @@ pub(crate) fn decode_denial(encoded: String) -> ServeError {
 
 /// Decodes the reason for which the cluster directory rejected a change. Its leader may run any release.
 pub(crate) fn decode_directory_rejection(reason: String) -> ServeError {
-    if rejection_code(&reason, ErrorCode::InvalidRequest) == ErrorCode::PermissionDenied {
+    if let Some((message, needs_approval)) = fen_access::denial::decode(&reason) {
+        let message = message.to_owned();
+        if needs_approval { ServeError::NeedsApproval(message) } else { ServeError::Forbidden(message) }
+    } else if rejection_code(&reason, ErrorCode::InvalidRequest) == ErrorCode::PermissionDenied {
         ServeError::Forbidden(reason)
     } else {
         ServeError::Rejected(reason)
@@ -49,6 +52,20 @@ mod tests {
             assert_eq!(decode_denial(encode_denial(message, true)).code().name(), "approval_required");
             assert_eq!(decode_denial(encode_denial(message, false)).code().name(), "permission_denied");
         }
+    }
+
+    #[test]
+    fn kind_of_directory_denial_does_not_depend_on_its_message() {
+        use fen_access::denial::encode;
+        for message in ["", "any wording", RELEASED] {
+            let decode = |needs_approval| decode_directory_rejection(encode(message, needs_approval));
+            assert_eq!(decode(false), ServeError::Forbidden(message.to_owned()));
+            assert_eq!(decode(true), ServeError::NeedsApproval(message.to_owned()));
+        }
+        // Released peers look for these phrases in the whole response.
+        let released = |encoded: String| rejection_code(&encoded, ErrorCode::InvalidRequest);
+        assert_eq!(released(encode("grant: person/li lacks the role", false)), ErrorCode::PermissionDenied);
+        assert_eq!(released(encode(RELEASED, true)), ErrorCode::ApprovalRequired);
     }
 
     #[test]

@@ -24,6 +24,7 @@ pub mod clock;
 mod command_subjects;
 mod compat_0_2_0_3;
 pub mod config;
+pub mod diagnostics;
 pub mod directory;
 pub mod entry_batch;
 pub mod environment;

@@ -29,6 +29,7 @@ pub mod html;
 pub mod loans;
 pub mod machine;
 pub mod measure;
+pub mod overload;
 mod payment_file;
 pub mod plan;
 pub mod receivables;

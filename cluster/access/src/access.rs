@@ -216,14 +216,14 @@ impl Access {
                         proposal.by
                     ));
                 }
-                self.may_decide(proposal, &by)?;
+                self.may_decide(proposal, &by).map_err(|reason| crate::denial::encode(&reason, false))?;
                 self.kept.proposals.approve(id, &hash, by, at)?;
             }
             AccessChange::Finish { id, refused: rejected } => self.kept.proposals.finish(id, rejected),
             AccessChange::Withdraw { id, by, at } => {
                 let proposal = self.kept.proposals.decidable(id, at)?;
                 if proposal.by != by {
-                    self.may_decide(proposal, &by)?;
+                    self.may_decide(proposal, &by).map_err(|reason| crate::denial::encode(&reason, false))?;
                 }
                 self.kept.proposals.withdraw(id, by, at)?;
             }

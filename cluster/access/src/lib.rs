@@ -16,6 +16,7 @@ pub mod allowed_sums;
 pub mod audit;
 pub mod check;
 pub mod day_sums;
+pub mod denial;
 mod grant;
 pub mod issue;
 pub mod operation;

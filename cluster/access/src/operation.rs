@@ -144,6 +144,8 @@ macro_rules! all_operations {
             TransferLeader "transfer_leader" RunNodes Never,
             /// Restarts a node.
             Restart "restart" RunNodes Never,
+            /// Reads a node's redacted log and configuration, or takes a CPU profile.
+            Diagnose "diagnose" RunNodes Never,
             /// Adds, replaces, removes or moves nodes, replicas and shards.
             ChangeMembers "change_members" RunNodes Always,
             /// Fails over to a standby site, or fences a site. The cluster directory itself requires two

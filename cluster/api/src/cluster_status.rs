@@ -145,6 +145,11 @@ impl ClusterStatus {
         group.voters.iter().filter(|node| lost.contains(node)).count()
     }
 
+    /// Counts a group's voters that are running and reachable from its leader.
+    pub fn healthy_voters(&self, group: &wire::GroupStatus) -> usize {
+        group.voters.len() - self.lost_voters(group)
+    }
+
     /// Returns how many more nodes can fail before a group stops, or `None` if one has already stopped.
     pub fn spare_nodes(&self) -> Option<usize> {
         let spare = |group: &wire::GroupStatus| {

@@ -41,3 +41,14 @@ pub(super) fn check_zone(zone: &str) -> Result<(), String> {
     }
     Err(format!("zone: must be 1 to {ZONE_BYTES_MAX} ASCII letters, digits, '-', '_' or '.'"))
 }
+
+impl super::Config {
+    /// Returns the configuration with another zone.
+    ///
+    /// # Errors
+    /// Returns an error if the name is invalid.
+    pub fn in_zone(self, zone: &str) -> Result<Self, String> {
+        check_zone(zone)?;
+        Ok(Self { zone: Some(zone.to_owned()), ..self })
+    }
+}

@@ -61,8 +61,10 @@ pub(super) fn instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a I
 impl Directory {
     /// Checks that the given callers are authorised to make a change.
     pub(super) fn authorise(&self, by: &str, change: &DirectoryChange) -> Result<(), String> {
-        self.authorise_callers(by, change.operation(), change.touched())
-            .map_err(|rejection| rejection.to_string())
+        self.authorise_callers(by, change.operation(), change.touched()).map_err(|rejection| {
+            let needs_approval = matches!(rejection, Rejection::NeedsApproval { .. });
+            fen_access::denial::encode(&rejection.to_string(), needs_approval)
+        })
     }
 
     /// Checks that the given callers are authorised to send a command to the payment file registry. The

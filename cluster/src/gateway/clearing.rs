@@ -13,6 +13,7 @@ use super::{Call, Gateway};
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuestion};
 use crate::shard::tally::{SettledSum, shard_pair};
+use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire::PictureMove;
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, step_id};
@@ -35,11 +36,19 @@ const REPORTED_MAX: usize = 5;
 
 type Parts = Vec<(GroupId, wire::ClearingPart)>;
 
+fn not_compared(message: String) -> (u64, Vec<Finding>) {
+    (0, vec![Finding::new(FindingCode::NotCompared, message)])
+}
+
+fn unbalanced(message: String) -> Finding {
+    Finding::new(FindingCode::ClearingUnbalanced, message)
+}
+
 impl Gateway {
     /// Returns the number of settled cross-shard transfers and the discrepancies found.
-    pub(super) async fn verify_clearing(&self, call: &Call) -> (u64, Vec<String>) {
+    pub(super) async fn verify_clearing(&self, call: &Call) -> (u64, Vec<Finding>) {
         let sum_failed = |error: &ServeError| {
-            (0, vec![format!("cross-shard balances could not be summed; run verify again: {error}")])
+            not_compared(format!("cross-shard balances could not be summed; run verify again: {error}"))
         };
         // Scan history before pausing any shard, so that only new records remain for the pause.
         let first = match self.clearing_parts(call).await {
@@ -66,7 +75,7 @@ impl Gateway {
         let descriptions = self
             .describe_one_sided(&parts, imbalances.iter().map(|(account, _)| *account).collect(), call)
             .await;
-        (count, imbalances.into_iter().map(|(_, error)| error).chain(descriptions).collect())
+        (count, imbalances.into_iter().map(|(_, error)| error).chain(descriptions).map(unbalanced).collect())
     }
 
     /// Takes a consistent cut while cross-shard steps are paused. Returns each shard's part and which of the
@@ -92,13 +101,13 @@ impl Gateway {
         Ok(result)
     }
 
-    async fn verify_when_idle(&self, call: &Call) -> (u64, Vec<String>) {
+    async fn verify_when_idle(&self, call: &Call) -> (u64, Vec<Finding>) {
         let mut previous = None;
         for round in 1.. {
             let mut current = match self.clearing_parts(call).await {
                 Ok(current) => current,
                 Err(error) => {
-                    return (0, vec![format!("cross-shard balances could not be summed: {error}")]);
+                    return not_compared(format!("cross-shard balances could not be summed: {error}"));
                 }
             };
             // The cut's clock advances even when nothing else changes, so exclude it from the comparison.
@@ -108,7 +117,7 @@ impl Gateway {
             let is_idle = current.iter().all(|(_, part)| part.under_way == 0);
             if is_idle && previous.as_ref() == Some(&current) {
                 let (count, imbalances) = reconcile(&current, &AppliedSteps::new());
-                return (count, imbalances.into_iter().map(|(_, error)| error).collect());
+                return (count, imbalances.into_iter().map(|(_, error)| unbalanced(error)).collect());
             }
             previous = Some(current);
             if round >= ROUNDS_MAX || Instant::now() + RETRY_DELAY >= call.deadline {
@@ -118,7 +127,7 @@ impl Gateway {
         }
         let message = "cross-shard balances could not be compared because transfers were always in flight: retry \
              when the payment rate is lower";
-        (0, vec![message.to_owned()])
+        not_compared(message.to_owned())
     }
 
     async fn clearing_parts(&self, call: &Call) -> Result<Parts, ServeError> {

@@ -23,7 +23,8 @@ impl Cluster for Gateway {
     }
 
     async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {
-        Ok(Response::new(self.context.health().await))
+        let (reply, findings) = self.context.health_with_findings().await;
+        Ok(fen_api::findings::response(reply, &findings))
     }
 
     async fn init(&self, request: Request<wire::InitRequest>) -> RpcReply<wire::InitReply> {
@@ -116,7 +117,8 @@ impl Cluster for Gateway {
     async fn verify(&self, _request: Request<wire::VerifyRequest>) -> RpcReply<wire::VerifyReply> {
         // Auditing a large book is slow, so ignore the caller's usual timeout.
         let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
-        Ok(Response::new(Self::verify(self, &call).await.map_err(status)?))
+        let (reply, findings) = Self::verify(self, &call).await.map_err(status)?;
+        Ok(fen_api::findings::response(reply, &findings))
     }
 
     async fn verify_loans(
@@ -193,7 +195,12 @@ impl Cluster for Gateway {
 
     async fn access(&self, request: Request<wire::AccessRequest>) -> RpcReply<wire::AccessReply> {
         let call = Call::from_metadata(request.metadata());
-        Box::pin(Self::access(self, &request.into_inner().json, &call)).await
+        let json = request.into_inner().json;
+        if let Ok(request) = serde_json::from_str(&json) {
+            let json = Box::pin(self.diagnose(request)).await.map_err(status)?;
+            return Ok(Response::new(wire::AccessReply { json }));
+        }
+        Box::pin(Self::access(self, &json, &call)).await
     }
 
     async fn begin_backup(&self, _request: Request<wire::BackupRequest>) -> RpcReply<wire::BackupReply> {

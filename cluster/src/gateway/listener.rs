@@ -7,6 +7,7 @@ mod client_limits;
 mod connections;
 mod cross_site;
 mod grpc_health;
+mod load_shedding;
 
 use super::outcome::{UNKNOWN, outcome};
 use crate::config::{ClientLimits, Config};
@@ -91,6 +92,8 @@ impl GatewayListener {
             grpc.into_axum_router().merge(rest::routes(gateway.clone())).merge(monitoring.clone().routes());
         let services = services.fallback(rest::not_found);
         let services = services.layer(middleware::from_fn_with_state(gateway.clone(), admission::admit));
+        let shedder = Arc::new(load_shedding::LoadShedder::new());
+        let services = services.layer(middleware::from_fn_with_state(shedder, load_shedding::shed));
         let services = services.layer(middleware::map_response(add_default_code));
         let console_routes =
             ConsoleRoutes { context: gateway.context(), services: services.clone(), names: names.clone() };

@@ -52,6 +52,10 @@ pub(crate) fn install() {
 
 fn describe() {
     metrics::describe_counter!("fen_calls_total", "Client calls, by call and outcome");
+    metrics::describe_counter!(
+        "fen_calls_shed_total",
+        "Client calls rejected because the node was saturated"
+    );
     metrics::describe_histogram!("fen_call_seconds", "Latency of a call, from arrival to response");
     metrics::describe_histogram!("fen_log_write_seconds", "Latency of one durable write to the node's log");
     metrics::describe_histogram!(
@@ -73,6 +77,7 @@ fn describe() {
     // Alerts use the increase of these counters. Prometheus misses the first increase unless the counter was
     // exported as zero before.
     metrics::counter!("fen_archive_gaps_total").increment(0);
+    metrics::counter!("fen_calls_shed_total").increment(0);
     for listener in ["peers", "clients"] {
         for reason in ["stranger", "refused", "garbled", "too_large"] {
             metrics::counter!("fen_connections_refused_total", "door" => listener, "reason" => reason)
@@ -115,6 +120,7 @@ pub(crate) async fn rendered(context: &NodeContext) -> String {
         u8::from(is_blocking),
     );
     write_cross_shard_gauges(context, &mut gauges).await;
+    super::process_metrics::write(&mut gauges.text);
     gauges.text
 }
 

@@ -228,6 +228,11 @@ pub(crate) async fn not_found(headers: HeaderMap) -> Response {
 #[derive(Clone, Copy)]
 pub(super) struct Overloaded;
 
+/// Builds the response to a request that was shed.
+pub(super) fn overloaded() -> Response {
+    error_response(&ExecuteError::Serve(ServeError::Busy))
+}
+
 fn error_response(failure: &ExecuteError) -> Response {
     let failure = match failure {
         ExecuteError::Invalid(invalid) => {

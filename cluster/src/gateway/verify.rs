@@ -9,6 +9,7 @@ use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
 use fen_api::batches::{self, ENTRIES_MAX};
+use fen_api::findings::{Finding, FindingCode};
 use fen_api::{records, wire};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -33,8 +34,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Gateway {
-    /// Returns the audit results of all replicas and any inconsistencies between them.
-    pub(super) async fn verify(&self, call: &Call) -> Result<wire::VerifyReply, ServeError> {
+    /// Returns the audit results of all replicas and any inconsistencies between them, and the codes of those.
+    pub(super) async fn verify(&self, call: &Call) -> Result<(wire::VerifyReply, Vec<Finding>), ServeError> {
         let directory = self.context.router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped());
@@ -56,6 +57,7 @@ impl Gateway {
             passed_over: directory.passed_over.iter().map(skipped_command_message).collect(),
             ..wire::VerifyReply::default()
         };
+        let mut findings = Vec::new();
         for (position, shard) in directory.shards.iter().enumerate() {
             // Each shard gets a share of the remaining time, so that an unresponsive replica does not starve
             // the other shards.
@@ -65,15 +67,18 @@ impl Gateway {
             let group = GroupId(shard.group);
             let (replicas, errors) = self.verify_shard(group, &shard.holders, deadline).await;
             reply.members.extend(replicas);
-            reply.faults.extend(errors);
+            findings.extend(errors);
         }
-        reply.faults.extend(self.verify_files(call.deadline).await?);
+        let registry = self.verify_files(call.deadline).await?;
+        findings
+            .extend(registry.into_iter().map(|error| Finding::new(FindingCode::RegistryInconsistent, error)));
         if directory.shards.len() > 1 {
             let (cross_shard_count, errors) = self.verify_clearing(call).await;
             reply.crossed = cross_shard_count;
-            reply.faults.extend(errors);
+            findings.extend(errors);
         }
-        Ok(reply)
+        reply.faults = findings.iter().map(|finding| finding.message.clone()).collect();
+        Ok((reply, findings))
     }
 
     /// Verifies a batch of loans on one replica.
@@ -190,7 +195,7 @@ impl Gateway {
         group: GroupId,
         holders: &[u64],
         deadline: Instant,
-    ) -> (Vec<wire::MemberAudit>, Vec<String>) {
+    ) -> (Vec<wire::MemberAudit>, Vec<Finding>) {
         let caught_up_by = deadline.min(Instant::now() + CATCH_UP_TIMEOUT);
         for round in 1.. {
             let after_index = self.future_log_index(group, round, deadline).await;
@@ -204,9 +209,14 @@ impl Gateway {
                         peer_request::decode_message::<wire::MemberAudit>(response)
                             .map_err(ServeError::Unavailable)
                     });
-                audit
-                    .map(|audit| wire::MemberAudit { group: group.0, node: *node, ..audit })
-                    .map_err(|error| format!("shard {}: node {node} is not responding: {error}", group.0))
+                audit.map(|audit| wire::MemberAudit { group: group.0, node: *node, ..audit }).map_err(
+                    |error| {
+                        let message = format!("shard {}: node {node} is not responding: {error}", group.0);
+                        Finding::new(FindingCode::ReplicaUnresponsive, message)
+                            .on_node(*node)
+                            .in_shard(group.0)
+                    },
+                )
             });
             let (mut replicas, mut errors) = (Vec::new(), Vec::new());
             for response in join_all(requests).await {
@@ -246,29 +256,39 @@ fn skipped_command_message(listed: &SkippedCommand) -> wire::PassedOver {
 
 /// Returns the inconsistencies between the replicas of one shard. While the log is idle, all caught-up
 /// replicas must be at the same position.
-fn differences(group: GroupId, replicas: &[wire::MemberAudit], is_idle: bool) -> Vec<String> {
+fn differences(group: GroupId, replicas: &[wire::MemberAudit], is_idle: bool) -> Vec<Finding> {
     let mut errors = Vec::new();
+    let mut report = |code, message| errors.push(Finding::new(code, message).in_shard(group.0));
     for (position, one) in replicas.iter().enumerate() {
         for other in &replicas[position + 1..] {
             if one.commands == other.commands && one.digest != other.digest {
-                errors.push(format!(
-                    "shard {}: nodes {} and {} have applied the same {} commands but have different books",
-                    group.0, one.node, other.node, one.commands
-                ));
+                report(
+                    FindingCode::ReplicasDiverged,
+                    format!(
+                        "shard {}: nodes {} and {} have applied the same {} commands but have different books",
+                        group.0, one.node, other.node, one.commands
+                    ),
+                );
             }
             if one.commands != other.commands && is_idle {
-                errors.push(format!(
-                    "shard {}: replicas differ although the shard is idle: node {} has applied {} \
+                report(
+                    FindingCode::NotCompared,
+                    format!(
+                        "shard {}: replicas differ although the shard is idle: node {} has applied {} \
                      commands, node {} has applied {}. If one of them has just started, retry; `fen \
                      cluster status` shows its lag",
-                    group.0, one.node, one.commands, other.node, other.commands
-                ));
+                        group.0, one.node, one.commands, other.node, other.commands
+                    ),
+                );
             } else if one.commands != other.commands {
-                errors.push(format!(
-                    "shard {}: nodes {} and {} could not be compared, at {} and {} commands: retry \
+                report(
+                    FindingCode::NotCompared,
+                    format!(
+                        "shard {}: nodes {} and {} could not be compared, at {} and {} commands: retry \
                      under lower load",
-                    group.0, one.node, other.node, one.commands, other.commands
-                ));
+                        group.0, one.node, other.node, one.commands, other.commands
+                    ),
+                );
             }
         }
     }
@@ -291,9 +311,10 @@ mod tests {
         assert!(compare(&[replica(1, 9, 7), replica(2, 9, 7), replica(3, 9, 7)]).is_empty());
         let found = compare(&[replica(1, 9, 7), replica(2, 9, 8), replica(3, 9, 7)]);
         assert_eq!(found.len(), 2, "{found:?}");
-        assert!(found[0].contains("nodes 1 and 2") && found[0].contains("different books"));
+        assert!(found[0].message.contains("nodes 1 and 2") && found[0].message.contains("different books"));
+        assert_eq!((found[0].code, found[0].shard), (FindingCode::ReplicasDiverged, Some(1)));
         let unaligned = [replica(1, 9, 7), replica(2, 10, 8)];
-        assert!(compare(&unaligned)[0].contains("could not be compared"));
-        assert!(differences(GroupId(1), &unaligned, true)[0].contains("replicas differ"));
+        assert!(compare(&unaligned)[0].message.contains("could not be compared"));
+        assert!(differences(GroupId(1), &unaligned, true)[0].message.contains("replicas differ"));
     }
 }

@@ -17,6 +17,7 @@ use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::cluster_status::has_stopped;
 use fen_api::compat_0_2_0_3::encode_rejected_node;
+use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire;
 use fen_net::Credentials;
 use fen_raft::GroupId;
@@ -89,6 +90,11 @@ impl Health {
 impl NodeContext {
     /// Returns which groups can commit, and the state of this node's host.
     pub(crate) async fn health(&self) -> wire::HealthReply {
+        self.health_with_findings().await.0
+    }
+
+    /// Like [`Self::health`], and also returns the entries of `refusals` and `refused` with their codes.
+    pub(crate) async fn health_with_findings(&self) -> (wire::HealthReply, Vec<Finding>) {
         let groups = {
             // Concurrent callers wait for the lock and get the same result.
             let mut cached = self.health.cached.lock().await;
@@ -106,8 +112,15 @@ impl NodeContext {
         let now = jiff::Timestamp::now().as_second();
         let backup = *self.health.backup.lock().await;
         let expires_at = host.and_then(|host| host.credentials.as_ref()?.expires_at());
-        let is_initialised = self.router.directory().is_initialised();
-        wire::HealthReply {
+        let exclusions = self.exclusions();
+        let rejected_peers = self.router.rejected_peers().into_iter().map(|(node, reason)| {
+            Finding::new(FindingCode::PeerRejected, encode_rejected_node(node, reason)).on_node(node)
+        });
+        let rejected_peers: Vec<Finding> = rejected_peers.collect();
+        let messages = |findings: &[Finding]| -> Vec<String> {
+            findings.iter().map(|finding| finding.message.clone()).collect()
+        };
+        let reply = wire::HealthReply {
             node: self.node.0,
             groups,
             disk_free_bytes,
@@ -115,35 +128,36 @@ impl NodeContext {
             clock_ahead_ms: self.router.clocks().ahead_ms(),
             certificate_days: expires_at
                 .map(|expires_at| i32::try_from((expires_at - now) / 86_400).unwrap_or(i32::MAX)),
-            refusals: self
-                .router
-                .rejections_by_peers()
-                .into_iter()
-                // Ignore rejections from nodes of other clusters, which may have been probed for joining. A
-                // node that has lost its disk knows no nodes, or has been initialised again.
-                .filter(|(node, reason)| {
-                    !is_initialised
-                        || self.router.directory().nodes.contains_key(node)
-                        || *reason == fen_net::data_dir_mismatch_message(self.node)
-                })
-                .map(|(node, reason)| format!("rejected by node {node}: {reason}"))
-                .chain(
-                    self.stopped()
-                        .into_iter()
-                        .map(|(group, reason)| format!("{}: {reason}", has_stopped(group))),
-                )
-                .collect(),
+            refusals: messages(&exclusions),
             memory_bytes: memory_bytes(),
-            refused: self
-                .router
-                .rejected_peers()
-                .into_iter()
-                .map(|(node, reason)| encode_rejected_node(node, reason))
-                .collect(),
+            refused: messages(&rejected_peers),
             backup_at_ms: backup.map(|backup| backup.at_ms),
             backup_is_checked: backup.is_some_and(|backup| backup.is_checked),
             archives: self.archives(),
-        }
+        };
+        (reply, [exclusions, rejected_peers].concat())
+    }
+
+    /// Returns why this node does not take part in its groups: peers that reject it, and stopped replicas.
+    fn exclusions(&self) -> Vec<Finding> {
+        let directory = self.router.directory();
+        // Ignore rejections from nodes of other clusters, which may have been probed for joining. A node that
+        // has lost its disk knows no nodes, or has been initialised again.
+        let rejections = self.router.rejections_by_peers().into_iter().filter(|(node, reason)| {
+            !directory.is_initialised()
+                || directory.nodes.contains_key(node)
+                || *reason == fen_net::data_dir_mismatch_message(self.node)
+        });
+        let rejections = rejections.map(|(node, reason)| {
+            Finding::new(FindingCode::RejectedByPeer, format!("rejected by node {node}: {reason}"))
+                .on_node(node)
+        });
+        let stopped = self.stopped().into_iter().map(|(group, reason)| {
+            let finding =
+                Finding::new(FindingCode::ReplicaStopped, format!("{}: {reason}", has_stopped(group)));
+            finding.on_node(self.node.0).in_shard(group)
+        });
+        rejections.chain(stopped).collect()
     }
 
     /// Explains why a node without a cluster directory serves no requests. A node that has lost its disk must

@@ -21,6 +21,7 @@ import sys
 import tempfile
 import threading
 import time
+import tomllib
 from pathlib import Path
 
 from pods import RENDERED, Files, Net, Pod, documents
@@ -47,6 +48,14 @@ console_address = "127.0.0.1:7301"
 [archive]
 log_mb_max = 4096
 """
+RELAY = '[[webhook]]\nname = "shop"\nurl = "https://shop.example/fen"\nsecret = "/etc/fen/secrets/shop"\n'
+OBJECT_STORAGE = [
+    *("--set", "objectStorage.secret=s3,archive.url=s3://bank/archive,backup.enabled=true,backup.url=s3://bank/backup"),
+    *("--set", "backup.secret=key,backup.test.schedule=@weekly,zones.enabled=true"),
+    *("--set", "relay.enabled=true,relay.secret=hooks", "--set-string", f"relay.config={RELAY}"),
+]
+RESTORED = ["--set", "restore.claim=old,restore.secret=key,restore.until=2026-12-20T14:30:05Z,restore.archive.claim=old-archive"]
+STANDBY = ["--set", "restore.url=s3://old/backup,restore.standby=north,restore.archive.url=s3://old/archive,objectStorage.secret=s3"]
 VALUES = [
     [],
     REPLACED,
@@ -54,12 +63,15 @@ VALUES = [
     ["--is-upgrade", "--set", "change.remove=4,topologyKey="],
     [*STORED, "--set", "monitoring.enabled=true,nodes={1,2,3,4,5},replicas=5", "--set-string", f"config={CONFIG}"],
     ["--set", "storage.class=local,hosts={fen.example},image.pullSecrets={registry},monitoring.labels.release=prometheus"],
+    OBJECT_STORAGE,
+    RESTORED,
+    STANDBY,
 ]
 
 
 def rendered(values: list[str]) -> str:
     """Renders the manifests that `helm install` or `upgrade` would apply."""
-    command = ["helm", "template", "fen", str(CHART), "--namespace", "bank", "--set", CLUSTER, *values]
+    command = ["helm", "template", "fen", str(CHART), "--namespace", "bank", "--kube-version", "1.31.0", "--set", CLUSTER, *values]
     output = subprocess.run(command, capture_output=True, text=True, check=False)
     if output.returncode != 0:
         raise SystemExit(f"{' '.join(command)}: {output.stderr}")
@@ -91,7 +103,7 @@ def expect(holds: bool, rule: str) -> None:
 
 def check_rules(texts: list[str]) -> None:
     """Checks the rules that the schemas do not cover. `texts` are rendered from VALUES."""
-    plain, replaced, added, _, full, _ = texts
+    plain, replaced, added, _, full, _, stored, restored, standby = texts
     expect(pod_template(plain) == pod_template(replaced) == pod_template(added), "a change of nodes restarts no pod")
     mounts = pod_template(full)["spec"]["containers"][0]["volumeMounts"]
     seen = {(one["name"], one.get("subPath") or one.get("subPathExpr")) for one in mounts}
@@ -103,6 +115,12 @@ def check_rules(texts: list[str]) -> None:
     expect("--replicas 5" in " ".join(found), "the cluster is initialised with `replicas`")
     expect('"secretName": "fen-backup"' in json.dumps(documents(full, "CronJob")), "backups use `certificates.backup`")
     expect(full.count("connections_max = 4096") == 5, "every node has the lines of `config`")
+    backup = next(one for one in documents(stored, "CronJob") if one["metadata"]["name"] == "fen-backup")
+    for pod in (pod_template(stored)["spec"], backup["spec"]["jobTemplate"]["spec"]["template"]["spec"]):
+        expect(pod["containers"][0]["envFrom"] == [{"secretRef": {"name": "s3"}}], "s3:// URLs come with credentials")
+    for text, command in ((restored, "restore"), (standby, "follow")):
+        expect(not documents(text, "Job"), "a restored cluster is not initialised")
+        expect(pod_template(text)["spec"]["initContainers"][0]["args"][5] == command, f"the pods run `{command}` first")
 
 
 def ends_job(job: RENDERED, code: int) -> bool:
@@ -121,6 +139,9 @@ def check(fen: Path) -> None:
         for resources in texts:
             for data in (one["data"] for one in documents(resources, "ConfigMap")):
                 for name, text in data.items():
+                    if name in ("relay.toml", "standby.toml"):
+                        tomllib.loads(text)
+                        continue
                     file.write_text(text)
                     command = [str(fen), "cluster", "ready", "--config", str(file)]
                     output = subprocess.run(command, capture_output=True, text=True, check=False)

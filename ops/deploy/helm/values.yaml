@@ -6,6 +6,9 @@ cluster: ""
 # The node ids of the pods, in order. A pod that has lost its volume needs an id that has never been used.
 nodes: [1, 2, 3]
 
+# Ids that have left `nodes` for good, because the node was removed or lost its volume. An upgrade that drops any other id is rejected.
+retired: []
+
 # The initial number of shards. More can be added later.
 shards: 1
 
@@ -38,6 +41,15 @@ nodeSelector: {}
 tolerations: []
 topologyKey: kubernetes.io/hostname
 
+zones:
+  # Spreads pods and each shard's replicas over the values of the node label topology.kubernetes.io/zone. Requires Kubernetes 1.35, or
+  # 1.34 with the feature gate PodTopologyLabelsAdmission.
+  enabled: false
+
+updates:
+  # Pauses a rolling update while another node is down. Creates a cluster-scoped ValidatingAdmissionPolicy, on Kubernetes 1.30 or later.
+  guard: true
+
 # Additional host names that browsers and clients use to reach the cluster.
 hosts: []
 
@@ -45,21 +57,49 @@ hosts: []
 # Keys that the chart sets are rejected here; use the values `hosts` and `archive` instead.
 config: ""
 
-# A volume shared by all nodes (ReadWriteMany). Together with a backup, it allows point-in-time recovery.
+# Credentials for every s3:// URL below.
+objectStorage:
+  secret: ""                  # a secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, ...
+
+# The log archive. Together with a backup, it allows point-in-time recovery.
 archive:
-  claim: ""
+  claim: ""                   # a volume shared by all nodes (ReadWriteMany)
+  url: ""                     # alternatively, s3://BUCKET/PREFIX
   everySeconds: 10
 
 backup:
   enabled: false
   schedule: "30 1 * * *"
   claim: ""                   # the backup volume, preferably at another site
+  url: ""                     # alternatively, s3://BUCKET/PREFIX
   secret: ""                  # a secret with the key `backup.key`, used to encrypt backups
   # Restores the latest backup in a separate pod and verifies the ledger. Requires Kubernetes 1.29.
   test:
     schedule: ""              # for example "30 4 * * 0"; empty disables the test
     auditor: service/backup   # a principal with the role auditor, used if grants are enforced
     size: ""                  # disk space for the data of all shards; defaults to storage.size
+
+# Starts the cluster from another cluster's backup instead of empty. Set exactly one of name, until and standby.
+restore:
+  claim: ""                   # the volume with the backups, which all pods must be able to mount
+  url: ""                     # alternatively, s3://BUCKET/PREFIX
+  secret: ""                  # a secret with the key `backup.key`, if the backups are encrypted
+  name: ""                    # the backup to restore: NAME.json
+  until: ""                   # the point in time to restore: 2026-12-20T14:30:05+08:00
+  standby: ""                 # this site's name, to keep following the other cluster
+  archive:                    # the other cluster's log archive, for until and standby
+    claim: ""
+    url: ""
+
+# Delivers events to webhooks and Apache Kafka.
+relay:
+  enabled: false
+  certificates: fen-relay     # a secret with authority.pem, client.pem and client.key for a principal with the role relay
+  secret: ""                  # a secret whose files appear in /etc/fen/secrets, such as the webhooks' signing secrets
+  config: ""                  # relay.toml without cluster, certificates, state and watch_address
+  size: 1Gi                   # the volume for positions and dead-lettered events
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
 
 # Scrapes the nodes and installs the alert rules. Requires the Prometheus operator.
 monitoring:

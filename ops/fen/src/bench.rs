@@ -4,6 +4,7 @@
 //! **Invariants.** Throughput is printed only if the ledger holds exactly what was acknowledged; otherwise
 //! the exit code is 1. Missing prerequisites are reported before anything runs.
 
+mod overload;
 mod scale;
 
 use crate::connect::ClusterArgs;
@@ -60,6 +61,7 @@ receivables  pass on parts of what 1,000 buyers owe
 decisions    decide loans by a model of 1,200 features and 300 trees, and pay each out in the same call
 scale        the same load per shard on clusters of --nodes processes, one shard each; --accounts and --rate
              are per shard, and --duration is the length of each measurement
+overload     offer a leader three times its capacity, in commands of --batch transfers (100), for --duration (10)
 compare      compare two reports
 
 With one replica the ledger runs in this process, unless --server is given; with more, each node is a process on this machine. Books are durable, in a temporary directory that is
@@ -192,6 +194,7 @@ enum ScenarioName {
     Receivables,
     Decisions,
     Scale,
+    Overload,
     Compare,
 }
 
@@ -244,7 +247,9 @@ impl Arguments {
             ScenarioName::Shenzhen => Ok(Scenario::Shenzhen),
             ScenarioName::Receivables => Ok(Scenario::Receivables),
             ScenarioName::Decisions => Ok(Scenario::Decisions),
-            ScenarioName::Scale | ScenarioName::Compare => Err(Failure::usage("not a single-run scenario")),
+            ScenarioName::Scale | ScenarioName::Overload | ScenarioName::Compare => {
+                Err(Failure::usage("not a single-run scenario"))
+            }
         }
     }
 
@@ -332,6 +337,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
     if arguments.scenario == ScenarioName::Scale {
         return scale::run(arguments, &program, json);
+    }
+    if arguments.scenario == ScenarioName::Overload {
+        return overload::run(arguments, &program, json);
     }
     let plan = arguments.plan()?;
     if let (Some(part), Some(data)) = (arguments.part, &arguments.data) {

@@ -6,15 +6,18 @@
 mod archive;
 mod backup;
 mod certificates;
+mod debug_bundle;
 mod drain;
 mod membership_change;
 mod prepare;
 mod ready;
 mod rebalance;
 mod restart;
+mod seed;
 mod sites;
 mod split;
 mod status;
+mod status_tables;
 
 use crate::connect::{ClusterArgs, FIRST_RESPONSE_TIMEOUT, block_on, failure};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -38,6 +41,7 @@ enum Command {
     Init(Init),
     Status(Status),
     Ready(ready::Ready),
+    DebugBundle(debug_bundle::DebugBundle),
     AddNode(AddNode),
     ReplaceNode(ReplaceNode),
     Drain(Drain),
@@ -54,6 +58,7 @@ enum Command {
     Revoke(certificates::Revoke),
     Backup(backup::Backup),
     Restore(backup::Restore),
+    Seed(seed::Seed),
     Archive(archive::Archive),
     Follow(sites::Follow),
     Promote(sites::promote::Promote),
@@ -283,11 +288,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             };
             print_stdout(&text)?;
         }
-        Command::Status(status) => {
-            let overview = block_on(status::fetch(&status.reach))?;
-            print_stdout(&if json { status::json(&overview) } else { status::text(&overview) })?;
-            return Ok(if overview.is_well() { Exit::Done } else { Exit::Rejected });
-        }
+        Command::Status(status) => return status::run(&status.reach, json),
+        Command::DebugBundle(options) => return debug_bundle::run(options, json),
+        Command::Seed(options) => return seed::run(options, json),
         Command::Ready(options) => return ready::run(options, json),
         Command::AddNode(add) => {
             let node = read_node_entry(&add.config)?;

@@ -76,8 +76,17 @@ pub(crate) fn init(level: Level, json: bool, traces: Option<&str>, node: u64) ->
     let fmt_layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
     let fmt_layer = if json { fmt_layer.json().flatten_event(true).boxed() } else { fmt_layer.boxed() };
     let (layer, sender) = sent::layer_for(traces, node)?;
-    tracing_subscriber::registry().with(layer).with(fmt_layer.with_filter(filter)).init();
+    tracing_subscriber::registry().with(layer).with(fmt_layer.and_then(RecentLog).with_filter(filter)).init();
     Ok(sender)
+}
+
+/// Retains the recent events for `fen cluster debug-bundle`.
+struct RecentLog;
+
+impl<S: tracing::Subscriber> Layer<S> for RecentLog {
+    fn on_event(&self, event: &tracing::Event<'_>, _context: tracing_subscriber::layer::Context<'_, S>) {
+        fen_cluster::diagnostics::record_log(event);
+    }
 }
 
 type SpanLayer = Option<Box<dyn Layer<Registry> + Send + Sync>>;

@@ -97,6 +97,8 @@ mod paper;
 mod portfolio;
 mod print;
 mod product;
+#[cfg(feature = "profiling")]
+mod profiler;
 mod progress;
 mod proof;
 mod receivable;

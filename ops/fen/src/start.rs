@@ -60,6 +60,9 @@ pub(crate) struct Arguments {
     /// none].
     #[arg(long, value_name = "URL")]
     traces: Option<String>,
+    /// The node's failure domain, instead of `zone` in the configuration.
+    #[arg(long, value_name = "NAME")]
+    zone: Option<String>,
     /// Stop when standard input is closed: for programs that start nodes and may die themselves.
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
@@ -70,15 +73,23 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let from_environment = std::env::var("FEN_LOG").ok().map(|level| Level::from_str(&level, true));
     let level = arguments.log.map(Ok).or(from_environment).transpose();
     let level = level.map_err(|_| Failure::usage("FEN_LOG must be error, warn, info, debug or trace"))?;
-    let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
-    let config = with_test_timing(config);
+    let config = read_config(arguments).map_err(Failure::usage)?;
+    #[cfg(feature = "profiling")]
+    fen_cluster::diagnostics::set_profiler(crate::profiler::profile);
     let from_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
     let traces = arguments.traces.clone().or(from_environment);
     connect::block_on(async {
         let _flush_guard =
             log::init(level.unwrap_or(Level::Info), arguments.log_json, traces.as_deref(), config.node)?;
-        serve(config, arguments.config.clone(), arguments.until_stdin_closes).await
+        serve(config, arguments).await
     })
+}
+
+/// Reads the configuration, and applies the command line to it.
+fn read_config(arguments: &Arguments) -> Result<Config, String> {
+    let config = with_test_timing(Config::read(&arguments.config).map_err(|error| error.to_string())?);
+    let Some(zone) = &arguments.zone else { return Ok(config) };
+    config.in_zone(zone).map_err(|reason| format!("--{reason}"))
 }
 
 /// In a debug build, `FEN_TEST_SLOW_ELECTIONS` replaces the default Raft timing. With the default, a stall of
@@ -102,7 +113,7 @@ fn warn_if_world_accessible(data: &Path) {
     }
 }
 
-async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Result<Exit, Failure> {
+async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
     let listen = |kind| {
         signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")))
     };
@@ -121,13 +132,13 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
             failure.help("is another node using this directory or these addresses?")
         }
     })?;
-    node.set_config_file(file.clone());
+    node.set_config_file(arguments.config.clone());
     print_stdout(&format!("{node_label} is up: {addresses}\n"))?;
     tracing::info!(release = env!("CARGO_PKG_VERSION"), "started {node_label}: {addresses}");
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let parent = async {
-        if until_stdin_closes {
+        if arguments.until_stdin_closes {
             stdin_closed().await;
         } else {
             std::future::pending::<()>().await;
@@ -135,7 +146,7 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
     };
     let reloading = async {
         while hangups.recv().await.is_some() {
-            reload(&node, &file);
+            reload(&node, arguments);
         }
     };
     let should_restart = tokio::select! {
@@ -166,10 +177,10 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
 }
 
 /// Reloads the configuration. An invalid configuration changes nothing.
-fn reload(node: &Node, file: &Path) {
-    match Config::read(file) {
+fn reload(node: &Node, arguments: &Arguments) {
+    match read_config(arguments) {
         Ok(config) => {
-            let needs_restart = node.reload(with_test_timing(config));
+            let needs_restart = node.reload(config);
             tracing::info!("configuration reloaded: certificates and client limits are applied");
             if !needs_restart.is_empty() {
                 tracing::warn!("these changes take effect after a restart: {}", needs_restart.join("; "));

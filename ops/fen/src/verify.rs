@@ -14,6 +14,7 @@ use crate::print::{self, Column, count};
 use crate::proof::check_stored_digests;
 use clap::Args;
 use data_encoding::HEXLOWER;
+use fen_api::findings::Finding;
 use fen_ledger::{Audit, MalformedEntry, SkippedCommand, Total};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -65,7 +66,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let seconds = started_at.elapsed().as_secs_f64();
     let skipped: Vec<SkippedCommandReport> = ledger.passed_over().into_iter().map(skipped_command).collect();
     let report = VerifyReport { audit: &audit, notes: &notes, skipped: &skipped, digest: &digest, seconds };
-    print_stdout(&if json { report.json()? } else { report.to_text(&data.display().to_string(), ADVICE) })?;
+    print_stdout(&if json {
+        report.json(&[])?
+    } else {
+        report.to_text(&data.display().to_string(), ADVICE)
+    })?;
     Ok(if report.passed() { Exit::Done } else { Exit::Rejected })
 }
 
@@ -143,6 +148,8 @@ struct VerifyReportJson<'a> {
     open_pendings: u64,
     ledgers: Vec<LedgerJson>,
     faults: &'a [String],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    findings: Vec<serde_json::Value>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     notes: &'a [String],
     passed_over: &'a [SkippedCommandReport],
@@ -169,7 +176,7 @@ impl VerifyReport<'_> {
         self.audit.faults.is_empty() && self.audit.ledgers.values().all(balanced)
     }
 
-    fn json(&self) -> Result<String, Failure> {
+    fn json(&self, findings: &[Finding]) -> Result<String, Failure> {
         let audit = self.audit;
         let ledgers = audit.ledgers.iter().map(|(ledger, totals)| LedgerJson {
             ledger: *ledger,
@@ -188,6 +195,7 @@ impl VerifyReport<'_> {
             open_pendings: audit.open_pendings,
             ledgers: ledgers.collect(),
             faults: &audit.faults,
+            findings: findings.iter().map(Finding::to_json).collect(),
             notes: self.notes,
             passed_over: self.skipped,
             digest: self.digest,

@@ -11,6 +11,7 @@ mod batch;
 mod bench;
 mod cluster;
 mod daily_limits;
+mod debug_bundle;
 mod decisions;
 mod deploy;
 mod deposits;

@@ -142,7 +142,7 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     wait_for_voters(&observer, 1, &[2, 3, 4]).await;
 
     // A node is lost permanently, and its replacement joins with a new id.
-    wait_for_status(&nodes, &endpoints[4], 0, &["all is well", "shard 1: node "]).await;
+    wait_for_status(&nodes, &endpoints[4], 0, &["all is well", "3/3 ok"]).await;
     nodes.kill(3);
     let problems =
         ["! node 3 is not responding", "help: start it", "! shard 1: one more node failure will stop it"];

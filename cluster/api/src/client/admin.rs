@@ -4,6 +4,7 @@
 use super::retry::LONG_ATTEMPT_TIMEOUT;
 use super::{Client, ClientFuture, call};
 use crate::error::ClientError;
+use crate::findings::{self, Finding};
 use crate::services::cluster;
 use crate::token::AuthChannel;
 use crate::{MESSAGE_BYTES_MAX, wire};
@@ -25,6 +26,16 @@ impl Client {
     /// Returns whether each group can currently commit, as seen by the first node that responds.
     pub async fn health(&self) -> Result<wire::HealthReply, ClientError> {
         call!(self.call, cluster.health(wire::HealthRequest {})).await
+    }
+
+    /// Like [`Self::health`], and also returns the entries of `refusals` and `refused` with their codes.
+    pub async fn health_with_findings(&self) -> Result<(wire::HealthReply, Vec<Finding>), ClientError> {
+        let call = |channel| async move {
+            cluster(channel).health(wire::HealthRequest {}).await.map(findings::with_items)
+        };
+        let (reply, items): (wire::HealthReply, String) = self.call(call).await?;
+        let findings = findings::of_health(&reply, &items);
+        Ok((reply, findings))
     }
 
     /// Reports a backup to the first node that responds, for its metrics.
@@ -118,14 +129,24 @@ impl Client {
         &self,
         on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<(wire::VerifyReply, Vec<String>), ClientError> {
+        let (reply, notes, _) = self.verify_with_findings(on_progress).await?;
+        Ok((reply, notes))
+    }
+
+    /// Like [`Self::verify_with_notes`], and also returns every discrepancy with its code.
+    pub async fn verify_with_findings(
+        &self,
+        on_progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<(wire::VerifyReply, Vec<String>, Vec<Finding>), ClientError> {
         let call = |channel| async move {
-            cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).verify(wire::VerifyRequest {}).await
+            let mut node = cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+            node.verify(wire::VerifyRequest {}).await.map(findings::with_items)
         };
-        let mut reply: wire::VerifyReply =
+        let (mut reply, items): (wire::VerifyReply, String) =
             self.call_with_timeouts(VERIFY_TIMEOUT, LONG_ATTEMPT_TIMEOUT, call).await?;
         let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
         let found = join_all(loan_checks).await;
-        let mut shard_notes = std::collections::BTreeMap::new();
+        let (mut shard_notes, mut incomplete) = (std::collections::BTreeMap::new(), Vec::new());
         for (replica, found) in reply.members.iter_mut().zip(found) {
             match found {
                 Ok(found) => {
@@ -135,10 +156,21 @@ impl Client {
                         shard_notes.insert(replica.group, found.notes);
                     }
                 }
-                Err(error) => replica.faults.push(format!("not all of its loans were checked: {error}")),
+                Err(error) => {
+                    let message = format!("not all of its loans were checked: {error}");
+                    let finding = Finding::new(findings::FindingCode::NotCompared, message);
+                    incomplete.push(finding.on_node(replica.node).in_shard(replica.group));
+                }
             }
         }
-        Ok((reply, shard_notes.into_values().flatten().collect()))
+        let mut findings = findings::of_verification(&reply, &items);
+        for replica in &mut reply.members {
+            let location = (Some(replica.node), Some(replica.group));
+            let own = incomplete.iter().filter(|finding| (finding.node, finding.shard) == location);
+            replica.faults.extend(own.map(|finding| finding.message.clone()));
+        }
+        findings.extend(incomplete);
+        Ok((reply, shard_notes.into_values().flatten().collect(), findings))
     }
 
     /// Checks all loans of a replica, one chunk per call.

@@ -39,6 +39,31 @@ securityContext:
   capabilities: { drop: [ALL] }
 {{- end }}
 
+{{/* The credentials for s3:// URLs. `helm upgrade --reuse-values` from an earlier chart leaves newer values unset, hence the
+parentheses here and elsewhere. */}}
+{{- define "fen.objectStorage" -}}
+{{- with (.Values.objectStorage).secret -}}
+envFrom:
+  - secretRef: { name: {{ . }} }
+{{- end }}
+{{- end }}
+
+{{/* The location of the chart's own backups. */}}
+{{- define "fen.backups" -}}
+{{ .Values.backup.url | default "/backup/fen" }}
+{{- end }}
+
+{{/* The location of the backups that the cluster starts from; empty if it starts empty. */}}
+{{- define "fen.sourceBackups" -}}
+{{- if (.Values.restore).claim }}/mnt/source-backup/fen{{ else }}{{ (.Values.restore).url | default "" }}{{ end -}}
+{{- end }}
+
+{{/* The location of the log archive that continues those backups, if any. */}}
+{{- define "fen.sourceArchive" -}}
+{{- $archive := (.Values.restore).archive | default dict -}}
+{{- if $archive.claim }}/mnt/source-archive/fen{{ else }}{{ $archive.url | default "" }}{{ end -}}
+{{- end }}
+
 {{/* The user that the image runs as owns its volumes. */}}
 {{- define "fen.pod" -}}
 securityContext:
@@ -84,7 +109,7 @@ TOML allows a section only once. The lines before the first section have the nam
 {{- end }}
 
 {{/* A pod that sends one command to the cluster. Takes a dictionary: the chart's `context`; `arguments`; the `secret` with the caller's
-certificate, and its `items` if only some are needed; extra `mounts`; and a `restartPolicy` (default OnFailure). */}}
+certificate, and its `items` if only some are needed; extra `mounts`; `usesObjectStorage`; and a `restartPolicy` (default OnFailure). */}}
 {{- define "fen.order" -}}
 {{- include "fen.pod" .context }}
 restartPolicy: {{ .restartPolicy | default "OnFailure" }}
@@ -92,6 +117,9 @@ containers:
   - name: fen
     {{- include "fen.container" .context | nindent 4 }}
     args: {{ .arguments | toJson }}
+    {{- if .usesObjectStorage }}
+    {{- include "fen.objectStorage" .context | nindent 4 }}
+    {{- end }}
     volumeMounts:
       - { name: nodes, mountPath: /etc/fen/nodes }
       - { name: certificates, mountPath: /etc/fen/certificates, readOnly: true }

@@ -5,6 +5,8 @@ kind: ConfigMap
 metadata:
   name: {{ $name }}
   labels: {{- include "fen.labels" . | nindent 4 }}
+  # checks.yaml compares a later installation with it, to protect the retained volumes.
+  annotations: { helm.sh/resource-policy: keep }
 data:
   {{- range $place, $node := .Values.nodes }}
   {{- $host := printf "%s-%d.%s-nodes.%s.svc" $name $place $name $.Release.Namespace }}
@@ -25,9 +27,16 @@ data:
       `certificate = "/etc/fen/certificates/node.pem"`
       `key = "/etc/fen/certificates/node.key"`)
     "clients" (list (printf `hosts = %s` (toJson $hosts))) }}
-  {{- if $.Values.archive.claim }}
-  {{- $_ := set $sections "archive" (list `directory = "/mnt/archive/fen"` (printf `every_seconds = %d` (int64 $.Values.archive.everySeconds))) }}
+  {{- if or $.Values.archive.claim $.Values.archive.url }}
+  {{- $_ := set $sections "archive" (list (printf `directory = %q` ($.Values.archive.url | default "/mnt/archive/fen")) (printf `every_seconds = %d` (int64 $.Values.archive.everySeconds))) }}
   {{- end }}
   {{ $name }}-{{ $place }}.toml: |
     {{- include "fen.toml" (dict "sections" $sections "config" $.Values.config) | trim | nindent 4 }}
+  {{- end }}
+  {{- with (.Values.restore).standby }}
+  standby.toml: |
+    site = {{ . | quote }}
+    backup = {{ include "fen.sourceBackups" $ | quote }}
+    archive = {{ include "fen.sourceArchive" $ | quote }}
+    nodes = [{{ range $place, $_ := $.Values.nodes }}"{{ $name }}-{{ $place }}.toml", {{ end }}]
   {{- end }}

@@ -1,4 +1,6 @@
 {{- $name := include "fen.name" . }}
+{{- $restore := .Values.restore | default dict }}
+{{- $sourceBackups := include "fen.sourceBackups" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -9,7 +11,7 @@ spec:
   replicas: {{ len .Values.nodes }}
   # No pod is ready until the cluster is initialised, which requires all pods to be running.
   podManagementPolicy: Parallel
-  # Update one pod at a time, after the previous one is ready and has had time to catch up.
+  # Update one pod at a time. A pod is ready once its replicas have caught up; update-guard.yaml waits for the other pods.
   updateStrategy: { type: RollingUpdate }
   minReadySeconds: 15
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
@@ -32,19 +34,66 @@ spec:
               labelSelector:
                 matchLabels: {{- include "fen.selector" $ | nindent 18 }}
       {{- end }}
+      {{- if (.Values.zones).enabled }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {{- include "fen.selector" . | nindent 14 }}
+      {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
       {{- end }}
-      containers:
-        - name: fen
+      {{- if $sourceBackups }}
+      {{- $arguments := list "follow" "/etc/fen/nodes/standby.toml" }}
+      {{- if not $restore.standby }}
+        {{- $arguments = list "restore" $sourceBackups }}
+        {{- range $place, $_ := .Values.nodes }}{{ $arguments = append $arguments (printf "/etc/fen/nodes/%s-%d.toml" $name $place) }}{{ end }}
+        {{- $target := ternary (list "--backup" $restore.name) (list "--until" $restore.until "--archive" (include "fen.sourceArchive" .)) (empty $restore.until) }}
+        {{- $arguments = concat $arguments $target }}
+      {{- end }}
+      {{- if $restore.secret }}{{ $arguments = concat $arguments (list "--key" "/etc/fen/source-key/backup.key") }}{{ end }}
+      # Does nothing once the volume has data.
+      initContainers:
+        - name: seed
           {{- include "fen.container" . | nindent 10 }}
-          args: [fen, start, --config, /etc/fen/node.toml, --log-json]
+          args: {{ concat (list "fen" "cluster" "seed" "--config" "/etc/fen/nodes/$(POD).toml") $arguments | toJson }}
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+          {{- include "fen.objectStorage" . | nindent 10 }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/fen }
+            - { name: temporary, mountPath: /tmp }
+            - { name: configuration, mountPath: /etc/fen/nodes }
+            {{- if $restore.claim }}
+            - { name: source-backup, mountPath: /mnt/source-backup, readOnly: true }
+            {{- end }}
+            {{- if ($restore.archive).claim }}
+            - { name: source-archive, mountPath: /mnt/source-archive }
+            {{- end }}
+            {{- if $restore.secret }}
+            - { name: source-key, mountPath: /etc/fen/source-key, readOnly: true }
+            {{- end }}
+      {{- end }}
+      containers:
+        - name: fen
+          {{- include "fen.container" . | nindent 10 }}
+          args: [fen, start, --config, /etc/fen/node.toml, --log-json{{ if (.Values.zones).enabled }}, "--zone=$(ZONE)"{{ end }}]
+          env:
+            - name: POD
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            {{- if (.Values.zones).enabled }}
+            # The API server copies this label from the machine when it binds the pod. Without it, the node does not start.
+            - name: ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+            {{- end }}
+          {{- include "fen.objectStorage" . | nindent 10 }}
           ports:
             - { name: client, containerPort: 7001 }
             - { name: peer, containerPort: 7101 }
@@ -76,12 +125,25 @@ spec:
             # A node never creates this directory, but the kubelet creates a missing subPath.
             - { name: archive, mountPath: /mnt/archive/fen, subPath: fen }
             {{- end }}
+            {{- if ($restore.archive).claim }}
+            # Writable, because a standby reports its progress and fences the other site through it.
+            - { name: source-archive, mountPath: /mnt/source-archive }
+            {{- end }}
       volumes:
         - { name: temporary, emptyDir: {} }
         - { name: configuration, configMap: { name: {{ $name }} } }
         - { name: certificates, secret: { secretName: {{ .Values.certificates.nodes }}, defaultMode: 0440 } }
         {{- if .Values.archive.claim }}
         - { name: archive, persistentVolumeClaim: { claimName: {{ .Values.archive.claim }} } }
+        {{- end }}
+        {{- with $restore.claim }}
+        - { name: source-backup, persistentVolumeClaim: { claimName: {{ . }}, readOnly: true } }
+        {{- end }}
+        {{- with ($restore.archive).claim }}
+        - { name: source-archive, persistentVolumeClaim: { claimName: {{ . }} } }
+        {{- end }}
+        {{- with $restore.secret }}
+        - { name: source-key, secret: { secretName: {{ . }}, defaultMode: 0440 } }
         {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }

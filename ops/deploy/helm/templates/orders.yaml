@@ -4,12 +4,19 @@
 {{- $files = append $files (printf "/etc/fen/nodes/%s-%d.toml" $name $place) }}
 {{- end }}
 {{- $reach := list "--endpoint" (include "fen.endpoints" .) "--certificates" "/etc/fen/certificates" }}
-{{- if .Release.IsInstall }}
+{{- /* An upgrade deletes the previous revision's job, so it needs its own if that one has not succeeded. */}}
+{{- $isUninitialised := .Release.IsInstall }}
+{{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}
+{{- if and (regexMatch (printf `^%s-found(-\d+)?$` (regexQuoteMeta $name)) .metadata.name) (not (.status).succeeded) }}
+{{- $isUninitialised = true }}
+{{- end }}
+{{- end }}
+{{- if and $isUninitialised (not (include "fen.sourceBackups" .)) }}
 # Initialises the cluster as soon as all nodes respond.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-found
+  name: {{ $name }}-found{{ if .Release.IsUpgrade }}-{{ .Release.Revision }}{{ end }}
   labels: {{- include "fen.labels" . | nindent 4 }}
 spec:
   backoffLimit: 100
@@ -71,16 +78,18 @@ spec:
       backoffLimit: 3
       template:
         spec:
-          {{- $arguments := concat (list "fen" "cluster" "backup" "/backup/fen") $reach }}
-          {{- $mounts := dict "backups" "/backup" }}
+          {{- $arguments := concat (list "fen" "cluster" "backup" (include "fen.backups" .)) $reach }}
+          {{- $mounts := ternary (dict) (dict "backups" "/backup") (empty .Values.backup.claim) }}
           {{- if .Values.backup.secret }}
           {{- $arguments = concat $arguments (list "--key" "/etc/fen/backup/backup.key") }}
           {{- $_ := set $mounts "key" "/etc/fen/backup" }}
           {{- end }}
           {{- $secret := .Values.certificates.backup | default .Values.certificates.operator }}
-          {{- $order := dict "context" . "arguments" $arguments "secret" $secret "mounts" $mounts }}
+          {{- $order := dict "context" . "arguments" $arguments "secret" $secret "mounts" $mounts "usesObjectStorage" true }}
           {{- include "fen.order" $order | nindent 10 }}
-            - { name: backups, persistentVolumeClaim: { claimName: {{ .Values.backup.claim }} } }
+            {{- with .Values.backup.claim }}
+            - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
+            {{- end }}
             {{- with .Values.backup.secret }}
             - { name: key, secret: { secretName: {{ . }}, defaultMode: 0440 } }
             {{- end }}

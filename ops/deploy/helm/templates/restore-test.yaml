@@ -52,7 +52,9 @@ spec:
                 - { name: data, mountPath: /var/lib/fen }
                 - { name: temporary, mountPath: /tmp }
                 - { name: configuration, mountPath: /etc/fen/test }
+                {{- if .Values.backup.claim }}
                 - { name: backups, mountPath: /backup, readOnly: true }
+                {{- end }}
                 {{- if $key }}
                 - { name: key, mountPath: /etc/fen/backup }
                 {{- end }}
@@ -62,7 +64,8 @@ spec:
               volumeMounts: *mounts
             - name: restore
               {{- include "fen.container" . | nindent 14 }}
-              args: {{ concat (list "fen" "cluster" "restore" "/backup/fen" $config) $key | toJson }}
+              args: {{ concat (list "fen" "cluster" "restore" (include "fen.backups" .) $config) $key | toJson }}
+              {{- include "fen.objectStorage" . | nindent 14 }}
               volumeMounts: *mounts
             - name: node
               {{- include "fen.container" . | nindent 14 }}
@@ -92,7 +95,9 @@ spec:
                     resources: { requests: { storage: {{ .Values.backup.test.size | default .Values.storage.size }} } }
             - { name: temporary, emptyDir: {} }
             - { name: configuration, configMap: { name: {{ $name }} } }
-            - { name: backups, persistentVolumeClaim: { claimName: {{ .Values.backup.claim }} } }
+            {{- with .Values.backup.claim }}
+            - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
+            {{- end }}
             {{- with .Values.backup.secret }}
             - { name: key, secret: { secretName: {{ . }}, defaultMode: 0440 } }
             {{- end }}

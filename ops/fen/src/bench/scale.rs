@@ -61,7 +61,7 @@ enum CapName {
 }
 
 /// Returns an option that was given although `scale` would ignore it.
-fn inapplicable_option(arguments: &Arguments) -> Option<&'static str> {
+pub(super) fn inapplicable_option(arguments: &Arguments) -> Option<&'static str> {
     let options = [
         ("--replicas", arguments.replicas.is_some()),
         ("--shards", arguments.shards.is_some()),

@@ -3,19 +3,32 @@
 //! Every node is queried, and each group is reported as its leader sees it. Unresponsive nodes are listed,
 //! and the rest is still reported.
 
-use crate::connect::{ClusterArgs, failure};
-use crate::exit::Failure;
+use super::status_tables;
+use crate::connect::{ClusterArgs, block_on, failure};
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
+use fen_api::findings::Finding;
 use fen_api::problems::name;
 use fen_api::{ClientError, wire};
 use futures_util::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Slightly longer than a node caches its health check.
 const RECHECK_DELAY: Duration = Duration::from_millis(1_200);
+
+/// The findings of each node's health check, by node id.
+pub(super) type NodeFindings = BTreeMap<u64, Vec<Finding>>;
+
+/// Runs `fen cluster status`.
+pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
+    let (overview, findings) = block_on(fetch_with_findings(connection))?;
+    print_stdout(&if json { format!("{}\n", to_json(&overview, &findings)) } else { text(&overview) })?;
+    Ok(if overview.is_well() { Exit::Done } else { Exit::Rejected })
+}
 
 /// Rechecks, after a short delay, the nodes that reported a group that cannot commit, because the group may
 /// have lost its leader only just now.
@@ -49,6 +62,13 @@ fn health_of(node: u64, result: Result<wire::HealthReply, ClientError>) -> Optio
 
 /// Queries one node, and then all other nodes that it lists.
 pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Failure> {
+    Ok(fetch_with_findings(connection).await?.0)
+}
+
+/// Like [`fetch`], and also returns the codes of what the health checks found.
+pub(super) async fn fetch_with_findings(
+    connection: &ClusterArgs,
+) -> Result<(ClusterStatus, NodeFindings), Failure> {
     let mut client = connection.client()?;
     let mut reply = client.status().await.map_err(failure)?;
     if reply.nodes.is_empty() {
@@ -62,19 +82,26 @@ pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Fai
         let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
         let Some((response, other)) = informed else {
             let healths = health_of(reply.node, client.health().await).into_iter().collect();
-            return Ok(ClusterStatus { reply, healths, ..ClusterStatus::default() });
+            return Ok((ClusterStatus { reply, healths, ..ClusterStatus::default() }, NodeFindings::new()));
         };
         (client, reply) = (other, response);
     }
     let requests = reply.nodes.iter().map(|node| async move {
+        let mut findings = Vec::new();
         let response = async {
             let client = connection.probe_client(&node.client_address)?;
-            let (status, health) = tokio::join!(client.status(), client.health());
+            let (status, health) = tokio::join!(client.status(), client.health_with_findings());
+            let health = health.map(|(health, found)| {
+                findings = found;
+                health
+            });
             Ok((status?, health_of(node.id, health)))
         };
-        (node.id, response.await.map_err(|error: ClientError| error.to_string()))
+        let response: Result<NodeStatusResponse, String> =
+            response.await.map_err(|error: ClientError| error.to_string());
+        ((node.id, response), (node.id, findings))
     });
-    let response: Vec<(u64, Result<NodeStatusResponse, String>)> = join_all(requests).await;
+    let (response, findings): (Vec<_>, NodeFindings) = join_all(requests).await.into_iter().unzip();
     let mut overview = ClusterStatus::of(reply, response);
     recheck_health(connection, &overview.reply.nodes, &mut overview.healths).await;
     // No plan is available before bootstrap or while the cluster directory cannot commit, so do not make the
@@ -85,7 +112,7 @@ pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Fai
         overview.plan = client.plan().await.unwrap_or_default();
     }
     overview.releases = client.releases().await.unwrap_or_default();
-    Ok(overview)
+    Ok((overview, findings))
 }
 
 /// Summarises whether payments work, which is what an on-call engineer needs first.
@@ -168,35 +195,26 @@ pub(super) fn text(overview: &ClusterStatus) -> String {
         // Either closed, as it should be, or a release that does not report the mode.
         _other => {}
     }
-    for node in &overview.reply.nodes {
-        let release = overview.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
-        let release = release.map_or(String::new(), |info| format!(", release {}", info.release));
-        let (peers, clients) = (&node.peer_address, &node.client_address);
-        line(format_args!("  node {}: peers {peers}, clients {clients}{release}", node.id));
+    for standby in &overview.reply.standbys {
+        let seconds = count(standby.behind_ms.div_ceil(1_000));
+        line(format_args!("  standby {}: RPO {seconds} s", standby.site));
     }
-    for group in &overview.groups {
-        let leader = match group.leader {
-            0 => "no leader".to_owned(),
-            node => format!("node {node} leads"),
-        };
-        let slots = if group.group == 0 { String::new() } else { format!(", {} of 4096 slots", group.slots) };
-        let behind = group.lags.iter().filter(|lag| lag.entries > 0);
-        let behind: Vec<String> =
-            behind.map(|lag| format!("; node {} lags by {}", lag.node, count(lag.entries))).collect();
-        let behind = behind.concat();
-        line(format_args!(
-            "  {}: {leader}, term {}, entry {} applied, voters {:?}{slots}{behind}",
-            name(group.group),
-            group.term,
-            group.applied_index,
-            group.voters
-        ));
-    }
-    text
+    format!("{text}\n{}\n{}", status_tables::groups(overview), status_tables::nodes(overview))
 }
 
-/// Formats the status as JSON.
-pub(super) fn json(overview: &ClusterStatus) -> String {
+/// Returns a group's Raft state as JSON.
+pub(super) fn group_json(group: &wire::GroupStatus) -> Value {
+    let lags = group.lags.iter().map(|lag| json!({"node": lag.node, "entries": lag.entries}));
+    json!({
+        "group": group.group, "leader": group.leader, "term": group.term, "last_index": group.last_index,
+        "applied_index": group.applied_index, "purged_index": group.purged_index, "voters": group.voters,
+        "learners": group.learners, "lags": lags.collect::<Vec<_>>(), "wanted": group.wanted,
+        "slots": group.slots,
+    })
+}
+
+/// Returns the status as JSON.
+pub(super) fn to_json(overview: &ClusterStatus, findings: &NodeFindings) -> Value {
     let nodes = overview.reply.nodes.iter().map(|node| {
         let info = overview.releases.iter().find(|info| info.node == node.id);
         let error = overview.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id).map(|(_, error)| error);
@@ -207,15 +225,14 @@ pub(super) fn json(overview: &ClusterStatus) -> String {
             "disk_free_bytes": health.map(|health| health.disk_free_bytes),
             "clock_ahead_ms": health.map(|health| health.clock_ahead_ms),
             "certificate_days": health.and_then(|health| health.certificate_days),
+            "findings": findings.get(&node.id).into_iter().flatten().map(Finding::to_json).collect::<Vec<_>>(),
         })
     });
     let groups = overview.groups.iter().map(|group| {
-        let lags = group.lags.iter().map(|lag| json!({"node": lag.node, "entries": lag.entries}));
-        json!({
-            "group": group.group, "leader": group.leader, "term": group.term, "last_index": group.last_index,
-            "applied_index": group.applied_index, "voters": group.voters, "learners": group.learners,
-            "lags": lags.collect::<Vec<_>>(), "wanted": group.wanted, "slots": group.slots,
-        })
+        let mut value = group_json(group);
+        value["healthy_voters"] = json!(overview.healthy_voters(group));
+        value["rpo_ms"] = json!(status_tables::rpo_ms(overview, group.group));
+        value
     });
     let mut status = json!({
         "cluster": overview.reply.cluster_id, "node": overview.reply.node, "behaviour": overview.reply.behaviour,
@@ -237,7 +254,7 @@ pub(super) fn json(overview: &ClusterStatus) -> String {
     if let (Some(fence), Some(status)) = (&overview.reply.fence, status.as_object_mut()) {
         status.insert("fence".to_owned(), json!({"site": fence.site, "term": fence.term}));
     }
-    format!("{status}\n")
+    status
 }
 
 #[cfg(test)]

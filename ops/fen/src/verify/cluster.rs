@@ -6,6 +6,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::print;
 use crate::proof::check_shard_digests;
 use data_encoding::HEXLOWER;
+use fen_api::findings::{Finding, FindingCode};
 use fen_api::{Client, wire};
 use fen_ledger::{Audit, LedgerTotals, Total};
 use std::collections::BTreeSet;
@@ -29,8 +30,8 @@ const ONE_SIDED_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONLY ONE SID
      missing side is added. If the cluster was not restored, keep all nodes' disks as they are and \
      report the problem.";
 
-fn advice(errors: &[String]) -> &'static str {
-    if errors.iter().any(|error| fen_api::compat_0_2_0_3::is_clearing_error(error)) {
+fn advice(findings: &[Finding]) -> &'static str {
+    if findings.iter().any(|finding| finding.code == FindingCode::ClearingUnbalanced) {
         ONE_SIDED_ADVICE
     } else {
         ADVICE
@@ -49,10 +50,10 @@ pub(super) fn run(
     let bar = crate::progress::items("loans", 0);
     let on_progress = |loans| bar.inc(loans);
     let reply = block_on(async {
-        reach.client_with_timeout(TIMEOUT)?.verify_with_notes(&on_progress).await.map_err(failure)
+        reach.client_with_timeout(TIMEOUT)?.verify_with_findings(&on_progress).await.map_err(failure)
     });
     bar.finish_and_clear();
-    let (reply, notes) = reply?;
+    let (reply, notes, findings) = reply?;
     let (mut audit, digest) = merge_audits(&reply)?;
     audit.faults.extend(history);
     let skipped: Vec<SkippedCommandReport> = reply.passed_over.iter().map(skipped_command).collect();
@@ -63,7 +64,11 @@ pub(super) fn run(
         digest: &digest,
         seconds: started_at.elapsed().as_secs_f64(),
     };
-    print_stdout(&if json { report.json()? } else { report.to_text("the cluster", advice(&audit.faults)) })?;
+    print_stdout(&if json {
+        report.json(&findings)?
+    } else {
+        report.to_text("the cluster", advice(&findings))
+    })?;
     if !json && report.passed() && reply.crossed > 0 {
         print_stdout(&format!("{} cross-shard transfers, each settled once\n", print::count(reply.crossed)))?;
     }

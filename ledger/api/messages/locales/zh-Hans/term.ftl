@@ -224,6 +224,7 @@ term-status = 查看状态
 term-found = 建立集群
 term-transfer_leader = 移交主导权
 term-restart = 重启
+term-diagnose = 收集诊断信息
 term-change_members = 变更节点
 term-switch_sites = 切换站点
 term-upgrade = 升级

@@ -1,0 +1,21 @@
+//! Client calls that collect a node's diagnostics. They go to the first node that responds, so use a client
+//! with one address.
+
+use crate::client::Client;
+use crate::error::ClientError;
+use serde_json::{Value, json};
+
+impl Client {
+    /// Returns the node's recent log, configuration and metrics, without secrets or customer data:
+    /// `{"log": [...], "config": {...}, "metrics": "..."}`.
+    pub async fn diagnostics(&self) -> Result<Value, ClientError> {
+        let reply = self.access(&json!({"diagnostics": {}}).to_string()).await?;
+        serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected JSON"))
+    }
+
+    /// Samples the node's CPU usage and returns folded stacks. The client's timeouts must exceed `seconds`.
+    pub async fn cpu_profile(&self, seconds: u64) -> Result<String, ClientError> {
+        let reply = self.access(&json!({"cpu_profile": {"seconds": seconds}}).to_string()).await?;
+        serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected a JSON string"))
+    }
+}

@@ -1,0 +1,212 @@
+//! Stable codes and fields for the entries of health and verification replies.
+//!
+//! The replies themselves carry text, which releases 0.2.0 and 0.3.0 match on. A node sends the codes in the
+//! response metadata, as it does for errors: one item for each entry, in the same order, such as
+//! `replica_stopped;node=3;shard=1`. An entry without an item is decoded as those releases encode it.
+
+use crate::{compat_0_2_0_3, wire};
+use tonic::Response;
+
+/// The metadata key under which a node lists the codes of a reply's entries.
+pub const FINDINGS_KEY: &str = "fen-findings";
+
+/// The maximum number of items in the metadata, which must stay well below the header limit of 16 KiB.
+const ITEMS_MAX: usize = 100;
+
+/// The kind of a finding. `docs/reference/error-codes.md` lists the codes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum FindingCode {
+    /// The peer in `node` rejects the reporting node.
+    RejectedByPeer,
+    /// The reporting node rejects the peer in `node`.
+    PeerRejected,
+    /// A replica has stopped.
+    ReplicaStopped,
+    /// A replica did not respond.
+    ReplicaUnresponsive,
+    /// Two replicas have applied the same commands but have different ledgers.
+    ReplicasDiverged,
+    /// A comparison could not be completed. Verify again.
+    NotCompared,
+    /// A replica's ledger fails its own audit.
+    LedgerInconsistent,
+    /// The registry of payment files and standing instructions is inconsistent.
+    RegistryInconsistent,
+    /// Cross-shard transfers are booked on only one side.
+    ClearingUnbalanced,
+    /// The node sent no code, or one that this release does not know.
+    Other,
+}
+
+const NAMES: [(FindingCode, &str); 9] = [
+    (FindingCode::RejectedByPeer, "rejected_by_peer"),
+    (FindingCode::PeerRejected, "peer_rejected"),
+    (FindingCode::ReplicaStopped, "replica_stopped"),
+    (FindingCode::ReplicaUnresponsive, "replica_unresponsive"),
+    (FindingCode::ReplicasDiverged, "replicas_diverged"),
+    (FindingCode::NotCompared, "not_compared"),
+    (FindingCode::LedgerInconsistent, "ledger_inconsistent"),
+    (FindingCode::RegistryInconsistent, "registry_inconsistent"),
+    (FindingCode::ClearingUnbalanced, "clearing_unbalanced"),
+];
+
+impl FindingCode {
+    /// Returns the name under which the code appears in metadata and JSON.
+    pub fn name(self) -> &'static str {
+        NAMES.iter().find(|(code, _)| *code == self).map_or("other", |(_, name)| *name)
+    }
+
+    fn from_name(name: &str) -> Self {
+        NAMES.iter().find(|(_, known)| *known == name).map_or(Self::Other, |(code, _)| *code)
+    }
+}
+
+/// A problem that a health check or a verification has found.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Finding {
+    /// The kind of problem.
+    pub code: FindingCode,
+    /// The node that it concerns.
+    pub node: Option<u64>,
+    /// The shard that it concerns; 0 is the cluster directory.
+    pub shard: Option<u32>,
+    /// The explanation for a person.
+    pub message: String,
+}
+
+impl Finding {
+    /// Creates a finding without fields.
+    pub fn new(code: FindingCode, message: String) -> Self {
+        Self { code, node: None, shard: None, message }
+    }
+
+    /// Sets the node.
+    pub fn on_node(self, node: u64) -> Self {
+        Self { node: Some(node), ..self }
+    }
+
+    /// Sets the shard.
+    pub fn in_shard(self, shard: u32) -> Self {
+        Self { shard: Some(shard), ..self }
+    }
+
+    /// Returns `{"code", "node", "shard", "reason"}`.
+    pub fn to_json(&self) -> serde_json::Value {
+        serde_json::json!({
+            "code": self.code.name(), "node": self.node, "shard": self.shard, "reason": self.message,
+        })
+    }
+
+    fn item(&self) -> String {
+        let node = self.node.map(|node| format!(";node={node}")).unwrap_or_default();
+        let shard = self.shard.map(|shard| format!(";shard={shard}")).unwrap_or_default();
+        format!("{}{node}{shard}", self.code.name())
+    }
+
+    fn from_item(item: &str, message: &str) -> Self {
+        let field = |prefix: &str| item.split(';').find_map(|part| part.strip_prefix(prefix));
+        Self {
+            code: FindingCode::from_name(item.split(';').next().unwrap_or_default()),
+            node: field("node=").and_then(|node| node.parse().ok()),
+            shard: field("shard=").and_then(|shard| shard.parse().ok()),
+            message: message.to_owned(),
+        }
+    }
+}
+
+/// Builds the response for a reply whose entries are the messages of `findings`.
+pub fn response<T>(reply: T, findings: &[Finding]) -> Response<T> {
+    let mut response = Response::new(reply);
+    let items: Vec<String> = findings.iter().take(ITEMS_MAX).map(Finding::item).collect();
+    if !items.is_empty()
+        && let Ok(value) = items.join(",").parse()
+    {
+        response.metadata_mut().insert(FINDINGS_KEY, value);
+    }
+    response
+}
+
+/// Moves the items from a response's metadata next to its reply.
+pub(crate) fn with_items<T>(response: Response<T>) -> Response<(T, String)> {
+    let items = response.metadata().get(FINDINGS_KEY).and_then(|value| value.to_str().ok());
+    let items = items.unwrap_or_default().to_owned();
+    response.map(|reply| (reply, items))
+}
+
+/// Replaces what was decoded from the entries' text with the items that the node sent.
+fn apply_items(from_text: impl Iterator<Item = Finding>, items: &str) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = from_text.collect();
+    for (finding, item) in findings.iter_mut().zip(items.split_terminator(',')) {
+        *finding = Finding::from_item(item, &finding.message);
+    }
+    findings
+}
+
+/// Returns the findings in `refusals`, followed by those in `refused`.
+pub(crate) fn of_health(reply: &wire::HealthReply, items: &str) -> Vec<Finding> {
+    let refusals = reply.refusals.iter().map(|entry| {
+        let mut groups = reply.groups.iter().map(|group| group.group);
+        match groups.find(|group| compat_0_2_0_3::is_stopped_replica(entry, *group)) {
+            Some(group) => {
+                Finding::new(FindingCode::ReplicaStopped, entry.clone()).on_node(reply.node).in_shard(group)
+            }
+            None => Finding::new(FindingCode::Other, entry.clone()),
+        }
+    });
+    let refused = reply.refused.iter().map(|entry| Finding {
+        node: compat_0_2_0_3::rejected_node(entry),
+        ..Finding::new(FindingCode::PeerRejected, entry.clone())
+    });
+    apply_items(refusals.chain(refused), items)
+}
+
+/// Returns the findings in `faults`, followed by those of each replica.
+pub(crate) fn of_verification(reply: &wire::VerifyReply, items: &str) -> Vec<Finding> {
+    let shared = reply.faults.iter().map(|entry| {
+        let is_clearing = compat_0_2_0_3::is_clearing_error(entry);
+        let code = if is_clearing { FindingCode::ClearingUnbalanced } else { FindingCode::Other };
+        Finding::new(code, entry.clone())
+    });
+    let mut findings = apply_items(shared, items);
+    for replica in &reply.members {
+        findings.extend(replica.faults.iter().map(|entry| {
+            let finding = Finding::new(FindingCode::LedgerInconsistent, entry.clone());
+            finding.on_node(replica.node).in_shard(replica.group)
+        }));
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn codes_and_fields_do_not_depend_on_the_message() {
+        for message in ["", "clearing account 7", "node 9, shard 9; any wording"] {
+            let finding = |(code, _): &(FindingCode, &str)| Finding::new(*code, message.to_owned());
+            let mut sent: Vec<Finding> = NAMES.iter().map(finding).collect();
+            sent[2] = sent[2].clone().on_node(3).in_shard(0);
+            let reply =
+                wire::VerifyReply { faults: vec![message.to_owned(); sent.len()], ..Default::default() };
+            let (reply, items) = with_items(response(reply, &sent)).into_inner();
+            assert_eq!(of_verification(&reply, &items), sent);
+        }
+    }
+
+    #[test]
+    fn entries_of_released_nodes_are_decoded() {
+        let reply = wire::HealthReply {
+            node: 2,
+            groups: vec![wire::GroupHealth { group: 1, ..Default::default() }],
+            refusals: vec!["shard 1 has stopped there: why".to_owned(), "anything".to_owned()],
+            refused: vec!["node 3 was replaced".to_owned()],
+            ..Default::default()
+        };
+        let items = |sent: &str| of_health(&reply, sent).iter().map(Finding::item).collect::<Vec<_>>();
+        assert_eq!(items(""), ["replica_stopped;node=2;shard=1", "other", "peer_rejected;node=3"]);
+        assert_eq!(items("of_a_later_release;node=x;zone=a")[0], "other");
+    }
+}

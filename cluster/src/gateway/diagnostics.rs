@@ -1,0 +1,73 @@
+//! Serves a node's diagnostics and CPU profiles. The requests arrive as JSON through `Cluster/Access`.
+
+use super::{Gateway, metrics_page};
+use crate::config::Config;
+use crate::diagnostics;
+use crate::error::ServeError;
+use fen_access::Operation;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// The maximum duration of a CPU profile.
+const PROFILE_SECONDS_MAX: u64 = 60;
+/// The suffix of metrics that are amounts of money. With one transfer in flight, they reveal its amount.
+const AMOUNT_METRIC_SUFFIX: &str = "_minor_units";
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub(super) enum DiagnosticsRequest {
+    Diagnostics {},
+    CpuProfile { seconds: u64 },
+}
+
+impl Gateway {
+    /// Returns the JSON response. It needs neither a leader nor a quorum.
+    pub(super) async fn diagnose(&self, request: DiagnosticsRequest) -> Result<String, ServeError> {
+        self.authorize_current(Operation::Diagnose)?;
+        let reply = match request {
+            DiagnosticsRequest::Diagnostics {} => {
+                let config = self.context.config_file.get().and_then(|file| Config::read(file).ok());
+                let metrics = without_amounts(&metrics_page::rendered(&self.context).await);
+                let config = config.as_ref().map(diagnostics::redacted_config);
+                json!({"log": diagnostics::log(), "config": config, "metrics": metrics})
+            }
+            DiagnosticsRequest::CpuProfile { seconds } => Value::String(cpu_profile(seconds).await?),
+        };
+        Ok(reply.to_string())
+    }
+}
+
+fn without_amounts(metrics: &str) -> String {
+    metrics.split_inclusive('\n').filter(|line| !line.contains(AMOUNT_METRIC_SUFFIX)).collect()
+}
+
+async fn cpu_profile(seconds: u64) -> Result<String, ServeError> {
+    if !(1..=PROFILE_SECONDS_MAX).contains(&seconds) {
+        return Err(ServeError::Rejected(format!("seconds: must be 1 to {PROFILE_SECONDS_MAX}")));
+    }
+    let profiler = diagnostics::profiler().ok_or_else(|| {
+        let reason =
+            "this build has no CPU profiler: install the Fen package, or build with --features profiling";
+        ServeError::Rejected(reason.to_owned())
+    })?;
+    // A detached thread, because the runtime would wait for a blocking task when the node shuts down.
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    std::thread::Builder::new()
+        .name("fen-profiler".to_owned())
+        .spawn(move || drop(sender.send(profiler(Duration::from_secs(seconds)))))
+        .map_err(|error| ServeError::Unavailable(format!("cannot start the profiler: {error}")))?;
+    let profile = receiver.await.map_err(|_| ServeError::Rejected("the profiler failed".to_owned()))?;
+    profile.map_err(ServeError::Rejected)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn amounts_are_removed_from_metrics() {
+        let metrics = "fen_crossings_open{group=\"1\"} 1\nfen_in_flight_minor_units{ledger=\"156\"} 4711\n";
+        assert_eq!(without_amounts(metrics), "fen_crossings_open{group=\"1\"} 1\n");
+    }
+}

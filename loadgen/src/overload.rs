@@ -1,0 +1,307 @@
+//! The overload benchmark: offers a node three times its capacity, and measures what it still completes.
+//!
+//! Three node processes run one shard with the default Raft timing. A closed loop finds the leader's capacity.
+//! An open loop then sends at three times that rate, whatever the responses, and retries nothing. Goodput
+//! counts the transfers that are acknowledged within two seconds of their scheduled time.
+//!
+//! **Invariant.** The ledger must hold every acknowledged transfer and no rejected one, and pass the audit.
+//!
+//! The generator shares the machine with the nodes, so on a small machine its own load lowers the goodput.
+
+use crate::ProgressWatch;
+use crate::error::{LoadError, LoadResult};
+use crate::measure::{Usage, to_f64};
+use crate::run_dir::RunDir;
+use crate::target::{Cluster, Target as _};
+use crate::workload::{YUAN, account_id, uuid_v7};
+use fen_api::error::default_code;
+use fen_api::wire::ledger_client::LedgerClient;
+use fen_api::{ErrorCode, records, wire};
+use fen_cluster::local::{Hosts, Layout, LocalCluster};
+use fen_ledger::{Account, AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
+use serde::Serialize;
+use std::fmt;
+use std::path::Path;
+use std::pin::Pin;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+/// The offered load, as a multiple of the capacity.
+const OVERLOAD_FACTOR: f64 = 3.0;
+/// The share of the capacity that goodput must exceed.
+const GOODPUT_SHARE_MIN: f64 = 0.8;
+/// An acknowledgement that takes longer than this is not goodput.
+const DEADLINE: Duration = Duration::from_secs(2);
+/// A command without a response after this long is abandoned.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
+const ACCOUNTS: u64 = 1_000;
+const CONNECTIONS: usize = 8;
+/// The number of transfers that the closed loop keeps in flight, and the most commands that it uses for them.
+const CLOSED_LOOP_TRANSFERS: u32 = 65_536;
+const CLOSED_LOOP_COMMANDS_MAX: u32 = 256;
+/// The generator's own bounds on transfers and commands in flight. It skips a command that would exceed them.
+const BACKLOG_TRANSFERS_MAX: u32 = 4_000_000;
+const BACKLOG_COMMANDS_MAX: u32 = 65_536;
+
+/// The parameters of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct OverloadPlan<'a> {
+    /// Transfers per command.
+    pub batch: u32,
+    /// The length of each of the two measurements.
+    pub duration: Duration,
+    /// The data directory, or `None` for a temporary one.
+    pub data: Option<&'a Path>,
+}
+
+/// The results of a run. Rates are transfers per second.
+#[derive(Clone, Default, Serialize, Debug)]
+pub struct OverloadReport {
+    /// Whether the ledger matches the responses. If not, all figures are zero.
+    pub verified: bool,
+    /// The differences found.
+    pub faults: Vec<String>,
+    /// The goodput of the closed loop.
+    pub capacity_per_second: f64,
+    /// The rate that the open loop sent.
+    pub offered_per_second: f64,
+    /// The goodput of the open loop.
+    pub goodput_per_second: f64,
+    /// The rate that the node rejected as overloaded.
+    pub shed_per_second: f64,
+    /// The leader's peak resident memory after the closed loop.
+    pub resident_peak_bytes_at_capacity: u64,
+    /// The leader's peak resident memory after the open loop.
+    pub resident_peak_bytes: u64,
+    /// The increase of the groups' Raft terms during the open loop.
+    pub elections: u64,
+    /// Whether the full load was offered, goodput exceeded 80 % of the capacity, and no election was held.
+    pub goal_met: bool,
+}
+
+impl fmt::Display for OverloadReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.verified {
+            return writeln!(f, "VERIFICATION FAILED\n{}", self.faults.join("\n"));
+        }
+        for (name, rate) in [
+            ("capacity", self.capacity_per_second),
+            ("offered", self.offered_per_second),
+            ("goodput", self.goodput_per_second),
+            ("shed", self.shed_per_second),
+        ] {
+            let percent = 100.0 * rate / self.capacity_per_second;
+            writeln!(f, "{name:<10} {rate:>10.0} transfers/s {percent:>4.0} %")?;
+        }
+        let (before, after) = (self.resident_peak_bytes_at_capacity >> 20, self.resident_peak_bytes >> 20);
+        writeln!(f, "leader's peak memory: {before} MiB at capacity, {after} MiB under overload")?;
+        writeln!(f, "elections under overload: {}", self.elections)?;
+        let verdict = if self.goal_met { "met" } else { "missed" };
+        writeln!(f, "goal (300 % offered, goodput above 80 %, no election): {verdict}")
+    }
+}
+
+/// The outcome of one command.
+#[derive(Clone, Copy)]
+enum CommandOutcome {
+    Timely,
+    Late,
+    Shed,
+    /// The command may or may not have been executed.
+    Unknown,
+}
+
+/// The number of commands by outcome, and the time until the last response.
+#[derive(Default)]
+struct OutcomeCounts {
+    timely: u64,
+    late: u64,
+    shed: u64,
+    unknown: u64,
+    elapsed: Duration,
+}
+
+impl OutcomeCounts {
+    fn record(&mut self, outcome: Result<CommandOutcome, tokio::task::JoinError>) {
+        match outcome.unwrap_or(CommandOutcome::Unknown) {
+            CommandOutcome::Timely => self.timely += 1,
+            CommandOutcome::Late => self.late += 1,
+            CommandOutcome::Shed => self.shed += 1,
+            CommandOutcome::Unknown => self.unknown += 1,
+        }
+    }
+}
+
+/// Sends one command, which was due at the given time, once.
+type SendCommand = Box<dyn FnMut(Instant) -> Pin<Box<dyn Future<Output = CommandOutcome> + Send>>>;
+
+/// Connects to the leader without the Rust client, which would merge calls and retry them.
+async fn connect(address: &str, batch: u32) -> LoadResult<SendCommand> {
+    let mut clients = Vec::new();
+    for _ in 0..CONNECTIONS {
+        let client = LedgerClient::connect(format!("http://{address}")).await;
+        clients.push(client.map_err(|error| LoadError::Process(format!("{address}: {error}")))?);
+    }
+    let transfer = |number: u32| Transfer {
+        debit_account_id: account_id(u64::from(number) % ACCOUNTS),
+        credit_account_id: account_id(u64::from(number + 1) % ACCOUNTS),
+        amount: Amount::new(1),
+        ledger: YUAN,
+        code: Code::new(1),
+        ..Transfer::default()
+    };
+    let (mut transfers, mut sequence) = ((0..batch).map(transfer).collect::<Vec<_>>(), 0);
+    Ok(Box::new(move |due: Instant| -> Pin<Box<dyn Future<Output = CommandOutcome> + Send>> {
+        for transfer in &mut transfers {
+            sequence += 1;
+            transfer.id = TransferId::new(uuid_v7(sequence, 1));
+        }
+        let kind = wire::RecordKind::Transfers.into();
+        let message = wire::PackedBatch { kind, records: records::pack_transfers(&transfers) };
+        clients.rotate_left(1);
+        let mut client = clients[0].clone();
+        Box::pin(async move {
+            match tokio::time::timeout(RESPONSE_TIMEOUT, client.submit(message)).await {
+                Ok(Ok(reply)) if !all_created(reply.get_ref()) => CommandOutcome::Unknown,
+                Ok(Ok(_)) if due.elapsed() <= DEADLINE => CommandOutcome::Timely,
+                Ok(Ok(_)) => CommandOutcome::Late,
+                Ok(Err(status)) if default_code(status.code()) == ErrorCode::Overloaded => {
+                    CommandOutcome::Shed
+                }
+                Ok(Err(_)) | Err(_) => CommandOutcome::Unknown,
+            }
+        })
+    }))
+}
+
+fn all_created(reply: &wire::PackedResults) -> bool {
+    let is_created = |result: &records::PackedResult| {
+        CreateTransferStatus::from_number(result.status) == Some(CreateTransferStatus::Created)
+    };
+    records::unpack_results(&reply.results).is_some_and(|results| results.iter().all(is_created))
+}
+
+/// Sends for `duration`: one command per interval if there is one, and otherwise whenever a response arrives.
+async fn offer(send: &mut SendCommand, plan: &OverloadPlan<'_>, interval: Option<Duration>) -> OutcomeCounts {
+    let window = match interval {
+        Some(_) => (BACKLOG_TRANSFERS_MAX / plan.batch).min(BACKLOG_COMMANDS_MAX),
+        None => (CLOSED_LOOP_TRANSFERS / plan.batch).min(CLOSED_LOOP_COMMANDS_MAX),
+    } as usize;
+    let (start, mut in_flight, mut counts) = (Instant::now(), JoinSet::new(), OutcomeCounts::default());
+    let mut due = start;
+    while start.elapsed() < plan.duration {
+        while let Some(outcome) = in_flight.try_join_next() {
+            counts.record(outcome);
+        }
+        if let Some(interval) = interval {
+            due += interval;
+            if due > Instant::now() {
+                tokio::time::sleep_until(due).await;
+            }
+        } else {
+            if in_flight.len() >= window
+                && let Some(outcome) = in_flight.join_next().await
+            {
+                counts.record(outcome);
+            }
+            due = Instant::now();
+        }
+        if in_flight.len() < window {
+            in_flight.spawn(send(due));
+        }
+    }
+    while let Some(outcome) = in_flight.join_next().await {
+        counts.record(outcome);
+    }
+    counts.elapsed = start.elapsed();
+    counts
+}
+
+/// Compares the ledger with the outcomes of both measurements, and audits all replicas.
+fn verify(
+    admin: &Cluster,
+    ids: &[AccountId],
+    phases: [&OutcomeCounts; 2],
+    batch: u32,
+) -> LoadResult<Vec<String>> {
+    let mut faults = Vec::new();
+    admin.audit(&mut faults)?;
+    let accounts = admin.accounts(ids)?;
+    let posted: u128 = accounts.iter().flatten().map(|account| account.credits_posted.get()).sum();
+    let transfers = |commands: u64| u128::from(commands) * u128::from(batch);
+    let acknowledged = transfers(phases.iter().map(|counts| counts.timely + counts.late).sum());
+    let unknown = transfers(phases.iter().map(|counts| counts.unknown).sum());
+    if acknowledged == 0 || !(acknowledged..=acknowledged + unknown).contains(&posted) {
+        faults.push(format!(
+            "{posted} transfers are posted; {acknowledged} were acknowledged and {unknown} have no known outcome"
+        ));
+    }
+    Ok(faults)
+}
+
+/// Runs the benchmark with nodes started from `program`.
+///
+/// # Errors
+/// Returns an error if a parameter is out of range, or if the data directory, a process or the cluster fails.
+pub fn run(
+    plan: &OverloadPlan<'_>,
+    program: &Path,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<OverloadReport> {
+    if !(1..=EVENTS_MAX).contains(&(plan.batch as usize)) {
+        return Err(LoadError::Parameter(format!("--batch must be 1 to {EVENTS_MAX}")));
+    }
+    let data_dir = RunDir::open(plan.data)?;
+    let port = Layout::free_port(3).map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
+    let layout = Layout { nodes: 3, port, is_plaintext: true, hosts: Hosts::Loopback };
+    let processes = LocalCluster::start_quietly(program, &layout.files(data_dir.path())?)?;
+    let admin = Cluster::connect_local(&processes)?;
+    admin.block_on(processes.bootstrap(1))?;
+    let ids: Vec<AccountId> = (0..ACCOUNTS).map(account_id).collect();
+    let account =
+        |id: &AccountId| Account { id: *id, ledger: YUAN, code: Code::new(1), ..Account::default() };
+    admin.block_on(admin.client().create_accounts(&ids.iter().map(account).collect::<Vec<_>>()))?;
+    let leader = admin.leader(1)?;
+    let node = (0..processes.size()).map(|index| processes.node(index)).find(|node| node.0 == leader);
+    let (_, process, _, address) = node.ok_or_else(|| LoadError::Process("no leader".to_owned()))?;
+    let mut send = admin.block_on(connect(&address.to_string(), plan.batch))?;
+    let peak_memory = || Usage::of_all(process.as_slice()).resident_peak;
+    let terms = || -> LoadResult<u64> {
+        Ok(admin.block_on(admin.client().status())?.groups.iter().map(|group| group.term).sum())
+    };
+    let rate = |commands: u64, time: Duration| to_f64(commands) * f64::from(plan.batch) / time.as_secs_f64();
+
+    progress.step("capacity", 1);
+    let closed = admin.block_on(offer(&mut send, plan, None));
+    let (capacity, memory_before, terms_before) =
+        (rate(closed.timely, closed.elapsed), peak_memory(), terms()?);
+    if closed.timely == 0 {
+        return Err(LoadError::Process("no command was acknowledged within the deadline".to_owned()));
+    }
+    progress.step("overload", 1);
+    let interval = Duration::from_secs_f64(f64::from(plan.batch) / (OVERLOAD_FACTOR * capacity));
+    let open = admin.block_on(offer(&mut send, plan, Some(interval)));
+    let (memory, elections) = (peak_memory(), terms()?.saturating_sub(terms_before));
+
+    progress.step("verify", 1);
+    let faults = verify(&admin, &ids, [&closed, &open], plan.batch)?;
+    if !faults.is_empty() {
+        return Ok(OverloadReport { faults, ..OverloadReport::default() });
+    }
+    let offered = rate(open.timely + open.late + open.shed + open.unknown, plan.duration);
+    let goodput = rate(open.timely, open.elapsed);
+    let is_fully_offered = offered >= 0.95 * OVERLOAD_FACTOR * capacity;
+    Ok(OverloadReport {
+        verified: true,
+        faults,
+        capacity_per_second: capacity,
+        offered_per_second: offered,
+        goodput_per_second: goodput,
+        shed_per_second: rate(open.shed, plan.duration),
+        resident_peak_bytes_at_capacity: memory_before,
+        resident_peak_bytes: memory,
+        elections,
+        goal_met: is_fully_offered && goodput > GOODPUT_SHARE_MIN * capacity && elections == 0,
+    })
+}

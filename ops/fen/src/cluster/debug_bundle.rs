@@ -1,0 +1,180 @@
+//! `fen cluster debug-bundle`: collects the state of every node for a support request.
+//!
+//! **Invariant.** The bundle contains no secrets and no customer data. Each node redacts its own log and
+//! configuration. The descriptions of problems can quote a command, so only their codes are included.
+
+use super::status;
+use crate::connect::{ClusterArgs, DEFAULT_TIMEOUT, block_on, failure};
+use crate::exit::{Exit, Failure, print_stdout};
+use clap::Args;
+use fen_api::{Client, ClientError, wire};
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Collect every node's recent log, configuration, metrics and Raft state, without secrets or customer data.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen cluster debug-bundle bundle --endpoint 127.0.0.1:7001 --certificates fen-dev
+  fen cluster debug-bundle bundle --cpu-profile 30 --endpoint 127.0.0.1:7001 --certificates fen-dev
+
+It needs no quorum. Exit codes: 0 the bundle is complete, 1 parts are missing; missing.txt lists them.")]
+pub(super) struct DebugBundle {
+    /// A directory that does not exist yet.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Also sample each node's CPU usage for this long.
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=60))]
+    cpu_profile: Option<u64>,
+    #[command(flatten)]
+    reach: ClusterArgs,
+}
+
+/// The bundle's files by relative path, and the parts that could not be collected.
+#[derive(Default)]
+struct Contents {
+    files: Vec<(String, String)>,
+    missing: Vec<String>,
+}
+
+impl Contents {
+    fn add(&mut self, path: String, result: Result<String, ClientError>) {
+        match result {
+            Ok(text) => self.files.push((path, text)),
+            Err(error) => self.missing.push(format!("{path}: {error}")),
+        }
+    }
+}
+
+pub(super) fn run(arguments: &DebugBundle, json: bool) -> Result<Exit, Failure> {
+    let directory = &arguments.directory;
+    if directory.exists() {
+        return Err(Failure::rejected(format!("{} already exists", directory.display()))
+            .help("specify a new directory"));
+    }
+    let Contents { mut files, missing } = block_on(collect(arguments))?;
+    let report: String = missing.iter().flat_map(|line| [line.as_str(), "\n"]).collect();
+    if !missing.is_empty() {
+        files.push(("missing.txt".to_owned(), report.clone()));
+    }
+    for (path, text) in &files {
+        let path = directory.join(path);
+        write(&path, text).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
+    }
+    print_stdout(&if json {
+        let names: Vec<&String> = files.iter().map(|(path, _)| path).collect();
+        format!("{}\n", json!({"directory": directory.to_string_lossy(), "files": names, "missing": missing}))
+    } else if missing.is_empty() {
+        format!("wrote {} files to {}\n", files.len(), directory.display())
+    } else {
+        format!("wrote {} files to {}; not collected:\n{report}", files.len(), directory.display())
+    })?;
+    Ok(if missing.is_empty() { Exit::Done } else { Exit::Rejected })
+}
+
+fn write(path: &Path, text: &str) -> std::io::Result<()> {
+    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path.parent().unwrap_or(path))?;
+    std::fs::write(path, text)
+}
+
+async fn collect(arguments: &DebugBundle) -> Result<Contents, Failure> {
+    let (overview, findings) = status::fetch_with_findings(&arguments.reach).await?;
+    let summary = without_descriptions(status::to_json(&overview, &findings));
+    let mut contents = Contents::default();
+    contents.add("status.json".to_owned(), Ok(format!("{summary:#}\n")));
+    let mut nodes: Vec<(u64, ClusterArgs)> = (overview.reply.nodes.iter())
+        .map(|node| (node.id, arguments.reach.with_endpoints(&node.client_address)))
+        .collect();
+    if nodes.is_empty() {
+        // The node belongs to no cluster yet.
+        nodes.push((overview.reply.node, arguments.reach.clone()));
+    }
+    let requests = nodes.iter().map(|(node, reach)| collect_node(*node, reach, arguments.cpu_profile));
+    for result in join_all(requests).await {
+        let part = result?;
+        contents.files.extend(part.files);
+        contents.missing.extend(part.missing);
+    }
+    Ok(contents)
+}
+
+/// Removes the free text that nodes report from the status.
+fn without_descriptions(mut summary: Value) -> Value {
+    fn remove(value: &mut Value) {
+        if let Value::Object(object) = value {
+            object.retain(|key, _| !["troubles", "reason", "fault"].contains(&key.as_str()));
+            object.values_mut().for_each(remove);
+        } else if let Value::Array(values) = value {
+            values.iter_mut().for_each(remove);
+        }
+    }
+    remove(&mut summary);
+    summary
+}
+
+async fn collect_node(
+    node: u64,
+    reach: &ClusterArgs,
+    profile_seconds: Option<u64>,
+) -> Result<Contents, Failure> {
+    let timeout = DEFAULT_TIMEOUT + Duration::from_secs(profile_seconds.unwrap_or(0));
+    let options = reach.options_with_timeout(timeout)?.with_attempt_timeout(timeout);
+    // A client follows hints to the leader, so each call gets a new one.
+    let client = || -> Result<Client, Failure> { reach.connect(options.clone()).map_err(failure) };
+    let path = |name: &str| format!("node-{node}/{name}");
+    let mut contents = Contents::default();
+    let reply = client()?.status().await;
+    let is_responsive = reply.is_ok();
+    contents.add(path("raft.json"), reply.map(|reply| format!("{:#}\n", raft_state(&reply))));
+    if !is_responsive {
+        return Ok(contents);
+    }
+    match client()?.diagnostics().await {
+        Ok(reply) => {
+            let lines = reply["log"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            contents.add(path("log.jsonl"), Ok(lines.flat_map(|line| [line, "\n"]).collect()));
+            contents.add(path("config.json"), Ok(format!("{:#}\n", reply["config"])));
+            contents.add(path("metrics.txt"), Ok(reply["metrics"].as_str().unwrap_or_default().to_owned()));
+        }
+        Err(error) => contents.add(path("{log.jsonl,config.json,metrics.txt}"), Err(error)),
+    }
+    if let Some(seconds) = profile_seconds {
+        contents.add(path("cpu.folded"), client()?.cpu_profile(seconds).await);
+    }
+    Ok(contents)
+}
+
+/// Returns a node's own view of its groups.
+fn raft_state(reply: &wire::StatusReply) -> Value {
+    let groups = reply.groups.iter().map(status::group_json).collect::<Vec<_>>();
+    json!({"node": reply.node, "behaviour": reply.behaviour, "log_time": reply.log_time, "groups": groups})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_api::cluster_status::ClusterStatus;
+    use fen_api::findings::{Finding, FindingCode};
+
+    #[test]
+    fn a_failed_assertion_is_reported_by_its_code_only() {
+        let reason = "shard 1 has stopped there: account 4711 is overdrawn".to_owned();
+        let nodes = vec![wire::Node { id: 1, ..Default::default() }];
+        let overview = ClusterStatus {
+            reply: wire::StatusReply { nodes, ..Default::default() },
+            healths: vec![wire::HealthReply {
+                node: 1,
+                refusals: vec![reason.clone()],
+                ..Default::default()
+            }],
+            ..ClusterStatus::default()
+        };
+        let findings = [(1, vec![Finding::new(FindingCode::ReplicaStopped, reason)])].into();
+        let full = status::to_json(&overview, &findings);
+        assert!(full.to_string().contains("4711"));
+        let summary = without_descriptions(full).to_string();
+        assert!(summary.contains("replica_stopped") && !summary.contains("4711"), "{summary}");
+    }
+}

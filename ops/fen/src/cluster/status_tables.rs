@@ -1,0 +1,162 @@
+//! The tables of `fen cluster status`: one row for each Raft group, and one for each node.
+
+use crate::print::{Column, count, table};
+use fen_api::cluster_status::{ClusterStatus, name};
+use fen_api::wire;
+
+/// The cell of a value that is unknown or does not apply.
+const NONE: &str = "-";
+
+/// Returns the age of a group's oldest change that is not in the log archive. A diverged archive protects
+/// nothing. Only the replica that writes the archive is up to date, so the smallest lag counts.
+pub(super) fn rpo_ms(status: &ClusterStatus, group: u32) -> Option<u64> {
+    let archives = status.healths.iter().flat_map(|health| &health.archives);
+    let archives = archives.filter(|archive| archive.group == group);
+    if archives.clone().any(|archive| archive.is_diverged) {
+        return None;
+    }
+    archives.map(|archive| archive.behind_ms).min()
+}
+
+fn quorum(status: &ClusterStatus, group: &wire::GroupStatus) -> String {
+    let (voters, healthy) = (group.voters.len(), status.healthy_voters(group));
+    let state = match healthy.checked_sub(voters / 2 + 1).filter(|_| status.commits(group)) {
+        None => "LOST",
+        Some(0) if voters > 1 => "at risk",
+        Some(_) => "ok",
+    };
+    format!("{healthy}/{voters} {state}")
+}
+
+fn replicas(group: &wire::GroupStatus) -> String {
+    let voters = format!("voters {:?}", group.voters);
+    if group.learners.is_empty() { voters } else { format!("{voters}, learners {:?}", group.learners) }
+}
+
+fn lag(group: &wire::GroupStatus) -> String {
+    let describe = |lag: &wire::Lag| {
+        if lag.is_unheard {
+            format!("node {} unknown", lag.node)
+        } else {
+            format!("node {} lags by {}", lag.node, count(lag.entries))
+        }
+    };
+    let behind = group.lags.iter().filter(|lag| lag.entries > 0 || lag.is_unheard);
+    let behind: Vec<String> = behind.map(describe).collect();
+    if !behind.is_empty() {
+        return behind.join("; ");
+    }
+    String::from(if group.leader == 0 { NONE } else { "0" })
+}
+
+/// Formats the table of groups.
+pub(super) fn groups(status: &ClusterStatus) -> String {
+    let columns = [
+        Column::Text("GROUP"),
+        Column::Text("LEADER"),
+        Column::Text("QUORUM"),
+        Column::Text("REPLICAS"),
+        Column::Number("TERM"),
+        Column::Number("APPLIED"),
+        Column::Number("SLOTS"),
+        Column::Number("RPO"),
+        Column::Text("LAG"),
+    ];
+    let rows = status.groups.iter().map(|group| {
+        let rpo = rpo_ms(status, group.group).map(|ms| format!("{} s", count(ms.div_ceil(1_000))));
+        vec![
+            name(group.group),
+            if group.leader == 0 { "no leader".to_owned() } else { format!("node {}", group.leader) },
+            quorum(status, group),
+            replicas(group),
+            group.term.to_string(),
+            count(group.applied_index),
+            if group.group == 0 { NONE.to_owned() } else { group.slots.to_string() },
+            rpo.unwrap_or_else(|| NONE.to_owned()),
+            lag(group),
+        ]
+    });
+    table(&columns, rows)
+}
+
+/// Formats the table of nodes.
+pub(super) fn nodes(status: &ClusterStatus) -> String {
+    let columns = [
+        Column::Text("NODE"),
+        Column::Text("STATE"),
+        Column::Text("RELEASE"),
+        Column::Number("REPLICAS"),
+        Column::Number("LEADERS"),
+        Column::Number("DISK FREE"),
+        Column::Text("CLIENT ADDRESS"),
+        Column::Text("PEER ADDRESS"),
+    ];
+    let rows = status.reply.nodes.iter().map(|node| {
+        let health = status.healths.iter().find(|health| health.node == node.id);
+        let state = if status.silent.iter().any(|(unresponsive, _)| *unresponsive == node.id) {
+            "DOWN"
+        } else if health.is_some_and(|health| !health.refusals.is_empty()) {
+            "DEGRADED"
+        } else {
+            "up"
+        };
+        let release = status.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
+        let has_replica =
+            |group: &&wire::GroupStatus| group.voters.contains(&node.id) || group.learners.contains(&node.id);
+        let disk = health.filter(|health| health.disk_bytes > 0);
+        vec![
+            format!("node {}", node.id),
+            state.to_owned(),
+            release.map_or(NONE, |info| info.release.as_str()).to_owned(),
+            status.groups.iter().filter(has_replica).count().to_string(),
+            status.groups.iter().filter(|group| group.leader == node.id).count().to_string(),
+            disk.map_or_else(|| NONE.to_owned(), |disk| format!("{} MiB", count(disk.disk_free_bytes >> 20))),
+            node.client_address.clone(),
+            node.peer_address.clone(),
+        ]
+    });
+    table(&columns, rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rows(table: &str) -> Vec<String> {
+        table.lines().skip(1).map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
+    }
+
+    #[test]
+    fn tables_show_quorum_lag_and_rpo() {
+        let group = |group, leader, voters: &[u64], lags| wire::GroupStatus {
+            group,
+            leader,
+            term: 2,
+            voters: voters.to_vec(),
+            lags,
+            slots: 2_048,
+            ..Default::default()
+        };
+        let lags = vec![wire::Lag { node: 3, entries: 1_200, ..Default::default() }];
+        let archives = vec![wire::ArchiveHealth { group: 1, behind_ms: 2_100, ..Default::default() }];
+        let nodes = [1, 3].map(|id| wire::Node { id, ..Default::default() }).to_vec();
+        let status = ClusterStatus {
+            reply: wire::StatusReply { nodes, ..Default::default() },
+            groups: vec![
+                group(0, 1, &[1, 2, 5], Vec::new()),
+                group(1, 1, &[1, 2, 3], lags),
+                group(2, 0, &[1, 3, 4], Vec::new()),
+            ],
+            silent: vec![(3, String::new()), (4, String::new())],
+            healths: vec![wire::HealthReply { node: 1, archives, ..Default::default() }],
+            ..ClusterStatus::default()
+        };
+        let expected = [
+            "directory node 1 3/3 ok voters [1, 2, 5] 2 0 - - 0",
+            "shard 1 node 1 2/3 at risk voters [1, 2, 3] 2 0 2048 3 s node 3 lags by 1,200",
+            "shard 2 no leader 1/3 LOST voters [1, 3, 4] 2 0 2048 - -",
+        ];
+        assert_eq!(rows(&groups(&status)), expected);
+        assert_eq!(rows(&super::nodes(&status)), ["node 1 up - 3 2 -", "node 3 DOWN - 2 0 -"]);
+    }
+}

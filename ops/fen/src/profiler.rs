@@ -1,0 +1,32 @@
+//! A sampling CPU profiler for a running node. It costs nothing until a profile is requested.
+//!
+//! A profile contains only the names of threads and functions, in the folded format that flame graph tools read.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::time::Duration;
+
+/// The samples per second of CPU time. Not 100, which would be in phase with periodic work.
+const FREQUENCY: i32 = 99;
+/// Libraries in which a sample is skipped, because unwinding there can deadlock.
+const SKIPPED_LIBRARIES: [&str; 4] = ["libc", "libgcc", "pthread", "vdso"];
+
+/// Samples the process for a duration. Fails while another profile is in progress.
+pub(crate) fn profile(duration: Duration) -> Result<String, String> {
+    let describe = |error: pprof::Error| format!("cannot take a CPU profile: {error}");
+    let builder = pprof::ProfilerGuardBuilder::default().frequency(FREQUENCY).blocklist(&SKIPPED_LIBRARIES);
+    let guard = builder.build().map_err(describe)?;
+    std::thread::sleep(duration);
+    let report = guard.report().build().map_err(describe)?;
+    let mut stacks: BTreeMap<String, isize> = BTreeMap::new();
+    for (frames, samples) in &report.data {
+        let functions = frames.frames.iter().flatten().rev().map(|symbol| symbol.name().replace(';', ","));
+        let stack: Vec<String> = std::iter::once(frames.thread_name_or_id()).chain(functions).collect();
+        *stacks.entry(stack.join(";")).or_default() += samples;
+    }
+    let mut folded = String::new();
+    for (stack, samples) in stacks {
+        writeln!(folded, "{stack} {samples}").expect("writing to a String cannot fail");
+    }
+    Ok(folded)
+}
