@@ -381,6 +381,7 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
         | Op::Instruct
         | Op::Found
         | Op::Restart
+        | Op::Diagnose
         | Op::SwitchSites
         | Op::Archive
         | Op::BackUp
