@@ -62,7 +62,7 @@ pub struct OverloadReport {
     pub verified: bool,
     /// The differences found.
     pub faults: Vec<String>,
-    /// The goodput of the closed loop.
+    /// The throughput of the closed loop.
     pub capacity_per_second: f64,
     /// The rate that the open loop sent.
     pub offered_per_second: f64,
@@ -275,9 +275,9 @@ pub fn run(
     progress.step("capacity", 1);
     let closed = admin.block_on(offer(&mut send, plan, None));
     let (capacity, memory_before, terms_before) =
-        (rate(closed.timely, closed.elapsed), peak_memory(), terms()?);
-    if closed.timely == 0 {
-        return Err(LoadError::Process("no command was acknowledged within the deadline".to_owned()));
+        (rate(closed.timely + closed.late, closed.elapsed), peak_memory(), terms()?);
+    if capacity <= 0.0 {
+        return Err(LoadError::Process("no command was acknowledged".to_owned()));
     }
     progress.step("overload", 1);
     let interval = Duration::from_secs_f64(f64::from(plan.batch) / (OVERLOAD_FACTOR * capacity));

@@ -34,6 +34,7 @@ mod loan_schedules;
 mod loans;
 mod membership;
 mod nodes;
+mod overload;
 mod paper;
 mod proof;
 mod rebalance;
