@@ -27,7 +27,7 @@ const EVENT_NAMES: [&str; 16] = [
     "recovered",
     "sold",
     "debt waived",
-    "settled",
+    "settled by agreement",
 ];
 
 /// Returns the name of the loan event or day-end that posted a transfer, or `None` if the transfer is

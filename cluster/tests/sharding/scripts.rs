@@ -71,6 +71,7 @@ impl Subject for Recorder<'_> {
         query_accounts(filter: &QueryFilter) -> Vec<Account>;
         query_transfers(filter: &QueryFilter) -> Vec<Transfer>;
         loan(id: u128) -> Option<LoanView>;
+        loan_query(query: fen_script::LoanQuery) -> fen_script::LoanQueryResult;
         spending_rules(account: AccountId) -> Option<AccountRestrictions>;
         receivable(id: u128) -> Option<ReceivableView>;
         deposit(account: AccountId) -> Option<DepositView>;

@@ -234,7 +234,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
-    let read = |file: &PathBuf| crate::product::read(file).map(product_from_file);
+    let read = |file: &PathBuf| -> Result<Value, Failure> {
+        let written = crate::product::read(file)?;
+        let explicit = product_from_file(written.clone());
+        if explicit != written && !json {
+            crate::product::print_warning(file, text!("cli-product-bare-deposit-amounts"));
+        }
+        Ok(explicit)
+    };
     let products: Vec<Value> = files.iter().map(read).collect::<Result<_, _>>()?;
     let connection = books.open_or_create()?;
     for (file, product) in files.iter().zip(products) {

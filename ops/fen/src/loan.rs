@@ -3,6 +3,7 @@
 
 mod change;
 mod operations;
+mod pricing;
 
 pub(crate) use fen_workflows::loan::LoanResponse;
 
@@ -60,6 +61,9 @@ enum LoanSubcommand {
     WriteOff(operations::WriteOff),
     Recover(operations::Recover),
     Sell(change::Sell),
+    Settle(change::Settle),
+    Quote(pricing::Quote),
+    Reprice(pricing::Reprice),
 }
 
 /// Runs the command.
@@ -78,6 +82,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Some(LoanSubcommand::Waive(waive)) => return change::waive(waive, json),
         Some(LoanSubcommand::Reschedule(reschedule)) => return change::reschedule(reschedule, json),
         Some(LoanSubcommand::Sell(sell)) => return change::sell(sell, json),
+        Some(LoanSubcommand::Settle(settle)) => return change::settle(settle, json),
+        Some(LoanSubcommand::Quote(quote)) => return pricing::quote(quote, json),
+        Some(LoanSubcommand::Reprice(reprice)) => return pricing::reprice(reprice, json),
         None => {}
     }
     let loan = arguments.loan.unwrap_or_default();
@@ -190,6 +197,9 @@ fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
         ]);
     }
     amounts.extend(loan.recovered.map(|recovered| (text!("cli-loan-recovered-since"), recovered)));
+    amounts.extend(loan.unearned_fee.map(|fee| (text!("cli-loan-unearned-fee"), fee)));
+    amounts.extend(loan.sale_price.map(|price| (text!("cli-loan-sale-price"), price)));
+    amounts.extend(loan.sale_gain.map(|gain| (text!("cli-loan-sale-gain"), gain)));
     amounts
 }
 
@@ -198,8 +208,12 @@ fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
 pub(crate) fn format_price(loan: &LoanResponse) -> Option<String> {
     let (rate, per) = (loan.rate.as_ref()?, loan.rate_per.as_ref()?);
     let cost = loan.annual_cost.as_ref().map(|cost| translate!("cli-loan-annualised-cost-cost", cost));
+    let floating = loan.reference_rate.as_ref().zip(loan.margin.as_ref());
+    let floating =
+        floating.map(|(reference, margin)| translate!("cli-loan-reference-and-margin", reference, margin));
     Some(
         translate!("cli-loan-rate-per-period", rate, per = i18n::translate_name(per))
+            + &floating.unwrap_or_default()
             + &cost.unwrap_or_default(),
     )
 }

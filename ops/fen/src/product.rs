@@ -15,6 +15,7 @@ use fen_json::FieldError;
 use fen_json::product_reply::{Term, TermSource, parse_product, terms};
 use fen_json::product_values::read_product;
 use fen_ledger::LedgerError;
+use fen_terms::Currency;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -55,12 +56,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.place.open()?;
     let mut rejected = None;
     for (file, product) in arguments.files.iter().zip(&products) {
-        let warning = if json { i18n::in_english(|| warning(product)) } else { warning(product) };
+        let warnings = if json { i18n::in_english(|| warnings(product)) } else { warnings(product) };
         match put(connection.as_ref(), file, product)? {
             Ok(status) if json => {
                 let mut output = json!({"file": file, "id": product["id"], "status": status.name()});
-                if let Some(warning) = warning {
-                    output["warnings"] = json!([warning]);
+                if !warnings.is_empty() {
+                    output["warnings"] = json!(warnings);
                 }
                 print_stdout(&(output.to_string() + "\n"))?;
             }
@@ -68,11 +69,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 print_stdout(
                     &(describe_omitted_terms(product) + &describe_outcome(file, status, &arguments.place)),
                 )?;
-                if let Some(warning) = warning {
-                    eprintln!(
-                        "fen: {}",
-                        translate!("cli-product-warning-file-warning", file = file.display(), warning)
-                    );
+                for warning in &warnings {
+                    print_warning(file, warning);
                 }
             }
             Err(failure) => rejected = rejected.or(Some(failure)),
@@ -81,11 +79,49 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     rejected.map_or(Ok(Exit::Done), Err)
 }
 
-/// Returns a warning for terms that are probably not interpreted as intended.
-fn warning(product: &Value) -> Option<&'static str> {
+/// Prints a warning about a product file.
+pub(crate) fn print_warning(file: &Path, warning: &str) {
+    eprintln!("fen: {}", translate!("cli-product-warning-file-warning", file = file.display(), warning));
+}
+
+/// The paths of a loan product's amounts.
+const AMOUNTS: [&str; 9] = [
+    "amount_min",
+    "amount_max",
+    "limits.exposure",
+    "limits.exposure_per_borrower",
+    "fees.disbursement.amount",
+    "fees.instalment.amount",
+    "fees.late.amount",
+    "subsidy.per_borrower",
+    "compensation.per_loan",
+];
+
+/// Returns the amounts that have no decimal point although the currency has decimals, each as it is read.
+fn bare_amounts(product: &Value) -> Vec<String> {
+    let Some(ledger) = parse_product(product).map(|product| product.ledger.get()) else { return Vec::new() };
+    if Currency::from_number(ledger).is_none_or(|currency| currency.decimals() == 0) {
+        return Vec::new();
+    }
+    let describe = |path: &str| {
+        let value = path.split('.').fold(product, |value, name| &value[name]);
+        let digits = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let minor = digits.parse::<u128>().ok().filter(|minor| *minor > 0)?;
+        Some(format!("{path} = {}", crate::order::money(ledger, minor)))
+    };
+    AMOUNTS.into_iter().filter_map(describe).collect()
+}
+
+/// Returns warnings for terms that are probably not interpreted as intended.
+fn warnings(product: &Value) -> Vec<String> {
     let has = |name: &str| !product[name].is_null();
     let lacks_rate_period = (has("rate_min") || has("rate_max")) && !has("rate_per");
-    lacks_rate_period.then_some(text!("cli-product-rate-min-and-rate-max-do-not"))
+    let rate_period = lacks_rate_period.then(|| text!("cli-product-rate-min-and-rate-max-do-not").to_owned());
+    let amounts = Some(bare_amounts(product).join("; ")).filter(|amounts| !amounts.is_empty());
+    rate_period
+        .into_iter()
+        .chain(amounts.map(|amounts| translate!("cli-product-bare-amounts", amounts)))
+        .collect()
 }
 
 /// Lists the terms that the file omits: those that take their default, and those that each loan must specify.
@@ -171,4 +207,21 @@ fn describe_outcome(file: &Path, status: ProductStatus, location: &ExecLedger) -
         (false, _) => text!("cli-product-is-in-force"),
     };
     format!("{} {}\n", file.display(), outcome)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn amounts_without_a_decimal_point_are_reported() {
+        let product =
+            |ledger: u32, amount: Value| json!({"id": "1", "ledger": ledger, "limits": {"exposure": amount}});
+        for bare in [json!("5000"), json!(5000)] {
+            assert_eq!(bare_amounts(&product(156, bare)), ["limits.exposure = 50.00 CNY"]);
+        }
+        for (ledger, amount) in [(156, "5000.00"), (156, "0"), (392, "5000")] {
+            assert_eq!(bare_amounts(&product(ledger, json!(amount))), [""; 0], "{amount}");
+        }
+    }
 }

@@ -343,6 +343,10 @@ impl Subject for Cluster {
         })
     }
 
+    fn loan_query(&mut self, query: fen_script::LoanQuery) -> fen_script::LoanQueryResult {
+        self.read_leader(move |machine| query.run(machine.shard().book()))
+    }
+
     fn loan_discrepancies(&mut self) -> Vec<String> {
         self.read_leader(|machine| machine.shard().audit().faults)
     }

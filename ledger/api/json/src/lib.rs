@@ -24,6 +24,7 @@ mod exact_numbers;
 mod fields;
 pub mod filters;
 mod line;
+pub mod loan_queries;
 pub mod loan_reply;
 pub mod loans;
 mod parse;

@@ -237,6 +237,9 @@ pub(crate) fn write_reschedule(out: &mut String, change: &Reschedule) {
     if let Some(first_due_on) = change.first_due_on {
         write_date(out, "first_due_on", first_due_on);
     }
+    if let Some(period) = change.period {
+        append!(out, ",\"period\":{{\"unit\":\"{}\",\"every\":{}}}", period.unit.name(), period.every);
+    }
     if change.is_reamortisation {
         out.push_str(",\"reamortise\":true");
     }

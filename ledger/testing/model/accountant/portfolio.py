@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import copy
 import random
+import re
 from dataclasses import dataclass
 from datetime import date
 from fractions import Fraction
@@ -47,8 +48,9 @@ PARTIES = {"sold", "funder", "subsidy", "compensation"}
 
 
 def published_terms(name: str) -> dict[str, Any]:
-    """Returns a product from `ops/examples`."""
-    return tomllib.loads((EXAMPLES / f"{name}.toml").read_text())
+    """Returns a product from `ops/examples`, with its amounts in fen."""
+    amount = r'\b((?:amount|exposure|per_loan|per_borrower)\w* = "\d+)\.(\d\d")'
+    return tomllib.loads(re.sub(amount, r"\1\2", (EXAMPLES / f"{name}.toml").read_text()))
 
 
 def random_terms(dice: random.Random) -> dict[str, Any]:

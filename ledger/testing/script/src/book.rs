@@ -1,6 +1,6 @@
 //! The book as a test subject, in memory with its entire journal.
 
-use crate::Subject;
+use crate::{LoanQuery, LoanQueryResult, Subject};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
 use fen_book::purpose::register::AccountRestrictions;
@@ -68,6 +68,9 @@ impl Subject for BookSubject {
     }
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         self.book.loans().view(id, self.book.accounts())
+    }
+    fn loan_query(&mut self, query: LoanQuery) -> LoanQueryResult {
+        query.run(&self.book)
     }
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
         self.book.purposes().get(self.book.accounts().slot_of(account)?).cloned()

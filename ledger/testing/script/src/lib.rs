@@ -51,6 +51,7 @@ mod events;
 mod file;
 pub mod golden;
 mod instructions;
+mod loan_queries;
 mod loans;
 mod money;
 mod names;
@@ -65,4 +66,4 @@ mod time;
 
 pub use book::BookSubject;
 pub use run::ScriptRun;
-pub use subject::Subject;
+pub use subject::{LoanQuery, LoanQueryResult, Subject};

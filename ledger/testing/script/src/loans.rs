@@ -15,6 +15,8 @@
 //! reverse loan-1 event=first id=undo on=DATE
 //! reschedule loan-1 rate=18 id=cut on=DATE                           or from=, to=; periods=; first_due_on= periods=
 //! charge-off, write-off loan-1 id= on=; sell loan-1 owner=9 id= on=
+//! waive-debt loan-1 interest 5.00 id= on=                            interest or principal
+//! settle loan-1 6000.00 id= on=; sell loan-1 owner=9 9000.00 id= on=  an agreed payment; a sale for a price
 //! day-end 2018-10-10
 //! loan loan-1                                                        its state and what is owed
 //! instalments loan-1                                                 row by row
@@ -52,6 +54,7 @@ impl Runner<'_> {
             "loan" => self.loan_state(args)?,
             "instalments" => self.instalments(args)?,
             "price" => self.price(args)?,
+            "quote" | "preview" => self.loan_query(verb, args)?,
             "entries" => self.entries(args)?,
             "control" => self.control(args)?,
             event if LOAN_OPS.contains(&event.replace('-', "_").as_str()) => self.loan_event(event, args)?,
@@ -108,7 +111,7 @@ impl Runner<'_> {
         }
         let side = if verb == "reschedule" {
             ""
-        } else if matches!(verb, "repay" | "prepay" | "recover") {
+        } else if matches!(verb, "repay" | "prepay" | "recover" | "settle") {
             "from"
         } else {
             "to"
@@ -119,7 +122,7 @@ impl Runner<'_> {
         if let Some(event) = args.option("event") {
             put("event_id", self.names.transfer(event).get().to_string());
         }
-        if let Some(kind) = args.optional_of(&["fee", "penalty"]) {
+        if let Some(kind) = args.optional_of(&["fee", "penalty", "interest", "principal"]) {
             put("kind", kind.to_owned());
         }
         if let Some(amount) = args.optional() {
@@ -129,7 +132,7 @@ impl Runner<'_> {
                 "due" => DUE,
                 text => Currency::of(ledger).amount(text)?,
             };
-            put("amount", amount.get().to_string());
+            put(if verb == "sell" { "price" } else { "amount" }, amount.get().to_string());
         }
         for (key, value) in args.unused_options() {
             let key = match key {
@@ -209,7 +212,7 @@ impl Runner<'_> {
         self.subject.loan(id).ok_or_else(|| format!("{name} is not a loan"))
     }
 
-    fn money_formatter(&mut self, name: &str) -> impl Fn(Money) -> String + use<> {
+    pub(crate) fn money_formatter(&mut self, name: &str) -> impl Fn(Money) -> String + use<> {
         let id = self.names.loan(name);
         let currency = Currency::of(self.loan_ledgers.get(&id).copied().unwrap_or(CNY));
         move |money| format_money(currency, money)
@@ -246,8 +249,13 @@ impl Runner<'_> {
     fn instalments(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the loan's name")?;
         let loan = self.view(name)?;
-        let money = self.money_formatter(name);
         self.output.push(format!("instalments of {name}"));
+        self.print_rows(name, &loan);
+        Ok(())
+    }
+
+    pub(crate) fn print_rows(&mut self, name: &str, loan: &LoanView) {
+        let money = self.money_formatter(name);
         for (row, n) in loan.rows.iter().zip(1_u32..) {
             let open = row.outstanding().total();
             let kind = if row.kind.name() == "instalment" { "" } else { row.kind.name() };
@@ -265,7 +273,6 @@ impl Runner<'_> {
                 money(open)
             ));
         }
-        Ok(())
     }
 
     /// `price NAME`
@@ -337,7 +344,7 @@ impl Runner<'_> {
 }
 
 /// Formats the non-zero components.
-fn components(components: &Parts, money: &impl Fn(Money) -> String) -> String {
+pub(crate) fn components(components: &Parts, money: &impl Fn(Money) -> String) -> String {
     let named = [
         ("principal", components.principal),
         ("interest", components.interest),
@@ -357,7 +364,7 @@ fn format_money(currency: Currency, money: Money) -> String {
     format!("{sign}{}", currency.print(Amount::new(money.get().unsigned_abs())))
 }
 
-fn status_text(status: &str) -> String {
+pub(crate) fn status_text(status: &str) -> String {
     match status {
         "created" => "in force".to_owned(),
         "exists" => "exists".to_owned(),
@@ -372,7 +379,8 @@ fn past_participle(verb: &str) -> &'static str {
         "disburse" => "disbursed",
         "repay" | "prepay" => "repaid",
         "charge" => "charged",
-        "waive" => "waived",
+        "waive" | "waive-debt" => "waived",
+        "settle" => "settled",
         "reverse" => "reversed",
         "chargeback" => "charged back",
         "refund" => "refunded",
@@ -419,7 +427,7 @@ pub(crate) fn set(fields: &mut Map<String, Value>, path: &str, text: &str) -> Re
 }
 
 /// Parses the fields into a command, as if they were a client's JSON.
-fn read(fields: &Map<String, Value>) -> Result<ExecCommand, String> {
+pub(crate) fn read(fields: &Map<String, Value>) -> Result<ExecCommand, String> {
     let text = Value::Object(fields.clone()).to_string();
     let json = fen_json::parse(&text).map_err(|malformed| malformed.to_string())?;
     parse_command(&json).map_err(|error| format!("{}: {}", error.field, error.reason))

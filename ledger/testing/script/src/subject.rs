@@ -1,14 +1,53 @@
 //! The system under test: anything that accepts the book's commands and can be queried.
 
 use fen_book::deposit::view::DepositView;
+use fen_book::loan::order::{LoanId, Reschedule};
+use fen_book::loan::quote::PayoffQuote;
+use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, Command, Position, QueryFilter, Reply, Timestamp,
+    Account, AccountFilter, AccountId, BalanceLine, Book, Command, Position, QueryFilter, Reply, Timestamp,
     Transfer, TransferId,
 };
 use fen_model::ModelLedger;
+use fen_terms::Day;
+
+/// A query about what a loan event would do, with its date.
+#[derive(Clone, Copy, Debug)]
+pub enum LoanQuery {
+    /// The amount that settles a loan.
+    Quote(LoanId, Option<Day>),
+    /// A loan after a rescheduling.
+    Preview(LoanId, Reschedule, Option<Day>),
+}
+
+/// The result of a [`LoanQuery`].
+#[derive(Clone, Debug)]
+pub enum LoanQueryResult {
+    /// The quote.
+    Quote(PayoffQuote),
+    /// The loan after the rescheduling.
+    Preview(Box<LoanView>),
+    /// The reason why there is no result.
+    Rejected(LoanStatus),
+}
+
+impl LoanQuery {
+    /// Evaluates the query on a book.
+    pub fn run(self, book: &Book) -> LoanQueryResult {
+        let result = match self {
+            Self::Quote(loan, on) => {
+                book.loans().quote(loan, on, book.accounts()).map(LoanQueryResult::Quote)
+            }
+            Self::Preview(loan, change, on) => {
+                book.preview_reschedule(loan, change, on).map(Box::new).map(LoanQueryResult::Preview)
+            }
+        };
+        result.unwrap_or_else(LoanQueryResult::Rejected)
+    }
+}
 
 /// An implementation of the ledger: the naive model, the book, a ledger on disk, or a cluster.
 ///
@@ -42,6 +81,10 @@ pub trait Subject {
     /// Returns a loan as of the business date.
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         panic!("this ledger implementation does not support loans (loan {id})")
+    }
+    /// Returns a payoff quote or a preview.
+    fn loan_query(&mut self, query: LoanQuery) -> LoanQueryResult {
+        panic!("this ledger implementation does not support loans ({query:?})")
     }
     /// Returns an account's spending rule and holds.
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {

@@ -120,6 +120,9 @@ impl Subject for OnDisk {
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         self.ledger().lookup_loans(&[id]).unwrap().remove(0)
     }
+    fn loan_query(&mut self, query: fen_script::LoanQuery) -> fen_script::LoanQueryResult {
+        self.ledger().look(move |book| query.run(book)).unwrap()
+    }
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
         let query = move |book: &Book| book.purposes().get(book.accounts().slot_of(account)?).cloned();
         self.ledger().look(query).unwrap()
@@ -171,6 +174,9 @@ impl Subject for InMemory {
     }
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         self.0.lookup_loans(&[id]).unwrap().remove(0)
+    }
+    fn loan_query(&mut self, query: fen_script::LoanQuery) -> fen_script::LoanQueryResult {
+        self.0.look(move |book| query.run(book)).unwrap()
     }
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
         let query = move |book: &Book| book.purposes().get(book.accounts().slot_of(account)?).cloned();

@@ -29,7 +29,7 @@ fn value(field: &'static str) -> BoxedStrategy<Value> {
         "id" | "event_id" | "owner" => (0..24_u32).prop_map(Value::from).boxed(),
         "loan_id" | "product_id" => (0..4_u32).prop_map(Value::from).boxed(),
         "account_id" => (0..5_u32).prop_map(Value::from).boxed(),
-        "amount" | "amount_min" | "amount_max" => prop_oneof![
+        "amount" | "price" | "amount_min" | "amount_max" => prop_oneof![
             6 => (1..50_000_000_u64).prop_map(|amount| Value::from(amount.to_string())),
             1 => text(&["0", "1", "1000000000000000000", "1000000000000000001", "max", "-1", "x"]),
         ]
@@ -45,7 +45,7 @@ fn value(field: &'static str) -> BoxedStrategy<Value> {
         }
         "settlement_bears_interest_to" => text(&["settlement_day", "next_due_day"]),
         "down_payment_from" => text(&["repayment", "draw"]),
-        "kind" => text(&["fee", "penalty", "tax"]),
+        "kind" => text(&["fee", "penalty", "interest", "principal", "tax"]),
         "amortisation" => text(&["equal_instalment", "equal_principal", "interest_only", "bullet"]),
         "interest" => text(&["declining", "flat"]),
         "interest_accrual" => text(&["daily", "per_period"]),
@@ -161,7 +161,7 @@ fn line() -> BoxedStrategy<Value> {
                 "annual_rate",
                 "periods",
             ],
-            "charge" => &["id", "loan_id", "kind", "amount", "effective_on"],
+            "charge" | "waive_debt" => &["id", "loan_id", "kind", "amount", "effective_on"],
             "waive" | "reverse" => &["id", "loan_id", "event_id"],
             "sell" => &["id", "loan_id", "owner"],
             "reschedule" | "charge_off" | "write_off" => &["id", "loan_id"],
@@ -170,6 +170,7 @@ fn line() -> BoxedStrategy<Value> {
         let optional: &'static [&'static str] = match *op {
             "open_line" | "disburse" => TERMS,
             "charge" => &["due_on"],
+            "sell" => &["price", "effective_on"],
             "waive" => &["kind", "amount", "effective_on"],
             "reschedule" => {
                 &["from", "to", "rate", "periods", "first_due_on", "period", "reamortise", "effective_on"]

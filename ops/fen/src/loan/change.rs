@@ -1,14 +1,19 @@
-//! `fen loan prepay`, `charge`, `waive`, `reschedule` and `sell`: operations that change a loan's schedule or
+//! `fen loan prepay`, `charge`, `waive`, `settle`, `reschedule` and `sell`: operations that change a loan's schedule or
 //! the amount owed.
 
-use super::operations::{LoanAmount, LoanEventOptions, fetch_loan, send_event};
-use crate::exit::{Exit, Failure};
+use super::operations::{LoanAmount, LoanEventOptions, fetch_loan, ledger_of, send_event};
+use super::pricing::require_accepted;
+use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{day, id};
+use crate::order::{amount, to_json_line};
 use crate::print;
 use clap::{Args, ValueEnum};
-use fen_book::loan::event::ChargeKind;
+use fen_book::Amount;
+use fen_book::loan::event::{ChargeKind, DebtKind};
 use fen_book::loan::order::{self, LoanAction};
+use fen_connection::{Connection, question};
+use fen_json::loan_queries::PreviewRequest;
 use fen_json::loans::business_date;
 use fen_terms::Day;
 use fen_workflows::input;
@@ -68,19 +73,50 @@ pub(crate) struct Charge {
     event: LoanEventOptions,
 }
 
-/// Waive a fee or a penalty of a loan: it is forgiven.
+/// The part of a debt that is waived.
+#[derive(Clone, Copy, ValueEnum, Debug)]
+enum WaivedKind {
+    /// For a service.
+    Fee,
+    /// For being late.
+    Penalty,
+    /// Interest that was billed and is unpaid.
+    Interest,
+    /// Principal: first what is due, then the rest.
+    Principal,
+}
+
+/// Waive fees, penalties, interest or principal of a loan.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen loan waive 5 20.00 --data ./books
   fen loan waive 5 3.10 --kind penalty --data ./books
+  fen loan waive 5 500.00 --kind principal --data ./books
 
-Exit codes: 0 waived, 1 rejected.")]
+With access control, waiving interest or principal needs approval. Exit codes: 0 waived, 1 rejected.")]
 pub(crate) struct Waive {
     #[command(flatten)]
     sum: LoanAmount,
-    /// Of what.
+    /// The part of the debt to waive.
     #[arg(long, value_enum, default_value = "fee")]
-    kind: LoanChargeKind,
+    kind: WaivedKind,
+    #[command(flatten)]
+    event: LoanEventOptions,
+}
+
+/// Close a loan for an agreed payment, and waive the rest.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen loan settle 5 6000.00 --data ./books
+  fen loan settle 5 6000.00 --from 1002 --data ./books
+
+With access control, this needs approval. Exit codes: 0 settled, 1 rejected.")]
+pub(crate) struct Settle {
+    #[command(flatten)]
+    sum: LoanAmount,
+    /// The account that pays.
+    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    from: Option<u128>,
     #[command(flatten)]
     event: LoanEventOptions,
 }
@@ -93,6 +129,7 @@ pub(crate) struct Waive {
   fen loan reschedule 5 --periods 24 --data ./books
   fen loan reschedule 5 --first-due-on 2026-06-01 --periods 24 --data ./books     all that is owed, over 24 instalments
   fen loan reschedule 5 --spread-overdue --data ./books
+  fen loan reschedule 5 --periods 24 --preview --data ./books
 
 A restructured loan is put on the watch list: docs/loans.md. Exit codes: 0 rescheduled, 1 rejected.")]
 #[command(group = clap::ArgGroup::new("what").required(true).multiple(true)
@@ -119,14 +156,18 @@ pub(crate) struct Reschedule {
     /// Spread the past-due amount over the remaining instalments.
     #[arg(long)]
     spread_overdue: bool,
+    /// Show the new schedule, and change nothing.
+    #[arg(long)]
+    preview: bool,
     #[command(flatten)]
     event: LoanEventOptions,
 }
 
 /// Sell a loan: the buyer owes its price, and this bank keeps collecting the repayments.
 #[derive(Args, Debug)]
-#[command(after_help = "Example:
+#[command(after_help = "Examples:
   fen loan sell 5 7001 --data ./books
+  fen loan sell 5 7001 --price 28000.00 --data ./books
 
 `fen gl balance-sheet` shows what buyers owe. Exit codes: 0 sold, 1 rejected.")]
 pub(crate) struct Sell {
@@ -136,6 +177,9 @@ pub(crate) struct Sell {
     /// The buyer's number, as the bank has it.
     #[arg(value_name = "BUYER", value_parser = id)]
     buyer: u128,
+    /// The price. Its difference from the carrying amount is a gain or loss [default: the carrying amount].
+    #[arg(long, value_name = "AMOUNT")]
+    price: Option<String>,
     #[command(flatten)]
     event: LoanEventOptions,
 }
@@ -164,7 +208,12 @@ pub(crate) fn charge(arguments: &Charge, json: bool) -> Result<Exit, Failure> {
 
 /// Runs `fen loan waive`.
 pub(crate) fn waive(arguments: &Waive, json: bool) -> Result<Exit, Failure> {
-    let kind = arguments.kind.to_kind();
+    let kind = match arguments.kind {
+        WaivedKind::Fee => ChargeKind::Fee,
+        WaivedKind::Penalty => ChargeKind::Penalty,
+        WaivedKind::Interest => return waive_debt(arguments, DebtKind::Interest, json),
+        WaivedKind::Principal => return waive_debt(arguments, DebtKind::Principal, json),
+    };
     let action = |amount| LoanAction::Waive { event_id: 0, forgive: Some((kind, amount)) };
     let message = |sum: &str, loan: &str| {
         translate!("cli-loan-waived-of-on-loan", kind = i18n::translate_name(kind.name()), sum, loan)
@@ -172,18 +221,52 @@ pub(crate) fn waive(arguments: &Waive, json: bool) -> Result<Exit, Failure> {
     arguments.sum.send(&arguments.event, action, message, json)
 }
 
+fn waive_debt(arguments: &Waive, kind: DebtKind, json: bool) -> Result<Exit, Failure> {
+    let message = |sum: &str, loan: &str| {
+        translate!("cli-loan-waived-debt", kind = i18n::translate_name(kind.name()), sum, loan)
+    };
+    arguments.sum.send(&arguments.event, |amount| LoanAction::WaiveDebt { kind, amount }, message, json)
+}
+
+/// Runs `fen loan settle`.
+pub(crate) fn settle(arguments: &Settle, json: bool) -> Result<Exit, Failure> {
+    let Settle { sum, from, event } = arguments;
+    let action = |amount| LoanAction::Settle { account_id: input::payer(*from), amount };
+    sum.send(event, action, |sum, loan| translate!("cli-loan-settled", sum, loan), json)
+}
+
+/// Prints a loan as a rescheduling would leave it.
+fn preview(connection: &dyn Connection, request: PreviewRequest, json: bool) -> Result<Exit, Failure> {
+    let preview = connection.run_report(question::LoanPreview(request))?.pop().flatten();
+    let preview = preview.ok_or_else(|| super::not_found(request.loan_id))?;
+    require_accepted(&preview.status)?;
+    let loan = preview.loan.ok_or_else(|| super::not_found(request.loan_id))?;
+    if json {
+        print_stdout(&to_json_line(&loan)?)?;
+    } else {
+        let table = super::format_loan(&loan, ledger_of(connection, &loan)?);
+        print_stdout(&format!("{}\n{table}", text!("cli-loan-preview")))?;
+    }
+    Ok(Exit::Done)
+}
+
 /// Runs `fen loan reschedule`.
 pub(crate) fn reschedule(arguments: &Reschedule, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
     fetch_loan(connection.as_ref(), arguments.loan)?;
-    let action = LoanAction::Reschedule(order::Reschedule {
+    let change = order::Reschedule {
         shift: input::shift(arguments.due, arguments.to)?,
         rate: arguments.rate.as_deref().map(|rate| input::percent("rate", rate)).transpose()?,
         periods: arguments.periods,
         first_due_on: arguments.first_due_on.map(business_date),
         period: None,
         is_reamortisation: arguments.spread_overdue,
-    });
+    };
+    if arguments.preview {
+        let request = PreviewRequest { loan_id: arguments.loan, effective_on: arguments.event.on, change };
+        return preview(connection.as_ref(), request, json);
+    }
+    let action = LoanAction::Reschedule(change);
     let name = print::id(arguments.loan);
     let message = translate!("cli-loan-rescheduled-loan-fen-loan-lists-its-instalments", loan = name, name);
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
@@ -192,8 +275,14 @@ pub(crate) fn reschedule(arguments: &Reschedule, json: bool) -> Result<Exit, Fai
 /// Runs `fen loan sell`.
 pub(crate) fn sell(arguments: &Sell, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
-    fetch_loan(connection.as_ref(), arguments.loan)?;
-    let action = LoanAction::Sell { owner: arguments.buyer };
+    let (loan, owner) = (fetch_loan(connection.as_ref(), arguments.loan)?, arguments.buyer);
+    let action = match &arguments.price {
+        Some(price) => {
+            let price = Amount::new(amount(price, ledger_of(connection.as_ref(), &loan)?)?);
+            LoanAction::SellAt { owner, price }
+        }
+        None => LoanAction::Sell { owner },
+    };
     let message = translate!(
         "cli-loan-sold-loan-to",
         loan = print::id(arguments.loan),

@@ -180,7 +180,7 @@ pub(super) fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<Loan
 }
 
 /// Returns a loan's currency, taken from its account.
-fn ledger_of(connection: &dyn Connection, loan: &LoanResponse) -> Result<u32, Failure> {
+pub(super) fn ledger_of(connection: &dyn Connection, loan: &LoanResponse) -> Result<u32, Failure> {
     Ok(account(connection, id(&loan.account_id).map_err(Failure::unreachable)?)?.ledger.get())
 }
 

@@ -1111,12 +1111,14 @@ help-fen-loan-charge = 对贷款收取费用或罚息
     .value-kind-fee = 服务费用
     .value-kind-penalty = 逾期罚息
 
-help-fen-loan-waive = 减免贷款的费用或罚息
+help-fen-loan-waive = 减免贷款的费用、罚息、利息或本金
     .after-help =
         示例：
           fen loan waive 5 20.00 --data ./books
           fen loan waive 5 3.10 --kind penalty --data ./books
+          fen loan waive 5 500.00 --kind principal --data ./books
 
+        启用权限控制时，减免利息或本金需要复核。
         退出码：0 已减免，1 被拒绝。
     .arg-LOAN = { -loan }
     .arg-AMOUNT = { -loan-amount }
@@ -1128,6 +1130,56 @@ help-fen-loan-waive = 减免贷款的费用或罚息
     .arg-certificates = { -account-certificates }
     .value-kind-fee = 服务费用
     .value-kind-penalty = 逾期罚息
+    .value-kind-interest = 已结计但未还的利息
+    .value-kind-principal = 本金：先减免已到期部分，再减免其余部分
+
+help-fen-loan-settle = 协议结清贷款：收取约定金额，减免其余欠款
+    .after-help =
+        示例：
+          fen loan settle 5 6000.00 --data ./books
+          fen loan settle 5 6000.00 --from 1002 --data ./books
+
+        启用权限控制时需要复核。
+        退出码：0 已结清，1 被拒绝。
+    .arg-LOAN = { -loan }
+    .arg-AMOUNT = { -loan-amount }
+    .arg-from = { -gl-from }
+    .arg-on = { -on }
+    .arg-id = { -id }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-loan-quote = 试算今天或未来某日结清贷款所需的金额
+    .after-help =
+        示例：
+          fen loan quote 5 --data ./books
+          fen loan quote 5 --on 2026-06-30 --data ./books
+
+        试算假定该日之前不还款。
+        退出码：0 已试算，1 被拒绝。
+    .arg-LOAN = { -loan }
+    .arg-on = 结清日期 [默认：营业日]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-loan-reprice = 对一个产品的全部存量贷款重定价：设置新的基准利率或固定利率
+    .after-help =
+        示例：
+          fen loan reprice 102 --reference 3.1 --from 2026-07-01 --data ./books
+          fen loan reprice 102 --annual-rate 9.5 --from 2026-07-01 --data ./books
+
+        此命令登记产品的新版本，贷款在该日的日终调整。
+        退出码：0 已登记，1 被拒绝。
+    .arg-PRODUCT = 贷款产品的编号
+    .arg-reference = 浮动利率的新基准年利率（%）；各笔贷款的加点不变
+    .arg-annual-rate = 固定年利率贷款的新利率（%）
+    .arg-daily-rate = 固定日利率贷款的新利率（%）
+    .arg-from = 新利率的起始日
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
 
 help-fen-loan-reschedule = 调整还款计划：移动到期日、更改利率或期数，或重新分摊全部欠款
     .after-help =
@@ -1137,6 +1189,7 @@ help-fen-loan-reschedule = 调整还款计划：移动到期日、更改利率�
           fen loan reschedule 5 --periods 24 --data ./books
           fen loan reschedule 5 --first-due-on 2026-06-01 --periods 24 --data ./books     全部欠款重新分 24 期偿还
           fen loan reschedule 5 --spread-overdue --data ./books
+          fen loan reschedule 5 --periods 24 --preview --data ./books
 
         重新分摊欠款的贷款会列入观察：docs/loans.md。
         退出码：0 已调整，1 被拒绝。
@@ -1147,6 +1200,7 @@ help-fen-loan-reschedule = 调整还款计划：移动到期日、更改利率�
     .arg-periods = 新期数
     .arg-first-due-on = 重新分摊全部欠款，首次还款日为这一天
     .arg-spread-overdue = 把逾期款项分摊到以后各期
+    .arg-preview = 只显示新的还款计划，不作更改
     .arg-on = { -on }
     .arg-id = { -id }
     .arg-data = { -data }
@@ -1189,11 +1243,13 @@ help-fen-loan-sell = 转让贷款：受让方欠付价款，借款人继续在�
     .after-help =
         示例：
           fen loan sell 5 7001 --data ./books
+          fen loan sell 5 7001 --price 28000.00 --data ./books
 
         `fen gl balance-sheet` 显示受让方的欠款。
         退出码：0 已转让，1 被拒绝。
     .arg-LOAN = { -loan }
     .arg-BUYER = 受让方在本行的编号
+    .arg-price = 转让价格，与账面价值之差计为损益 [默认：账面价值]
     .arg-on = { -on }
     .arg-id = { -id }
     .arg-data = { -data }

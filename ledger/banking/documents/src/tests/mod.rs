@@ -3,6 +3,7 @@
 
 mod bank;
 mod checks;
+mod deposits;
 #[allow(dead_code, reason = "the loan invariant tests use the rest")]
 #[path = "../../../../testing/script/tests/loan_invariants/scenario.rs"]
 mod scenario;
@@ -12,16 +13,15 @@ mod steps;
 
 use bank::TestBank;
 use checks::DocumentChecker;
-use steps::{Rng, Step, random_setup};
+use steps::random_sequence;
 
 fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
-    let rng = &mut Rng(seed);
-    let setup = random_setup(rng);
+    let (setup, steps) = random_sequence(seed);
     // Half of the borrowers keep some money in their account, from which day-end can collect.
     let kept = if seed.is_multiple_of(2) { 0 } else { setup.amount / 5 };
     let mut bank = TestBank::disburse(&setup, kept);
-    for _ in 0..10 {
-        bank.step(&Step::random(rng));
+    for step in &steps {
+        bank.step(step);
         checker.check_amounts(&bank);
     }
     checker.check_promises(&mut bank);
@@ -29,7 +29,7 @@ fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
 
 #[test]
 fn documents_agree_with_the_ledger_after_random_events() {
-    let range = std::env::var("FEN_DOCUMENT_SEEDS").unwrap_or_else(|_| "0..24".to_owned());
+    let range = std::env::var("FEN_DOCUMENT_SEEDS").unwrap_or_else(|_| "1000000..1000024".to_owned());
     let (first, end) = range.split_once("..").expect("FEN_DOCUMENT_SEEDS has the form FIRST..END");
     let mut checker = DocumentChecker::default();
     let seeds = first.parse::<u64>().unwrap()..end.parse::<u64>().unwrap();

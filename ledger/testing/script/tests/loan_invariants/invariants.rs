@@ -1,9 +1,11 @@
 //! The loan invariants of `docs/loans.md`, as functions of what a client can observe before and after a
 //! step. None of them calls the code that calculates a loan.
 
+use super::advance::settlement_saving;
 use super::scenario::{Observation, Operation};
 use fen_book::loan::contract::{InterestOn, SettlementDay};
 use fen_book::loan::control::Role;
+use fen_book::loan::event::{Event, EventKind};
 use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
 use fen_book::loan::row::{Row, RowKind};
@@ -12,7 +14,7 @@ use fen_book::loan::view::{LoanState, LoanView};
 use fen_terms::{Accrual, Amortisation, Day, InterestMethod, Percent, RateBasis};
 
 /// The tolerance for amounts that are rounded in different places, in minor units.
-const ROUNDING: i128 = 3;
+pub(crate) const ROUNDING: i128 = 3;
 
 /// One step and the state around it.
 pub(crate) struct Transition<'a> {
@@ -25,11 +27,9 @@ pub(crate) struct Transition<'a> {
     pub(crate) latest_event_on: Day,
     /// Whether the loan was, or may have been, fully repaid at some earlier date.
     pub(crate) was_settled: bool,
-    /// The last earlier date on which a future instalment had paid principal.
-    pub(crate) paid_ahead_on: Option<Day>,
 }
 
-type Check = Result<(), String>;
+pub(crate) type Check = Result<(), String>;
 
 macro_rules! require {
     ($condition:expr, $($message:tt)+) => {
@@ -41,7 +41,7 @@ macro_rules! require {
 }
 
 /// An invariant with its name.
-type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
+pub(crate) type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
 
 /// The invariants that relate two states. L8 is checked at disbursement, and the recovery of L7 at the end.
 pub(crate) const INVARIANTS: [Invariant; 9] = [
@@ -58,8 +58,17 @@ pub(crate) const INVARIANTS: [Invariant; 9] = [
 
 impl Transition<'_> {
     /// Returns whether the step is one of these events, effective today.
-    fn is_today(&self, ops: &[&str]) -> bool {
+    pub(crate) fn is_today(&self, ops: &[&str]) -> bool {
         self.operation.is_some_and(|event| ops.contains(&event.op) && event.on == self.after.view.as_of)
+    }
+
+    /// Returns whether a day-end repriced days that were already closed.
+    fn reprices_past(&self) -> bool {
+        let is_new = |event: &&Event| self.before.loan.events.iter().all(|known| known.id != event.id);
+        let mut new = self.after.loan.events.iter().filter(is_new);
+        new.any(|event| {
+            matches!(event.kind, EventKind::ChangeRate { .. }) && event.effective_on < self.before.view.as_of
+        })
     }
 
     fn is_flat(&self) -> bool {
@@ -67,7 +76,7 @@ impl Transition<'_> {
     }
 
     /// Returns an upper bound on the interest that a settlement charges for the settlement day itself.
-    fn settlement_day_interest(&self) -> i128 {
+    pub(crate) fn settlement_day_interest(&self) -> i128 {
         let is_charged = self.product.settlement_day == SettlementDay::BearsInterest;
         let of = |view: &LoanView| {
             // Principal that was paid in advance still accrues if interest follows the schedule.
@@ -93,20 +102,16 @@ fn bank_share(product: &Product, amount: Money) -> i128 {
     amount.get() - product.funders.iter().map(|funder| of(funder.share)).sum::<i128>()
 }
 
-fn is_paid_ahead(view: &LoanView) -> bool {
+pub(crate) fn is_paid_ahead(view: &LoanView) -> bool {
     view.rows.iter().any(|row| row.due_on > view.as_of && row.paid.total().is_positive())
 }
 
-pub(crate) fn is_principal_paid_ahead(view: &LoanView) -> bool {
-    view.rows.iter().any(|row| row.due_on > view.as_of && row.paid.principal.is_positive())
-}
-
-fn income(state: &Observation) -> i128 {
+pub(crate) fn income(state: &Observation) -> i128 {
     -(state.ledger[Role::InterestIncome] + state.ledger[Role::PenaltyIncome]).get()
 }
 
 fn one_set_of_numbers(step: &Transition<'_>) -> Check {
-    let Observation { view, ledger, portfolio } = step.after;
+    let Observation { view, ledger, portfolio, .. } = step.after;
     require!(ledger[Role::Overpaid] == -view.overpaid, "the overpayment differs from the ledger");
     for row in &view.rows {
         let open = row.outstanding();
@@ -138,14 +143,13 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
         let booked = (ledger[Role::InterestReceivable] + ledger[Role::InterestAccrued]).get();
         let shown = bank_share(step.product, owed.interest - view.interest_paid_in_advance());
         let tolerance = ROUNDING + step.settlement_day_interest();
-        // A documented limitation: the ledger follows the scheduled principal, while a settlement follows the
-        // actual one. It costs less if principal was paid ahead at any time in the current period.
-        let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
-        let may_cost_less = step.product.interest_on == InterestOn::Schedule
-            && current
-                .is_some_and(|row| is_principal_paid_ahead(view) || step.paid_ahead_on >= Some(row.from));
-        let is_equal = shown - booked <= tolerance && (may_cost_less || booked - shown <= tolerance);
-        require!(is_equal, "interest: shown {shown}, ledger {booked}");
+        // The ledger follows the scheduled principal, while a settlement follows the actual one.
+        let saving = bank_share(step.product, settlement_saving(step.after));
+        // A bullet loan's interest may still be fixed, and a settlement ends the interest on what it repaid.
+        let may_save_less = step.was_settled || step.product.terms.amortisation == Some(Amortisation::Bullet);
+        let saving_min = if may_save_less { 0 } else { saving };
+        let is_equal = (saving_min - tolerance..=saving + tolerance).contains(&(booked - shown));
+        require!(is_equal, "interest: shown {shown}, ledger {booked}, saved by advance payments {saving}");
     }
     Ok(())
 }
@@ -205,15 +209,21 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
         let proration = if is_by_period { accrued / 6 } else { 0 };
         let tolerance = ROUNDING + step.settlement_day_interest() + proration;
         require!(change.abs() <= tolerance, "the settlement amount changed by {change}");
-    } else if step.operation.is_none() && !is_paid_ahead(before) && before.overpaid.is_zero() {
+    } else if step.operation.is_none()
+        && !is_paid_ahead(before)
+        && before.overpaid.is_zero()
+        && !step.reprices_past()
+    {
         let cost = change + (after.paid.total() - before.paid.total()).get();
         let days = before.as_of.days_until(after.as_of);
         // No product charges more than 1.5 times the rate, and a month has at least 28 days.
-        let cost_max = interest(before, before.outstanding.principal, days) * 17 / 10;
+        // The day-end may have repriced the loan.
+        let at_both_rates = |amount| [before, after].map(|view| interest(view, amount, days)).into_iter();
+        let cost_max = at_both_rates(before.outstanding.principal).max().unwrap() * 17 / 10;
         let in_time = after.rows.iter().filter(|row| row.due_on >= after.as_of);
         let in_time = in_time.map(|row| row.outstanding().principal - row.credited_open()).sum();
         let borrower_percent = if step.product.subsidy.is_some() { 42 } else { 85 };
-        let cost_min = interest(before, in_time, days) * borrower_percent / 100;
+        let cost_min = at_both_rates(in_time).min().unwrap() * borrower_percent / 100;
         let tolerance = ROUNDING * i128::from(days) + step.settlement_day_interest();
         let is_within = (cost_min - tolerance..=cost_max + tolerance).contains(&cost);
         require!(is_within, "{days} days cost {cost}, not {cost_min} to {cost_max}");
@@ -257,7 +267,10 @@ fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
 
 fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let (before, after) = (step.before, step.after);
-    let released = (after.ledger[Role::Suspense] - before.ledger[Role::Suspense]).get();
+    // Unearned fees are in suspense too, and have their own check.
+    let suspense =
+        |state: &Observation| state.ledger[Role::Suspense] + state.pricing.unearned_fee.unwrap_or_default();
+    let released = (suspense(after) - suspense(before)).get();
     // A rescheduling can allocate more of an advance payment to interest, which is then paid.
     let newly_paid = (after.view.paid.interest - before.view.paid.interest).or_zero().get();
     let gain = income(after) - income(before) - newly_paid;
@@ -271,7 +284,7 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
         };
         let paid = (paid_on(&after.view) - paid_on(&before.view)).get();
         require!(released <= paid + ROUNDING, "{released} left suspense, but {paid} was paid");
-    } else if step.is_today(&["reschedule", "write_off", "waive", "disburse"])
+    } else if step.is_today(&["reschedule", "write_off", "waive", "waive_debt", "disburse"])
         && before.view.overpaid.is_zero()
     {
         // Only a loan that accrues can gain: from proration, the settlement day, or rounding.
@@ -292,7 +305,10 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
 
 fn only_repayment_cures(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_today(&["reschedule", "disburse"]) && before.outstanding.principal.is_positive() {
+    if step.is_today(&["reschedule", "disburse", "waive_debt"])
+        && after.outstanding.principal.is_positive()
+        && before.outstanding.principal.is_positive()
+    {
         let is_no_better =
             after.standing.class >= before.standing.class && after.standing.stage >= before.standing.stage;
         require!(is_no_better, "{:?} became {:?}", before.standing, after.standing);

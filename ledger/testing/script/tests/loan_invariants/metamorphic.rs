@@ -132,3 +132,46 @@ fn waived_fee_is_not_part_of_the_annual_cost() {
         assert_eq!(loan.state.view.payments_agreed == before, is_unchanged, "{op}");
     }
 }
+
+/// Runs a flat-interest loan with holidays to its end, paying each instalment on time and prepaying at random.
+fn run_flat_loan_to_term(seed: u64, behaviour: Behaviour) -> Option<CheckedLoan> {
+    let rng = &mut Rng(seed);
+    let mut setup = example(rng.choose(&[0, 1, 2]));
+    setup.starts_on = setup.starts_on.plus_days(rng.between(0, 364)).unwrap();
+    let terms = [
+        ("interest", "flat"),
+        (
+            "interest_on",
+            if setup.example == "consumer-loan" { "schedule" } else { rng.choose(&["schedule", "balance"]) },
+        ),
+        ("amortisation", rng.choose(&["equal_instalment", "equal_principal"])),
+        ("prepayment", rng.choose(&["keep_instalments", "shorten_term", "smaller_instalments"])),
+        ("holidays.roll", rng.choose(&["following", "modified_following", "preceding"])),
+        ("holidays.weekend", "saturday,sunday"),
+    ];
+    setup.overrides.extend(terms.map(|(key, value)| (key, value.to_owned())));
+    let mut loan = CheckedLoan::disburse(&setup, behaviour).ok()?;
+    while let Some(next) = loan.state.view.rows.iter().find(|row| !row.is_settled()).map(|row| row.due_on) {
+        let days = i64::from(loan.scenario.today.days_until(next));
+        if days <= 0 {
+            loan.step(&Step::of(Kind::RepayDue, 0));
+        } else if days > 1 && rng.one_in(3) {
+            loan.step(&Step::of(Kind::Wait(rng.between(1, days - 1)), 0));
+            loan.step(&Step::of(Kind::Prepay, rng.next()));
+        } else {
+            loan.step(&Step::of(Kind::Wait(days), 0));
+        }
+        assert!(loan.scenario.events < 200, "the loan never ends:\n{}", loan.scenario.script);
+    }
+    Some(loan)
+}
+
+#[test]
+fn flat_loan_with_prepayments_ends_with_nothing_overpaid() {
+    for seed in super::seed_range("FEN_FLAT_LOAN_SEEDS", "0..8") {
+        let loan = run_flat_loan_to_term(seed, Behaviour::NEWEST).unwrap();
+        let violation = loan.violations.first().map(|violation| &violation.message);
+        let is_clean = violation.is_none() && loan.state.view.overpaid.is_zero();
+        assert!(is_clean, "seed {seed}: {violation:?}\n{}\n{}", loan.state, loan.scenario.script);
+    }
+}

@@ -2,18 +2,26 @@
 //! kinds from each state. A failure is shrunk and printed as a golden script.
 //!
 //! `FEN_LOAN_SEEDS=FIRST..END` runs that range of random sequences. `FEN_LOAN_TRIPLES=N` runs every `N`th
-//! triple, so 1 runs all of them. `FEN_LOAN_TRACE=1` prints the loan after each step.
+//! triple, so 1 runs all of them. Seeds from 1,000,000 add waivers, sale prices and pricing rules.
+//! `FEN_LOAN_TRACE=1` prints the loan after each step.
 
+mod advance;
+#[macro_use]
 mod invariants;
 mod metamorphic;
+mod pricing;
 mod scenario;
 pub(crate) mod steps;
 
 use fen_book::Behaviour;
+use fen_book::loan::event::EventKind;
+use fen_book::loan::pricing::Repricing;
 use fen_book::loan::status::LoanStatus;
-use invariants::{INVARIANTS, Transition, everything_is_recoverable, is_principal_paid_ahead};
-use scenario::{Observation, Operation, Scenario, Setup};
-use steps::{KINDS, Kind, Rng, Step, example, random_setup};
+use fen_terms::{Percent, Rate};
+use invariants::{INVARIANTS, Transition, everything_is_recoverable};
+use pricing::{PRICING_INVARIANTS, preview_matches, quote_matches, repricing_arrives};
+use scenario::{LOAN, Observation, Operation, Scenario, Setup};
+use steps::{KINDS, Kind, Rng, Step, example, random_rate, random_sequence};
 
 /// A violated invariant.
 struct Violation {
@@ -29,7 +37,6 @@ struct CheckedLoan {
     latest_event_on: fen_terms::Day,
     latest_draw_on: fen_terms::Day,
     was_settled: bool,
-    paid_ahead_on: Option<fen_terms::Day>,
     violations: Vec<Violation>,
 }
 
@@ -47,7 +54,6 @@ impl CheckedLoan {
             latest_event_on: on,
             latest_draw_on: on,
             was_settled: false,
-            paid_ahead_on: None,
             violations: Vec::new(),
         })
     }
@@ -60,10 +66,39 @@ impl CheckedLoan {
 
     fn step(&mut self, step: &Step) {
         if let Kind::Wait(days) = step.kind {
-            self.scenario.wait(days);
-            self.check(None);
+            self.wait(days);
+        } else if step.kind == Kind::Reprice {
+            self.announce(&mut Rng(step.seed));
         } else if let Some(operation) = step.operation(&self.scenario, &self.state.view) {
             self.submit(&operation);
+        }
+    }
+
+    fn wait(&mut self, days: i64) {
+        let (book, start) = (&self.scenario.book, self.scenario.today);
+        let quote = book.loans().quote(LOAN, start.plus_days(days), book.accounts());
+        let paid = self.state.view.paid.total() + self.state.view.overpaid;
+        self.scenario.wait(days);
+        self.check(None);
+        // A quote assumes that the day-end collects nothing.
+        if self.state.view.paid.total() + self.state.view.overpaid == paid {
+            self.record("quote", quote_matches(quote, &self.state.view));
+        }
+        self.record(
+            "repricing",
+            repricing_arrives(&self.scenario.announced, start, &self.state, &self.scenario.product),
+        );
+    }
+
+    /// Announces a rate from one of the next days, unless an earlier one is still to come.
+    fn announce(&mut self, rng: &mut Rng) {
+        let (today, view) = (self.scenario.today, &self.state.view);
+        if self.scenario.announced.last().is_none_or(|last| last.from < today) {
+            let rate = Rate { percent: Percent::parse(random_rate(rng, view)).unwrap(), ..view.rate };
+            self.scenario.announce(Repricing { rate, from: today.plus_days(rng.between(0, 20)).unwrap() });
+            let book = &self.scenario.book;
+            let errors = book.loans().audit(book.accounts());
+            self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
         }
     }
 
@@ -78,6 +113,9 @@ impl CheckedLoan {
             self.was_settled |=
                 matches!(operation.op, "repay" | "prepay") && operation.on < self.latest_draw_on;
             self.latest_event_on = self.latest_event_on.max(operation.on);
+        }
+        if let Some(preview) = self.scenario.preview.take() {
+            self.record("preview", preview_matches(preview, status, &self.state.view));
         }
         // The book rejects a plan whose debits and credits differ with this status.
         let is_unbalanced = status == LoanStatus::DateOutOfRange && operation.on == self.scenario.today;
@@ -95,21 +133,22 @@ impl CheckedLoan {
             operation,
             latest_event_on,
             was_settled: self.was_settled,
-            paid_ahead_on: self.paid_ahead_on,
         };
         if std::env::var_os("FEN_LOAN_TRACE").is_some() {
             eprintln!("{}\n{after}", self.scenario.script.lines().last().unwrap_or_default());
         }
-        for (invariant, result) in INVARIANTS.map(|(name, check)| (name, check(&transition))) {
+        let checks = INVARIANTS.iter().chain(&PRICING_INVARIANTS);
+        let results: Vec<_> = checks.map(|(name, check)| (*name, check(&transition))).collect();
+        for (invariant, result) in results {
             self.record(invariant, result);
         }
         let book = &self.scenario.book;
         let errors = book.loans().audit(book.accounts());
         self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
         self.was_settled |= after.view.outstanding.principal.is_zero();
-        if is_principal_paid_ahead(&after.view) {
-            self.paid_ahead_on = Some(after.view.as_of);
-        }
+        let new_rates =
+            after.loan.events.iter().filter(|event| matches!(event.kind, EventKind::ChangeRate { .. }));
+        self.latest_event_on = new_rates.map(|event| event.effective_on).fold(self.latest_event_on, Ord::max);
         self.state = after;
     }
 
@@ -174,11 +213,6 @@ pub(crate) fn seed_range(variable: &str, default: &str) -> std::ops::Range<u64> 
     first.parse().unwrap()..end.parse().unwrap()
 }
 
-fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
-    let rng = &mut Rng(seed);
-    (random_setup(rng), (0..10).map(|_| Step::random(rng)).collect())
-}
-
 fn random_failure(seed: u64) -> Option<String> {
     let (setup, steps) = random_sequence(seed);
     // Every third loan exists before the corrected rules take effect, unless it could not be disbursed.
@@ -188,7 +222,7 @@ fn random_failure(seed: u64) -> Option<String> {
 
 #[test]
 fn invariants_hold_after_random_events() {
-    let seeds = seed_range("FEN_LOAN_SEEDS", "0..100");
+    let seeds = seed_range("FEN_LOAN_SEEDS", "999970..1000070");
     let mut failures = 0;
     for seed in seeds.clone() {
         // A long search prints each failure at once, and continues after a panic.
@@ -207,18 +241,9 @@ fn invariants_hold_for_regression_seeds() {
     for seed in [
         141, 217, 233, 358, 1029, 1197, 1841, 2367, 2514, 2548, 2710, 2800, 3300, 3677, 5821, 6027, 7400,
         8364, 9614, 11_004, 12_530, 12_566, 12_660, 13_614, 14_972, 15_393, 22_906, 27_064, 29_819, 33_317,
-        33_596, 33_824,
+        33_596, 33_824, 30_862, 107_349, 107_540,
     ] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
-    }
-}
-
-/// The open defects that `docs/loans.md` lists. When one is fixed, move its seed to the regression seeds.
-#[test]
-fn invariants_detect_the_documented_defects() {
-    for (seed, invariant) in [(30_862, "L3"), (107_349, "L3"), (107_540, "L1")] {
-        let failure = random_failure(seed).unwrap_or_default();
-        assert!(failure.starts_with(invariant), "seed {seed}: {failure}");
     }
 }
 
@@ -237,7 +262,7 @@ fn numbered(kinds: &[Kind], seed: u64) -> Vec<Step> {
 
 #[test]
 fn invariants_hold_after_ordered_triples_from_each_state() {
-    let stride = std::env::var("FEN_LOAN_TRIPLES").map_or(389, |text| text.parse().unwrap());
+    let stride = std::env::var("FEN_LOAN_TRIPLES").map_or(787, |text| text.parse().unwrap());
     let count = KINDS.len();
     let mut failures = Vec::new();
     for number in (0..STATES.len() * count.pow(3)).step_by(stride) {
@@ -322,7 +347,6 @@ fn principal_net_of_advance_interest_violates_l1() {
         operation: None,
         latest_event_on,
         was_settled: false,
-        paid_ahead_on: None,
     };
     assert!(INVARIANTS.iter().any(|(name, check)| *name == "L1" && check(&transition).is_err()));
 }

@@ -3,9 +3,13 @@
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Position, Role, control_account};
+use fen_book::loan::loans::Loan;
 use fen_book::loan::money::{Money, Parts};
+use fen_book::loan::order::LoanAction;
 use fen_book::loan::portfolio::ProductPortfolio;
+use fen_book::loan::pricing::{Floating, Repricing};
 use fen_book::loan::product::Product;
+use fen_book::loan::quote::LoanPricing;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{
@@ -13,12 +17,12 @@ use fen_book::{
 };
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEvent;
-use fen_terms::Day;
+use fen_terms::{Day, Rate};
 use serde_json::{Value, json};
 use std::fmt::{self, Write};
 use std::path::Path;
 
-const LOAN: u128 = 5;
+pub(crate) const LOAN: u128 = 5;
 
 /// Named values, as they are written in a script: `key=value`, with dots for nested keys.
 pub(crate) type Options = Vec<(&'static str, String)>;
@@ -55,6 +59,9 @@ pub(crate) struct Observation {
     pub(crate) view: LoanView,
     pub(crate) ledger: Position,
     pub(crate) portfolio: ProductPortfolio,
+    pub(crate) pricing: LoanPricing,
+    /// The contract and the accepted events.
+    pub(crate) loan: Loan,
 }
 
 impl fmt::Display for Observation {
@@ -84,6 +91,10 @@ pub(crate) struct Scenario {
     /// The number of events submitted, which is also the id of the last one.
     pub(crate) events: u32,
     pub(crate) script: String,
+    /// The preview that preceded the last event, if that was a rescheduling.
+    pub(crate) preview: Option<Result<LoanView, LoanStatus>>,
+    /// The references or fixed rates that were announced for the product, in date order.
+    pub(crate) announced: Vec<Repricing>,
 }
 
 fn set(object: &mut Value, options: &Options) {
@@ -127,7 +138,16 @@ impl Scenario {
         let (today, example, overrides) = (setup.starts_on, setup.example, format_options(&setup.overrides));
         let script =
             format!("day {today}\nopen Anna CNY overdraft=yes\nproduct p from={example}{overrides}\n");
-        let mut scenario = Self { book: Book::new(), clock: 1_000, product, today, events: 0, script };
+        let mut scenario = Self {
+            book: Book::new(),
+            clock: 1_000,
+            product,
+            today,
+            events: 0,
+            script,
+            preview: None,
+            announced: Vec::new(),
+        };
         scenario.book.behave(behaviour);
         let (id, ledger) = (AccountId::new(1), LedgerCode::new(156));
         scenario.apply(&Command::CreateAccounts(&[Account {
@@ -174,10 +194,32 @@ impl Scenario {
         }
         let named: Options = options.iter().filter(|(key, _)| *key != "kind").cloned().collect();
         let ExecCommand::Loans(_, events) = parse(&line) else { panic!("expected a loan event") };
-        let orders = LoanCommand::Orders(events.into_iter().map(LoanEvent::into_command).collect());
+        let orders: Vec<_> = events.into_iter().map(LoanEvent::into_command).collect();
+        self.preview = None;
+        if let LoanAction::Reschedule(change) = orders[0].act {
+            self.preview = Some(self.book.preview_reschedule(LOAN, change, Some(*on)));
+        }
+        let orders = LoanCommand::Orders(orders);
         writeln!(self.script, "{words} id=e{} on={on}{}", self.events, format_options(&named)).unwrap();
         let LoanReply::Orders(outcomes) = self.run(&orders) else { panic!("expected outcomes") };
         outcomes[0].status
+    }
+
+    /// Registers a product version with a new reference rate, or else a new fixed rate.
+    pub(crate) fn announce(&mut self, change: Repricing) {
+        let mut product = self.product.clone();
+        let Repricing { rate: Rate { basis, percent }, from } = change;
+        let terms = if let Some(floating) = &mut product.pricing.floating {
+            *floating = Floating { reference: percent, from, ..*floating };
+            format!("floating.reference={percent} floating.from={from}")
+        } else {
+            product.pricing.repricing = Some(change);
+            format!("repricing.{}={percent} repricing.from={from}", basis.name())
+        };
+        let first = self.script.lines().find(|line| line.starts_with("product ")).unwrap().to_owned();
+        writeln!(self.script, "{first} {terms}").unwrap();
+        self.run(&LoanCommand::PutProduct(Box::new(product)));
+        self.announced.push(change);
     }
 
     /// Closes a number of business days.
@@ -197,6 +239,8 @@ impl Scenario {
             ledger[*role] = Money::from_minor(account.debits_posted.get())
                 - Money::from_minor(account.credits_posted.get());
         }
-        Some(Observation { view, ledger, portfolio: self.book.portfolio().products.remove(0) })
+        let (loans, accounts) = (self.book.loans(), self.book.accounts());
+        let (pricing, loan) = (loans.pricing(LOAN, accounts)?, loans.loan(LOAN, accounts)?.into_owned());
+        Some(Observation { view, ledger, portfolio: self.book.portfolio().products.remove(0), pricing, loan })
     }
 }

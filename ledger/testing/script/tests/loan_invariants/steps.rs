@@ -51,10 +51,16 @@ pub(crate) enum Kind {
     ChargeOff,
     WriteOff,
     Sell,
+    WaiveInterest,
+    WaivePrincipal,
+    Negotiate,
+    SellAt,
+    /// A new reference rate or fixed rate for the whole product.
+    Reprice,
 }
 
 /// All kinds of events, and one day-end.
-pub(crate) const KINDS: [Kind; 19] = {
+pub(crate) const KINDS: [Kind; 24] = {
     use Kind::{
         ChangePeriods, ChangeRate, Charge, ChargeOff, Chargeback, Draw, MoveDueDate, Prepay, Reamortise,
         RepayAhead, RepayDue, RepayPart, Restructure, Reverse, Sell, Settle, Wait, Waive, WriteOff,
@@ -79,8 +85,45 @@ pub(crate) const KINDS: [Kind; 19] = {
         ChargeOff,
         WriteOff,
         Sell,
+        Kind::WaiveInterest,
+        Kind::WaivePrincipal,
+        Kind::Reprice,
+        Kind::Negotiate,
+        Kind::SellAt,
     ]
 };
+
+/// The number of leading [`KINDS`] that every seed uses.
+const BASIC_KINDS: usize = 19;
+
+/// The first seed that also uses the other kinds and the pricing rules. Lower seeds keep their sequences, on
+/// which the regression tests rely.
+pub(crate) const FIRST_EXTENDED_SEED: u64 = 1_000_000;
+
+/// Returns the product and the ten steps of a seed.
+pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
+    let rng = &mut Rng(seed);
+    let mut setup = random_setup(rng);
+    let mut steps: Vec<Step> = (0..10).map(|_| Step::random(rng)).collect();
+    if seed < FIRST_EXTENDED_SEED {
+        return (setup, steps);
+    }
+    for step in &mut steps {
+        if !matches!(step.kind, Kind::Wait(_)) && rng.one_in(4) {
+            let end = if rng.one_in(2) { KINDS.len() } else { BASIC_KINDS + 3 };
+            step.kind = rng.choose(&KINDS[BASIC_KINDS..end]);
+        }
+    }
+    // Seeds that start under an earlier behaviour version have no pricing rules at first.
+    if !seed.is_multiple_of(3) && rng.one_in(3) {
+        let fee = [("fees.disbursement.percent", "2"), ("amortise_disbursement_fee", "yes")];
+        setup.overrides.extend(options(&fee));
+    }
+    if !seed.is_multiple_of(3) && setup.terms.iter().any(|(key, _)| *key == "annual_rate") && rng.one_in(2) {
+        setup.overrides.extend(options(&[("floating.reference", "3"), ("floating.from", "2026-01-01")]));
+    }
+    (setup, steps)
+}
 
 /// The number of leading [`KINDS`] after which a loan continues normally.
 const CONTINUING_KINDS: usize = 15;
@@ -101,7 +144,7 @@ impl Step {
         let kind = if rng.one_in(3) {
             Kind::Wait(rng.choose(&[1, 9, 17, 31, 45, 100]))
         } else if rng.one_in(4) {
-            rng.choose(&KINDS)
+            rng.choose(&KINDS[..BASIC_KINDS])
         } else {
             rng.choose(&KINDS[..CONTINUING_KINDS])
         };
@@ -119,7 +162,7 @@ impl Step {
         let later = |rng: &mut Rng| on.plus_days(rng.between(1, 70)).unwrap().to_string();
         let penalty = || vec![("kind", "penalty".to_owned())];
         let (op, amount, options): (_, _, Options) = match self.kind {
-            Kind::Wait(_) => return None,
+            Kind::Wait(_) | Kind::Reprice => return None,
             Kind::RepayDue => ("repay", Some(due), vec![]),
             Kind::RepayPart => ("repay", Some(due * percent / 100), vec![]),
             Kind::RepayAhead => ("repay", Some(due + (payoff - due) * percent / 100), vec![]),
@@ -156,9 +199,25 @@ impl Step {
             Kind::ChargeOff => ("charge_off", None, vec![]),
             Kind::WriteOff => ("write_off", None, vec![]),
             Kind::Sell => ("sell", None, vec![("owner", "9".to_owned())]),
+            Kind::SellAt => (
+                "sell",
+                None,
+                vec![("owner", "9".to_owned()), ("price", (payoff * percent / 50 + 1).to_string())],
+            ),
+            Kind::WaiveInterest => waiver("interest", view.overdue.interest.get(), rng),
+            Kind::WaivePrincipal => {
+                let parts = if rng.one_in(2) { view.overdue } else { view.outstanding };
+                waiver("principal", parts.principal.get(), rng)
+            }
+            Kind::Negotiate => ("settle", Some(payoff * percent / 70), vec![]),
         };
         amount.is_none_or(|amount| amount > 0).then_some(Operation { op, amount, on, options })
     }
+}
+
+/// Returns a waiver of all or part of an amount.
+fn waiver(kind: &str, owed: i128, rng: &mut Rng) -> (&'static str, Option<i128>, Options) {
+    ("waive_debt", Some(owed * rng.choose(&[10, 35, 80, 100]) / 100), options(&[("kind", kind)]))
 }
 
 /// Returns a rate that is usually, but not always, within the limits of the example products.

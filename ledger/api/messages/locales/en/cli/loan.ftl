@@ -63,3 +63,14 @@ cli-loan-disbursed-to-loan-event =
     { $books }
 cli-loan-check-year-if-it-is-correct-set = check the year; if it is correct, set the business date first: fen day-end run --through { $before }
 cli-loan-specify-date-with-on-date = specify the date with --on DATE
+cli-loan-waived-debt = Waived { $sum } of { $kind } on loan { $loan }
+cli-loan-settled = Settled loan { $loan } for { $sum }, and waived the rest
+cli-loan-quote = { $amount } { $currency } settles loan { $loan } on { $on }, if nothing is paid before then.
+cli-loan-preview = Preview: nothing was changed.
+cli-loan-repriced = The open loans of product { $product } get the new rate from { $from }. The day-end of that date applies it, or the next one if the date is past.
+cli-loan-product-rate-is-fixed = the product has no floating rate; use --annual-rate or --daily-rate
+cli-loan-product-rate-floats = the product has a floating rate; use --reference
+cli-loan-reference-and-margin = {" "}(reference { $reference } %, margin { $margin })
+cli-loan-unearned-fee = fee not earned yet
+cli-loan-sale-price = sale price
+cli-loan-sale-gain = gain or loss on the sale

@@ -63,3 +63,14 @@ cli-loan-disbursed-to-loan-event =
     { $books }
 cli-loan-check-year-if-it-is-correct-set = 请核对年份；若无误，请先确定账务的起始日：fen day-end run --through { $before }
 cli-loan-specify-date-with-on-date = 请指定日期：--on DATE
+cli-loan-waived-debt = 已减免{ $kind } { $sum }，贷款 { $loan }
+cli-loan-settled = 贷款 { $loan } 已按 { $sum } 协议结清，其余欠款已减免
+cli-loan-quote = 如此前不还款，{ $on } 结清贷款 { $loan } 需支付 { $amount } { $currency }。
+cli-loan-preview = 预览：未作任何更改。
+cli-loan-repriced = 产品 { $product } 的存量贷款自 { $from } 起执行新利率，在该日的日终调整；如该日已过，则在下一次日终调整。
+cli-loan-product-rate-is-fixed = 此产品不是浮动利率；请使用 --annual-rate 或 --daily-rate
+cli-loan-product-rate-floats = 此产品为浮动利率；请使用 --reference
+cli-loan-reference-and-margin = （基准利率 { $reference }%，加点 { $margin }）
+cli-loan-unearned-fee = 待摊销费用收入
+cli-loan-sale-price = 转让价格
+cli-loan-sale-gain = 转让损益

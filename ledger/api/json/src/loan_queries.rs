@@ -1,0 +1,137 @@
+//! The payoff quote and the preview of a rescheduling: requests and responses.
+
+use crate::line::Field;
+use crate::loan_reply::{ComponentAmounts, LoanResponse};
+use crate::loans::{reschedule, write_reschedule};
+use crate::responses::{Minor, ToResponse as _, responses};
+use crate::terms::{Fields, day};
+use crate::{FieldError, Json, Path, id};
+use fen_book::Book;
+use fen_book::loan::order::{LoanId, Reschedule};
+use fen_book::loan::status::LoanStatus;
+use fen_book::operations::WriteOperation;
+use fen_terms::Day;
+
+/// A request for the amount that settles a loan.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct QuoteRequest {
+    /// The loan.
+    pub loan_id: LoanId,
+    /// The settlement date. Defaults to the business date.
+    pub on: Option<Day>,
+}
+
+/// A request for a loan as a rescheduling would leave it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct PreviewRequest {
+    /// The loan.
+    pub loan_id: LoanId,
+    /// The effective date of the rescheduling. Defaults to the business date.
+    pub effective_on: Option<Day>,
+    /// The rescheduling.
+    pub change: Reschedule,
+}
+
+responses! {
+    /// The amount that settles a loan on a date, if nothing is paid or charged before then.
+    struct LoanQuoteResponse {
+        id: String as id,
+        product_id: String as id,
+        account_id: String as id,
+        on: String as date,
+        /// `created`, or the reason why there is no quote. The amounts are then zero.
+        status: String as LoanStatus,
+        /// The amount to pay: the total owed, less interest paid in advance and any overpayment.
+        payoff: Minor,
+        /// The amounts owed on that date.
+        owed: ComponentAmounts,
+        /// The interest that was paid for later days, which the settlement refunds.
+        interest_paid_in_advance: Minor,
+        overpaid: Minor,
+    }
+
+    /// The result that a rescheduling would have.
+    struct LoanPreviewResponse {
+        id: String as id,
+        product_id: String as id,
+        account_id: String as id,
+        /// `created`, or the status with which the rescheduling would be rejected.
+        status: String as LoanStatus,
+        /// The loan after the rescheduling.
+        loan: Option<LoanResponse>,
+    }
+}
+
+/// Returns the ids of a loan, its product and its account, by which a caller's grants are checked.
+fn identify(book: &Book, loan_id: LoanId) -> Option<[String; 3]> {
+    let loan = book.loans().loan(loan_id, book.accounts())?;
+    Some([loan.id.to_string(), loan.product_id.to_string(), loan.account_id.to_string()])
+}
+
+fn status_of<T>(result: &Result<T, LoanStatus>) -> String {
+    result.as_ref().err().copied().unwrap_or(LoanStatus::Created).name().to_owned()
+}
+
+fn date_field(name: &str, date: Option<Day>) -> String {
+    date.map(|date| format!(",\"{name}\":\"{date}\"")).unwrap_or_default()
+}
+
+impl QuoteRequest {
+    pub(crate) fn parse(fields: &[Field]) -> Result<Self, FieldError> {
+        let json = Json::Object(fields.to_vec());
+        let fields = Fields::of(&json, &Path::Root, &["op", "loan_id", "on"])?;
+        Ok(Self { loan_id: fields.required("loan_id", id)?, on: fields.optional("on", day)? })
+    }
+
+    pub(crate) fn json_fields(&self) -> String {
+        format!(",\"loan_id\":\"{}\"{}", self.loan_id, date_field("on", self.on))
+    }
+
+    /// Computes the quote. Returns `None` if the book does not hold the loan.
+    pub fn evaluate(&self, book: &Book) -> Option<LoanQuoteResponse> {
+        let [id, product_id, account_id] = identify(book, self.loan_id)?;
+        let today = book.loans().business_date().and_then(|date| Day::from_number(date.get()));
+        let result = book.loans().quote(self.loan_id, self.on, book.accounts());
+        let quote = result.ok();
+        Some(LoanQuoteResponse {
+            id,
+            product_id,
+            account_id,
+            on: self.on.or(today)?.to_string(),
+            status: status_of(&result),
+            payoff: Minor(quote.map_or(0, |quote| quote.payoff.get())),
+            owed: quote.map(|quote| quote.owed).unwrap_or_default().to_response(),
+            interest_paid_in_advance: Minor(quote.map_or(0, |quote| quote.interest_paid_in_advance.get())),
+            overpaid: Minor(quote.map_or(0, |quote| quote.overpaid.get())),
+        })
+    }
+}
+
+impl PreviewRequest {
+    pub(crate) fn parse(fields: &[Field]) -> Result<Self, FieldError> {
+        let json = Json::Object(fields.to_vec());
+        let common: &[&str] = &["op", "loan_id", "effective_on"];
+        let known = [common, WriteOperation::Reschedule.spec().fields].concat();
+        let fields = Fields::of(&json, &Path::Root, &known)?;
+        Ok(Self {
+            loan_id: fields.required("loan_id", id)?,
+            effective_on: fields.optional("effective_on", day)?,
+            change: reschedule(&fields)?,
+        })
+    }
+
+    pub(crate) fn json_fields(&self) -> String {
+        let mut fields =
+            format!(",\"loan_id\":\"{}\"{}", self.loan_id, date_field("effective_on", self.effective_on));
+        write_reschedule(&mut fields, &self.change);
+        fields
+    }
+
+    /// Computes the preview. Returns `None` if the book does not hold the loan.
+    pub fn evaluate(&self, book: &Book) -> Option<LoanPreviewResponse> {
+        let [id, product_id, account_id] = identify(book, self.loan_id)?;
+        let result = book.preview_reschedule(self.loan_id, self.change, self.effective_on);
+        let loan = result.as_ref().ok().map(LoanResponse::from);
+        Some(LoanPreviewResponse { id, product_id, account_id, status: status_of(&result), loan })
+    }
+}

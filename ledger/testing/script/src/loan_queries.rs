@@ -1,0 +1,60 @@
+//! Script lines that show what a loan event would do, without posting it.
+//!
+//! ```text
+//! quote loan-1 on=2018-12-01                  the amount that settles the loan on that date
+//! preview loan-1 periods=8                    the instalments after this rescheduling
+//! ```
+
+use crate::args::ScriptArgs;
+use crate::loans::{components, read, set, status_text};
+use crate::output;
+use crate::run::Runner;
+use crate::subject::{LoanQuery, LoanQueryResult};
+use fen_book::loan::order::LoanAction;
+use fen_json::command::ExecCommand;
+use fen_json::loans::LoanEvent;
+use fen_terms::Day;
+use serde_json::{Map, Value};
+
+impl Runner<'_> {
+    /// `quote NAME [on=DATE]`, or `preview NAME [on=DATE] OPTIONS`
+    pub(crate) fn loan_query(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.required("the loan's name")?;
+        let loan = self.names.loan(name);
+        let on = args.option("on").map(|text| Day::parse(text).ok_or("on= is not a date")).transpose()?;
+        let query = if verb == "quote" {
+            LoanQuery::Quote(loan, on)
+        } else {
+            let mut fields = Map::new();
+            fields.insert("op".to_owned(), Value::from("reschedule"));
+            for (key, value) in args.unused_options() {
+                set(&mut fields, key, value)?;
+            }
+            let ExecCommand::Loans(_, mut events) = read(&fields)? else {
+                return Err("expected a loan event".to_owned());
+            };
+            let Some(LoanAction::Reschedule(change)) =
+                events.pop().map(LoanEvent::into_command).map(|order| order.act)
+            else {
+                return Err("expected a rescheduling".to_owned());
+            };
+            LoanQuery::Preview(loan, change, on)
+        };
+        match self.subject.loan_query(query) {
+            LoanQueryResult::Quote(quote) => {
+                let money = self.money_formatter(name);
+                let (payoff, owed) = (money(quote.payoff), components(&quote.owed, &money));
+                self.output.push(output::line(name, &format!("settles at {payoff} on {}: {owed}", quote.on)));
+            }
+            LoanQueryResult::Preview(view) => {
+                self.output.push(format!("preview of {name}"));
+                self.print_rows(name, &view);
+            }
+            LoanQueryResult::Rejected(status) => {
+                self.run.loan_statuses.insert(status.name());
+                self.output.push(output::line(name, &status_text(status.name())));
+            }
+        }
+        Ok(())
+    }
+}

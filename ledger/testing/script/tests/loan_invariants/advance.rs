@@ -1,0 +1,58 @@
+//! The interest that advance payments save in an early settlement, calculated day by day from a loan's events.
+
+use super::scenario::Observation;
+use fen_book::loan::contract::InterestOn;
+use fen_book::loan::event::{Event, EventKind};
+use fen_book::loan::money::Money;
+use fen_book::loan::row::{Row, RowKind};
+use fen_terms::{Accruing, Day, InterestMethod, Percent, Rate};
+
+/// Returns the events that set a rate, in the order in which they apply.
+pub(crate) fn rates(state: &Observation) -> Vec<(&Event, Percent)> {
+    let mut rates = Vec::new();
+    for event in &state.loan.events {
+        if let EventKind::ChangeRate { rate } | EventKind::Restructure { rate: Some(rate), .. } = event.kind {
+            rates.push((event, rate));
+        }
+    }
+    rates.sort_by_key(|(event, _)| (event.effective_on, event.sequence));
+    rates
+}
+
+/// Returns the principal that was paid by the end of a day, beyond what was due by then.
+fn paid_ahead(state: &Observation, day: Day) -> Money {
+    let is_credit = |id| {
+        let mut events = state.loan.events.iter().filter(|event| event.id == id);
+        events.any(|event| matches!(event.kind, EventKind::Chargeback { .. } | EventKind::Refund { .. }))
+    };
+    let effects = state.view.effects.iter().filter(|(_, effect)| effect.on <= day);
+    let paid = effects
+        .map(|(id, effect)| if is_credit(*id) { -effect.parts.principal } else { effect.parts.principal });
+    let due = state.view.rows.iter().filter(|row| row.due_on <= day).map(Row::principal_scheduled);
+    (paid.sum::<Money>() - due.sum::<Money>()).or_zero()
+}
+
+/// Returns the current period's interest, up to today, on the principal that was paid in advance.
+pub(crate) fn settlement_saving(state: &Observation) -> Money {
+    let (view, contract) = (&state.view, &state.loan.contract);
+    let terms = &contract.terms;
+    let follows_schedule =
+        contract.interest_on == InterestOn::Schedule && terms.interest != InterestMethod::Flat;
+    let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
+    let Some((row, span)) = current.filter(|_| follows_schedule).and_then(|row| Some((row, row.span?)))
+    else {
+        return Money::ZERO;
+    };
+    let rates = rates(state);
+    let mut millionths = 0;
+    for offset in 0..row.from.days_until(view.as_of) {
+        let day = row.from.plus_days(offset.into()).unwrap();
+        let changed = rates.iter().rfind(|(event, _)| event.effective_on <= day);
+        let rate = changed.map_or(terms.rate, |(_, percent)| Rate { percent: *percent, ..terms.rate });
+        let accruing = Accruing { rate, day_count: terms.day_count, accrual: terms.accrual };
+        let factor = accruing.factor(&span, day, day.plus_days(1).unwrap());
+        millionths +=
+            paid_ahead(state, day).to_amount().get() * 1_000_000 * factor.numerator() / factor.denominator();
+    }
+    Money::from_minor(millionths / 1_000_000)
+}

@@ -1,0 +1,201 @@
+//! Invariants of waivers, settlements, sale prices, amortised fees, repricing, quotes and previews.
+
+use super::advance::rates;
+use super::invariants::{Check, Invariant, ROUNDING, Transition, income, is_paid_ahead};
+use super::scenario::Observation;
+use fen_book::loan::control::Role;
+use fen_book::loan::money::Money;
+use fen_book::loan::pricing::Repricing;
+use fen_book::loan::product::Product;
+use fen_book::loan::quote::PayoffQuote;
+use fen_book::loan::row::RowKind;
+use fen_book::loan::status::LoanStatus;
+use fen_book::loan::view::{LoanState, LoanView};
+use fen_terms::{Day, Percent};
+
+pub(crate) const PRICING_INVARIANTS: [Invariant; 5] = [
+    ("quote", payoff_amount_settles),
+    ("waiver", waiver_lowers_the_debt_by_its_amount),
+    ("settlement", settlement_waives_the_rest),
+    ("sale", buyer_owes_the_price),
+    ("fee", fee_is_earned_once),
+];
+
+fn waived(view: &LoanView) -> i128 {
+    view.rows.iter().map(|row| row.waived.total().get()).sum()
+}
+
+fn amount(step: &Transition<'_>) -> i128 {
+    step.operation.and_then(|event| event.amount).unwrap_or(0)
+}
+
+fn payoff_amount_settles(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    if step.is_today(&["prepay"]) && amount(step) == before.payoff.get() && before.overpaid.is_zero() {
+        let is_closed = after.outstanding.total().is_zero() && after.overpaid.is_zero();
+        require!(is_closed, "the payoff amount left {:?}, overpaid {:?}", after.outstanding, after.overpaid);
+    }
+    if step.is_today(&["repay", "prepay"]) && amount(step) <= before.payoff.get() {
+        require!(
+            after.overpaid <= before.overpaid,
+            "less than the payoff amount overpaid {:?}",
+            after.overpaid
+        );
+    }
+    Ok(())
+}
+
+fn waiver_lowers_the_debt_by_its_amount(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    if step.is_today(&["waive_debt"]) {
+        require!(waived(after) - waived(before) == amount(step), "{} is waived in all", waived(after));
+        // The payoff amount is never negative.
+        let lowered = (before.payoff - after.payoff).get();
+        let is_equal = (lowered - amount(step)).abs() <= ROUNDING + step.settlement_day_interest();
+        require!(is_equal || after.payoff.is_zero(), "the settlement amount fell by {lowered}");
+    }
+    Ok(())
+}
+
+fn settlement_waives_the_rest(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    if !step.is_today(&["settle"]) {
+        return Ok(());
+    }
+    require!(
+        after.outstanding.total().is_zero() && after.payoff.is_zero(),
+        "{:?} is left",
+        after.outstanding
+    );
+    require!(after.overpaid == before.overpaid, "{:?} is overpaid", after.overpaid);
+    let forgiven = waived(after) - waived(before);
+    let expected = (before.payoff + before.overpaid).get() - amount(step);
+    require!(forgiven == expected, "{forgiven} was waived, not {expected}");
+    if before.standing.is_non_accrual && step.product.subsidy.is_none() {
+        let paid = |view: &LoanView| (view.paid.interest + view.paid.penalties).get();
+        let gain = income(step.after) - income(step.before);
+        require!(
+            gain <= (paid(after) - paid(before)).max(0) + ROUNDING,
+            "income rose by {gain} without a payment"
+        );
+    }
+    Ok(())
+}
+
+fn buyer_owes_the_price(step: &Transition<'_>) -> Check {
+    let price = step.operation.and_then(|event| event.option("price")).filter(|_| step.is_today(&["sell"]));
+    if let Some(price) = price {
+        let (owed, price) = (step.after.ledger[Role::Sold].get(), price.parse::<i128>().unwrap());
+        require!(owed == price, "the buyer owes {owed}");
+        let result = |state: &Observation| -(state.ledger[Role::Recovery] + state.ledger[Role::WrittenOff]);
+        let gain = result(step.after) - result(step.before);
+        require!(step.after.pricing.sale_gain == Some(gain), "{gain:?} was posted as the gain");
+        let before = &step.before.view;
+        if before.state == LoanState::Active
+            && step.product.subsidy.is_none()
+            && !is_paid_ahead(before)
+            && !step.was_settled
+        {
+            // Advance payments in the current period can only have lowered the payoff amount.
+            let excess = gain.get() - (price - before.payoff.get());
+            require!(excess <= ROUNDING + step.settlement_day_interest(), "the gain is {excess} too high");
+        }
+    }
+    Ok(())
+}
+
+fn fee_is_earned_once(step: &Transition<'_>) -> Check {
+    let Observation { view, ledger, pricing, .. } = step.after;
+    let (Some(unearned), Some(before)) = (pricing.unearned_fee, step.before.pricing.unearned_fee) else {
+        return Ok(());
+    };
+    let withheld: Money =
+        view.rows.iter().filter(|row| row.kind == RowKind::DrawFee).map(|row| row.paid.fees).sum();
+    require!((Money::ZERO..=withheld).contains(&unearned), "{unearned:?} of {withheld:?} is unearned");
+    let is_asset = view.given_up.is_none() && view.owner.is_none();
+    require!(
+        unearned.is_zero() || (is_asset && view.outstanding.principal.is_positive()),
+        "{unearned:?} is left"
+    );
+    if is_asset {
+        let charged: Money = view.rows.iter().map(|row| row.due.fees).sum();
+        require!(unearned - ledger[Role::FeeIncome] == charged, "{charged:?} was charged: {ledger:?}");
+    }
+    if step.is_today(&["reschedule", "write_off"])
+        && view.outstanding.principal == step.before.view.outstanding.principal
+    {
+        require!(unearned >= before, "{before:?} of fees fell to {unearned:?} without time or payment");
+    }
+    if step.is_today(&["write_off"]) && step.before.view.given_up.is_none() {
+        let earned = step.before.ledger[Role::FeeIncome] - ledger[Role::FeeIncome];
+        require!(
+            earned.get() <= ROUNDING || is_paid_ahead(&step.before.view),
+            "a write-off earned {earned:?} of fees"
+        );
+    }
+    Ok(())
+}
+
+/// Checks an earlier quote for today against the loan.
+pub(crate) fn quote_matches(quote: Result<PayoffQuote, LoanStatus>, view: &LoanView) -> Check {
+    match quote {
+        Ok(quote) => {
+            let (quoted, actual) =
+                ((quote.on, quote.payoff, quote.owed), (view.as_of, view.payoff, view.owed_today));
+            require!(quoted == actual || view.state == LoanState::WrittenOff, "{quoted:?} became {actual:?}");
+        }
+        Err(status) => {
+            require!(view.given_up.is_some() || view.drawn.is_zero(), "no quote: {status}");
+        }
+    }
+    Ok(())
+}
+
+/// Checks a preview against the status of the event and the loan after it.
+pub(crate) fn preview_matches(
+    preview: Result<LoanView, LoanStatus>,
+    status: LoanStatus,
+    view: &LoanView,
+) -> Check {
+    let predicted = preview.as_ref().err().copied().unwrap_or(LoanStatus::Created);
+    require!(predicted == status, "{predicted} became {status}");
+    if let Ok(preview) = preview {
+        // The effects differ in the event's id.
+        let preview = LoanView { effects: view.effects.clone(), ..preview };
+        require!(preview == *view, "the preview differs from the loan: {preview:?}");
+    }
+    Ok(())
+}
+
+fn hundredths(percent: Percent) -> i128 {
+    i128::from(percent.numerator()) * 100 / i128::from(percent.denominator())
+}
+
+/// Checks that the day-ends since `start` gave an open loan the announced rate, unless staff set one since.
+pub(crate) fn repricing_arrives(
+    announced: &[Repricing],
+    start: Day,
+    state: &Observation,
+    product: &Product,
+) -> Check {
+    let is_closed_now = |change: &&Repricing| (start..state.view.as_of).contains(&change.from);
+    let is_open = state.view.state == LoanState::Active && state.view.outstanding.principal.is_positive();
+    let Some(change) = announced.last().filter(is_closed_now).filter(|_| is_open) else { return Ok(()) };
+    // The scenario's own events have small ids.
+    let agreed = rates(state).into_iter().rfind(|(event, _)| u32::try_from(event.id).is_ok());
+    if agreed.is_some_and(|(event, _)| event.effective_on >= change.from) {
+        return Ok(());
+    }
+    let mut expected = hundredths(change.rate.percent);
+    if let Some(floating) = product.pricing.floating {
+        let earlier = agreed
+            .and_then(|(event, _)| announced.iter().rfind(|earlier| earlier.from <= event.effective_on));
+        let reference = earlier.map_or(floating.reference, |earlier| earlier.rate.percent);
+        let rate = agreed.map_or(state.loan.contract.terms.rate.percent, |(_, rate)| rate);
+        expected += hundredths(rate) - hundredths(reference);
+    }
+    let expected = expected
+        .clamp(product.rate.min.map_or(0, hundredths), product.rate.max.map_or(i128::MAX, hundredths));
+    require!(hundredths(state.view.rate.percent) == expected, "the rate is {}", state.view.rate.percent);
+    Ok(())
+}

@@ -1,0 +1,135 @@
+//! `fen loan quote` and `fen loan reprice`: the amount that settles a loan, and new rates for a whole product.
+
+use super::operations::{fetch_loan, ledger_of};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::ids::{day, id};
+use crate::order::{CommandOutcome, print_outcome, require_success, to_json_line};
+use crate::print::{self, Column};
+use clap::Args;
+use fen_book::Outcome;
+use fen_book::loan::pricing::{Floating, Pricing, Repricing};
+use fen_connection::question;
+use fen_json::loan_queries::QuoteRequest;
+use fen_terms::Day;
+use fen_workflows::input;
+
+/// Quote the amount that settles a loan today or on a future date.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen loan quote 5 --data ./books
+  fen loan quote 5 --on 2026-06-30 --data ./books
+
+The quote assumes that nothing is paid before that date. Exit codes: 0 quoted, 1 rejected.")]
+pub(crate) struct Quote {
+    /// The loan's id.
+    #[arg(value_name = "LOAN", value_parser = id)]
+    loan: u128,
+    /// The settlement date [default: the business date].
+    #[arg(long, value_name = "DATE", value_parser = day)]
+    on: Option<Day>,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+/// Reprice all open loans of a product: set a new reference rate, or a new fixed rate.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen loan reprice 102 --reference 3.1 --from 2026-07-01 --data ./books
+  fen loan reprice 102 --annual-rate 9.5 --from 2026-07-01 --data ./books
+
+This registers a new version of the product. The day-end of that date changes the loans. Exit codes: 0 registered, 1 rejected.")]
+#[command(group = clap::ArgGroup::new("new_rate").required(true).args(["reference", "annual_rate", "daily_rate"]))]
+pub(crate) struct Reprice {
+    /// The loan product's id.
+    #[arg(value_name = "PRODUCT", value_parser = id)]
+    product: u128,
+    /// The new reference of a floating rate, in per cent per year. Each loan keeps its margin.
+    #[arg(long, value_name = "PERCENT")]
+    reference: Option<String>,
+    /// The new rate of the loans with a fixed annual rate, in per cent.
+    #[arg(long, value_name = "PERCENT")]
+    annual_rate: Option<String>,
+    /// The new rate of the loans with a fixed daily rate, in per cent.
+    #[arg(long, value_name = "PERCENT")]
+    daily_rate: Option<String>,
+    /// The first day at the new rate.
+    #[arg(long, value_name = "DATE", value_parser = day)]
+    from: Day,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+/// Fails unless a query's status is that of an accepted event.
+pub(super) fn require_accepted(status: &str) -> Result<(), Failure> {
+    require_success(CommandOutcome { status: status.to_owned(), result: serde_json::Value::Null }).map(|_| ())
+}
+
+/// Runs `fen loan quote`.
+pub(crate) fn quote(arguments: &Quote, json: bool) -> Result<Exit, Failure> {
+    let connection = arguments.books.open()?;
+    let connection = connection.as_ref();
+    let ledger = ledger_of(connection, &fetch_loan(connection, arguments.loan)?)?;
+    let request = QuoteRequest { loan_id: arguments.loan, on: arguments.on };
+    let quote = connection.run_report(question::LoanQuote(request))?.pop().flatten();
+    let quote = quote.ok_or_else(|| super::not_found(arguments.loan))?;
+    require_accepted(&quote.status)?;
+    if json {
+        print_stdout(&to_json_line(&quote)?)?;
+        return Ok(Exit::Done);
+    }
+    let amounts = [
+        (text!("cli-common-principal-owed"), quote.owed.principal.0),
+        (text!("cli-loan-interest-owed"), quote.owed.interest.0),
+        (text!("cli-loan-fees-owed"), quote.owed.fees.0),
+        (text!("cli-loan-penalties-owed"), quote.owed.penalties.0),
+        (text!("cli-loan-interest-paid-in-advance"), -quote.interest_paid_in_advance.0),
+        (text!("cli-loan-owed-to-customer"), -quote.overpaid.0),
+    ];
+    let rows = amounts.into_iter().filter(|(_, amount)| *amount != 0);
+    let rows = rows.map(|(name, amount)| vec![name.to_owned(), print::money(ledger, amount)]);
+    let head = translate_line!(
+        "cli-loan-quote",
+        amount = print::money(ledger, quote.payoff.0),
+        currency = print::currency(ledger),
+        loan = print::id(arguments.loan),
+        on = quote.on
+    );
+    print_stdout(&(head + &print::table(&[Column::Text(""), Column::Number("")], rows)))?;
+    Ok(Exit::Done)
+}
+
+impl Reprice {
+    /// Returns the product's pricing rules with the new rate.
+    fn apply_to(&self, pricing: Pricing) -> Result<Pricing, Failure> {
+        let from = self.from;
+        match (&self.reference, pricing.floating) {
+            (Some(reference), Some(floating)) => {
+                let reference = input::percent("reference", reference)?;
+                Ok(Pricing { floating: Some(Floating { reference, from, ..floating }), ..pricing })
+            }
+            (None, None) => {
+                let rate = input::rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
+                Ok(Pricing { repricing: rate.map(|rate| Repricing { rate, from }), ..pricing })
+            }
+            (Some(_), None) => Err(Failure::rejected(text!("cli-loan-product-rate-is-fixed"))),
+            (None, Some(_)) => Err(Failure::rejected(text!("cli-loan-product-rate-floats"))),
+        }
+    }
+}
+
+/// Runs `fen loan reprice`.
+pub(crate) fn reprice(arguments: &Reprice, json: bool) -> Result<Exit, Failure> {
+    let connection = arguments.books.open()?;
+    let stored = connection.products(vec![arguments.product])?.pop().flatten().ok_or_else(|| {
+        Failure::rejected(translate!("cli-common-product-does-not-exist", product = arguments.product))
+    })?;
+    let mut product = stored
+        .product
+        .ok_or_else(|| Failure::unreachable(text!("cli-product-product-has-terms-that-this-version")))?;
+    product.pricing = arguments.apply_to(product.pricing)?;
+    let Outcome { timestamp, status } = connection.put_product(product)?;
+    let outcome = CommandOutcome::from(&Outcome { timestamp, status: status.name() });
+    let message = translate!("cli-loan-repriced", product = arguments.product, from = arguments.from);
+    print_outcome(&require_success(outcome)?, &[("product_id", arguments.product)], &message, json)
+}
