@@ -18,7 +18,7 @@ spec:
   selector:
     matchLabels: {{- include "fen.selector" . | nindent 6 }}
   # The template must not depend on `nodes`: changing it starts a rolling update, which would stop a healthy pod while
-  # the one to be replaced is down.
+  # the one to be replaced is down. With `restore` it does, so checks.yaml then rejects a change of `nodes`.
   template:
     metadata:
       labels: {{- include "fen.labels" . | nindent 8 }}
