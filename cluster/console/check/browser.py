@@ -34,6 +34,8 @@ DOCS = Path("docs/console")
 MANUAL_PAGES = ("loan", "dashboard", "collections")
 # A loan of the sample bank whose borrower has stopped paying.
 OVERDUE_LOAN = 7_000_087
+# A vendor of the sample bank, and their secured loan that is repaid from takings.
+VENDOR, TAKINGS_LOAN = 1311, 7_000_311
 # The maximum number of clicks from the demo's link to the new loan in the portfolio.
 CLICKS_MAX = 6
 # The maximum number of Tab presses to reach an element.
@@ -308,6 +310,10 @@ def check_every_page(session: Session) -> None:
     pages.append(("Loan", f"/console/loans/{OVERDUE_LOAN}"))
     pages.append(("Collection case", f"/console/collections/{OVERDUE_LOAN}"))
     pages.append(("Payoff quote", f"/console/loans/{OVERDUE_LOAN}/quote"))
+    pages.append(("Takings loan", f"/console/loans/{TAKINGS_LOAN}"))
+    pages.append(("Security", f"/console/loans/{TAKINGS_LOAN}/security"))
+    pages.append(("Collateral", f"/console/accounts/{VENDOR << 64 | 1}/security"))
+    pages.append(("Vendor", f"/console/customers/{VENDOR}"))
     pages.append(("Falling due", "/console/collections?view=due"))
     pages.append(("Roll rates", "/console/reports?report=roll-rates"))
     pages.append(("Vintages", "/console/reports?report=vintages"))

@@ -24,6 +24,7 @@ mod loan_actions;
 mod loan_filter;
 mod loan_quotes;
 mod loan_view;
+mod microfinance;
 mod opening_form;
 mod payee;
 mod payment_forms;
@@ -42,8 +43,14 @@ pub(crate) use access::reason_form;
 pub(crate) use files::clean_up_uploads;
 
 use crate::route::{get, post};
-use crate::session::Site;
+use crate::session::{Session, Site};
+use axum::extract::Path;
 use axum::{Extension, Router};
+
+/// Renders a product with its forms, which themselves depend on the list of products.
+async fn product_page(session: Session, Path(product): Path<String>) -> forms::PageResult {
+    products::page(session, product, microfinance::cover_policy_form).await
+}
 
 /// Returns the routes of the staff pages.
 pub(crate) fn routes() -> Router<Site> {
@@ -88,7 +95,7 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/day-end", get(day_end::page).merge(post(day_end::close)))
         .route("/console/portfolio", get(portfolio::page))
         .route("/console/products", get(products::list))
-        .route("/console/products/{product}", get(products::page))
+        .route("/console/products/{product}", get(product_page))
         .route("/console/schedule", get(products::calculator))
         .route("/console/trial-balance", get(trial_balance::page))
         .route("/console/trial-balance/{ledger}/{code}", get(trial_balance::line))
@@ -97,6 +104,7 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/audit", get(access::audit))
         .merge(accounting::routes())
         .merge(collections::routes())
+        .merge(microfinance::routes())
         .merge(reports::routes())
         .layer(Extension(background_jobs::BackgroundJobs::default()))
 }

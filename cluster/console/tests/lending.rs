@@ -129,3 +129,67 @@ async fn settings_files_name_products_and_report_their_errors() {
     manager.get("/console/login/in/zh-Hans").await;
     assert_shows(&manager.open("/console/loans/5").await, &["摊位贷"]);
 }
+
+#[tokio::test]
+async fn takings_loan_is_repaid_by_a_sale_and_secured() {
+    let ledger = bank_with_arrears();
+    let mut officer = Browser::for_ledger(ledger.clone());
+    let (customer, action) =
+        (officer.open("/console/customers/1002").await, "/console/microfinance/disburse_takings_loan");
+    let terms = |share| {
+        [
+            ("product_id", "102"),
+            ("amount", "10,000.00"),
+            ("fee", "1,400.00"),
+            ("share", share),
+            ("final_on", "2027-10-01"),
+            ("period_days", "60"),
+        ]
+    };
+    let invalid = officer.submit(&customer, action, &terms("101")).await;
+    assert_shows(&invalid, &["Share of each sale (%): must be above 0 and at most 100"]);
+    let address = officer.submit(&invalid, action, &terms("13")).await.location.unwrap();
+    let payer = officer.open("/console/accounts/1001").await;
+    let sale = [("to", "1002"), ("amount", "100.00"), ("sure", "yes")];
+    submit_and_follow(&mut officer, &payer, "/console/accounts/1001/pay", &sale).await;
+    assert_shows(&officer.open(&address).await, &["Still owed 11,387.00", "Paid to date 13.00"]);
+
+    let register = officer.open("/console/accounts/1002/security").await;
+    let item = [("collateral_id", "1"), ("kind", "vehicle"), ("value", "3,000.00")];
+    let register =
+        submit_and_follow(&mut officer, &register, "/console/microfinance/put_collateral", &item).await;
+    assert_shows(&register, &["1 Vehicle 3,000.00 0.00"]);
+    let (security, pledge) =
+        (officer.open(&format!("{address}/security")).await, "/console/microfinance/pledge_collateral");
+    let excessive =
+        officer.submit(&security, pledge, &[("collateral_id", "1"), ("amount", "3,000.01")]).await;
+    assert_shows(&excessive, &["Amount: exceeds the item's value"]);
+    let pledged =
+        submit_and_follow(&mut officer, &security, pledge, &[("collateral_id", "1"), ("amount", "3,000.00")])
+            .await;
+    assert_shows(&pledged, &["Secured 3,000.00"]);
+    let released =
+        submit_and_follow(&mut officer, &pledged, "/console/microfinance/release_collateral", &[]).await;
+    assert_shows(&released, &["Secured 0.00"]);
+}
+
+#[tokio::test]
+async fn guarantor_pays_the_arrears_when_called() {
+    let ledger = bank_with_arrears();
+    let mut officer = Browser::for_ledger(ledger.clone());
+    let payer = officer.open("/console/accounts/1001").await;
+    let savings = [("to", "1002"), ("amount", "5,000.00"), ("sure", "yes")];
+    submit_and_follow(&mut officer, &payer, "/console/accounts/1001/pay", &savings).await;
+    let (security, add) =
+        (officer.open("/console/loans/5/security").await, "/console/microfinance/add_guarantee");
+    let guarantee = |account| [("guarantor_account_id", account), ("amount", "2,000.00")];
+    assert_shows(
+        &officer.submit(&security, add, &guarantee("9")).await,
+        &["Guarantor's account: no open account"],
+    );
+    let guaranteed = submit_and_follow(&mut officer, &security, add, &guarantee("1002")).await;
+    for _resubmission in 0..2 {
+        submit_and_follow(&mut officer, &guaranteed, "/console/microfinance/call_guarantee", &[]).await;
+        assert_eq!(balance(&ledger, 1002), 500_000 - 106_619);
+    }
+}

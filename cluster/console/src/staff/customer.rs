@@ -6,7 +6,7 @@ use super::forms::{
 };
 use super::opening_form::open_form;
 use super::show::{self, path_id};
-use super::{agreements, deposit_products, details, lending, products};
+use super::{agreements, deposit_products, details, lending, microfinance, products};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn, list};
@@ -51,6 +51,7 @@ pub(super) async fn page(session: Session, Path(customer_id): Path<String>) -> P
     session.recent_customers.record(&session.principal, customer_id);
     let products = if session.may(Permission::Lend) { products::cached(&session).await } else { Vec::new() };
     let opening = open_form(&session, Some(customer_id), FormInput::default()).await;
+    let microfinance = microfinance::customer_section(&session, &accounts).await;
     let account_choices = lending::account_choices(&accounts);
     let body = html! {
         (details::render(&session, customer_id, details.as_ref()))
@@ -58,6 +59,7 @@ pub(super) async fn page(session: Session, Path(customer_id): Path<String>) -> P
         (account_table(strings, &accounts))
         h2 { (strings.loans) }
         (loan_table(strings, &loans))
+        (microfinance)
         @if session.may(Permission::Lend) && !accounts.is_empty() {
             (lending::form(&session, &format!("/console/customers/{customer_id}/loans"), (&account_choices, &products), FormInput::default()))
         }

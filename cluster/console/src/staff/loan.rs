@@ -4,6 +4,7 @@ use super::documents;
 use super::forms::PageResult;
 use super::loan_actions;
 use super::loan_view::{LoanWithCurrency, load_loan, next_due};
+use super::microfinance;
 use super::show::{self, path_id};
 use crate::charts::{self, Chart, Series};
 use crate::components::{Tone, badge, facts};
@@ -78,9 +79,12 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
         let moved = connection.moved(number, events.iter().map(|event| event.id).collect())?;
         Ok(Some((view, events, moved)))
     });
-    let found = found.await?;
-    let (view, events, moved) =
-        found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
+    let Some((view, events, moved)) = found.await? else {
+        let found =
+            session.query(move |connection| microfinance::find_takings_loan(connection, number)).await?;
+        let loan = found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
+        return Ok(microfinance::takings_page(&session, &loan).into_response());
+    };
     // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
     let name = format!("asked for loan {number}, {}", ids.len());

@@ -139,6 +139,7 @@ pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
             }
             a href=(format!("/console/collections/{}", id(loan))) { (session.messages().collections.open_case) }
         }
+        a href=(format!("/console/loans/{}/security", id(loan))) { (session.messages().servicing.security) }
     })
 }
 

@@ -10,7 +10,7 @@ use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, Severity, TableColumn, items, table};
 use crate::session::Session;
 use crate::sum_cache::{CachedSum, Freshness};
-use axum::extract::Path;
+
 use axum::response::IntoResponse;
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
@@ -159,7 +159,12 @@ async fn load_product(session: &Session, product_param: &str) -> Result<Value, E
     found.ok_or_else(|| Error::not_found(fill!(session.messages().staff.no_product, product = id(number))))
 }
 
-pub(super) async fn page(session: Session, Path(product_param): Path<String>) -> PageResult {
+/// Renders a product's page. `actions` renders the forms that change the product.
+pub(super) async fn page(
+    session: Session,
+    product_param: String,
+    actions: fn(&Session, &str) -> Markup,
+) -> PageResult {
     let strings = &session.messages().staff;
     let product = load_product(&session, &product_param).await?;
     let names_in = |list: &str| -> Vec<&str> {
@@ -186,6 +191,7 @@ pub(super) async fn page(session: Session, Path(product_param): Path<String>) ->
             (format!("/console/schedule?product={product_param}"), strings.calculator),
             (format!("/console/portfolio?product={product_param}"), strings.portfolio),
         ]))
+        (actions(&session, text(&product, "id")))
         h2 { (strings.fixed_by_product) }
         (table(&columns, &specified.iter().map(row).collect::<Vec<_>>()))
         @if !open.is_empty() { h2 { (strings.set_per_loan) } p { (open.join(", ")) } }

@@ -59,6 +59,9 @@ fn find(
         found.accounts.extend(connection.account(AccountId::new(number))?);
     }
     found.loan = connection.loan(number)?.map(|_| number);
+    if found.loan.is_none() {
+        found.loan = super::microfinance::find_takings_loan(connection, number)?.map(|_| number);
+    }
     found.transfer = connection.transfer(TransferId::new(number))?;
     let search = TransferSearch {
         user_data_128: Bounds::only(number),

@@ -17,14 +17,14 @@ use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::{Account, AccountFlags, AccountId, Code, Transfer};
 use fen_cluster::local::LocalCluster;
 use fen_connection::Connection;
-use fen_customers::{ContactNote, CustomerDetails, CustomerFile};
+use fen_customers::{ContactNote, CustomerDetails, CustomerFile, DetailField};
 use fen_json::collections::WorkListQuery;
 use fen_json::loans::business_date;
 use fen_json::product_values::read_product;
 use fen_payments::rules::Rules;
 use fen_terms::Day;
 use fen_workflows::order::{CommandOutcome, OrderError, loan_event};
-use fen_workflows::{collections, files, input, voucher};
+use fen_workflows::{collections, customer, files, input, voucher};
 use serde_json::{Value, json};
 use std::ops::Range;
 use std::path::Path;
@@ -48,6 +48,16 @@ const SAVINGS_CODE: u16 = 2011;
 
 /// The indexes of the customers who only save.
 const SAVERS: Range<u32> = 280..310;
+
+/// The indexes of the vendors whose loans are repaid from takings, and the week in which they borrow.
+const VENDORS: Range<u32> = 310..318;
+const VENDORS_WEEK: u32 = 30;
+
+/// The product of those loans.
+const TAKINGS_PRODUCT: &str = "4";
+
+/// The account of the card processor that pays the vendors.
+const PROCESSOR: AccountId = AccountId::new(900 << 64 | 1);
 
 /// Loans are written off at the first month-end on which they are this many days past due.
 const WRITE_OFF_DAYS: u32 = 210;
@@ -105,6 +115,11 @@ fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Da
     while bank.day < today {
         bank.lend()?;
         bank.receive_income()?;
+        if bank.week == VENDORS_WEEK {
+            bank.lend_against_takings()?;
+        } else if bank.week > VENDORS_WEEK {
+            bank.receive_sales()?;
+        }
         let next = bank.day.plus_days(7).unwrap_or(today).min(today);
         if next.ymd().1 != bank.day.ymd().1 {
             bank.end_month()?;
@@ -116,6 +131,11 @@ fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Da
         bank.week += 1;
     }
     bank.collect(1)
+}
+
+/// Returns the provision rates of all products.
+fn provisioning() -> Value {
+    json!({"normal": "1", "special_mention": "5", "substandard": "30", "doubtful": "60", "loss": "100"})
 }
 
 fn expect_outcome(outcome: Result<CommandOutcome, OrderError>) -> Result<(), Failure> {
@@ -186,7 +206,7 @@ impl Bank<'_> {
                 "id": product.id.to_string(), "ledger": CNY, "annual_rate": product.annual_percent.to_string(),
                 "periods": product.months, "period": {"unit": "month", "every": 1},
                 "amortisation": "equal_instalment", "auto_debit": true,
-                "provisioning": {"normal": "1", "special_mention": "5", "substandard": "30", "doubtful": "60", "loss": "100"},
+                "provisioning": provisioning(),
             });
             expect_done([self.books.put_product(read_product(&terms)?)?.status.name()])?;
         }
@@ -250,6 +270,59 @@ impl Bank<'_> {
                 customer.account(),
                 customer.weekly_income() * u128::from(weeks),
             ));
+        }
+        self.pay(&payments)
+    }
+
+    /// Lends to the vendors. A saver guarantees each loan, and each vendor pledges equipment.
+    fn lend_against_takings(&mut self) -> Result<(), Failure> {
+        let product = json!({"id": TAKINGS_PRODUCT, "ledger": CNY, "provisioning": provisioning()});
+        expect_done([self.books.put_product(read_product(&product)?)?.status.name()])?;
+        let vendors: Vec<Customer> = VENDORS.map(Customer).collect();
+        self.admit(&vendors, 1)?;
+        self.open_accounts(&[account(PROCESSOR, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)])?;
+        let name = CustomerDetails::default().with(DetailField::Name, "Harbour Card Services");
+        self.customers.change(vec![(customer::of(PROCESSOR.get()), name)])?;
+        let final_on = self.day.plus_months(18).unwrap_or(self.day).to_string();
+        let send = |operation: &str, event: &dyn Fn(Customer, String, String) -> Value| {
+            let event = |vendor: &Customer| {
+                event(*vendor, vendor.account().get().to_string(), vendor.loan().to_string())
+            };
+            self.execute(operation, &vendors.iter().map(event).collect::<Vec<_>>())
+        };
+        send("disburse_takings_loan", &|_, account, loan| {
+            json!({
+                "account_id": account, "loan_id": loan, "product_id": TAKINGS_PRODUCT, "amount": "3000000", "fee": "360000",
+                "share": "13", "final_on": final_on, "minimum_divisor": 18, "period_days": 60, "yearly_takings": "28000000",
+            })
+        })?;
+        send("add_guarantee", &|vendor, account, loan| {
+            let guarantor = Customer(SAVERS.start + vendor.0 - VENDORS.start).account().get().to_string();
+            json!({"account_id": account, "loan_id": loan, "guarantor_account_id": guarantor, "amount": "800000"})
+        })?;
+        send(
+            "put_collateral",
+            &|_, account, _| json!({"account_id": account, "collateral_id": "1", "kind": "equipment", "value": "1500000"}),
+        )?;
+        send(
+            "pledge_collateral",
+            &|_, account, loan| json!({"account_id": account, "loan_id": loan, "collateral_id": "1", "amount": "1200000"}),
+        )?;
+        let withdrawals: Vec<Transfer> = vendors
+            .iter()
+            .map(|vendor| payment(self.new_id(), vendor.account(), CASH.0, 3_000_000))
+            .collect();
+        self.pay(&withdrawals)
+    }
+
+    /// Settles the vendors' card sales of the week. They withdraw most of the money.
+    fn receive_sales(&mut self) -> Result<(), Failure> {
+        let mut payments = Vec::new();
+        for vendor in VENDORS.map(Customer) {
+            let sales = u128::from(200_000 + vendor.draw(100 + self.week, 700_000));
+            payments.push(payment(self.new_id(), CASH.0, PROCESSOR, sales));
+            payments.push(payment(self.new_id(), PROCESSOR, vendor.account(), sales));
+            payments.push(payment(self.new_id(), vendor.account(), CASH.0, sales / 125 * 100));
         }
         self.pay(&payments)
     }

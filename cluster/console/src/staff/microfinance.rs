@@ -1,0 +1,20 @@
+//! Pages for loans repaid from takings, and for the security of any loan: guarantors, collateral and groups.
+
+mod actions;
+mod commands;
+mod security;
+mod takings;
+
+pub(super) use actions::cover_policy_form;
+pub(super) use takings::{customer_section, find_takings_loan, takings_page};
+
+use crate::route::{get, post};
+use crate::session::Site;
+use axum::Router;
+
+pub(super) fn routes() -> Router<Site> {
+    Router::new()
+        .route("/console/loans/{loan}/security", get(security::loan_page))
+        .route("/console/accounts/{account}/security", get(security::account_page))
+        .route("/console/microfinance/{operation}", post(actions::submit))
+}

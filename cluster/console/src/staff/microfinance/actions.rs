@@ -1,0 +1,263 @@
+//! The forms for takings loans and security, and their handler.
+//!
+//! Each form carries its subject in hidden fields, so a rejected one is rendered again without a query.
+
+use super::commands::{COMMANDS, Command, Submission};
+use crate::error::Error;
+use crate::i18n::{MessageCatalog, fill};
+use crate::layout;
+use crate::posted::{PostedForm, redirect_with_flash};
+use crate::session::Session;
+use crate::staff::access::attach_reason;
+use crate::staff::forms::{
+    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    rejected, run_action,
+};
+use crate::staff::{products, show};
+use axum::extract::Path;
+use fen_book::AccountId;
+use fen_book::agreement::command::AgreementAction;
+use fen_book::microfinance::{CollateralKind, MicrofinanceStatus};
+use fen_connection::Connection;
+use fen_workflows::formatting::id;
+use fen_workflows::order::agree;
+use maud::{Markup, html};
+
+/// The fields that can identify a form's subject.
+const SUBJECT_FIELDS: [&str; 6] =
+    ["account_id", "loan_id", "guarantor_account_id", "owner_account_id", "collateral_id", "product_id"];
+
+/// A visible field: its name, its label, its type, and its initial value or `None` if it is optional.
+type Field = (&'static str, &'static str, FieldKind, Option<&'static str>);
+
+/// The hidden fields of a form, or the initial values of visible ones.
+pub(super) type Subject<'a> = &'a [(&'static str, String)];
+
+/// Returns a command's title and its explanation.
+fn texts(command: Command) -> (&'static str, &'static str) {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
+    match command {
+        Command::Disburse => (strings.disburse_takings, strings.disburse_takings_help),
+        Command::Repay => (staff.repay, strings.repay_takings_help),
+        Command::WriteOff => (staff.write_off, strings.write_off_takings_help),
+        Command::AddGuarantee => (strings.add_guarantor, strings.add_guarantor_help),
+        Command::ReleaseGuarantee => (strings.release_guarantee, ""),
+        Command::CallGuarantee => (strings.call_guarantee, strings.call_guarantee_help),
+        Command::PutCollateral => (strings.put_collateral, strings.put_collateral_help),
+        Command::PledgeCollateral => (strings.pledge_collateral, strings.pledge_collateral_help),
+        Command::ReleaseCollateral => (strings.release_collateral, ""),
+        Command::SetGroup => (strings.set_group, strings.set_group_help),
+        Command::SecureByGroup => (strings.secure_by_group, strings.secure_by_group_help),
+        Command::CallGroup => (strings.call_group, strings.call_group_help),
+        Command::SetCoverPolicy => (strings.set_cover_policy, strings.set_cover_policy_help),
+    }
+}
+
+fn fields(command: Command) -> Vec<Field> {
+    use FieldKind::{Count, Date, Decimal, Id, Sum, Text};
+    const REQUIRED: Option<&str> = Some("");
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
+    let amount = ("amount", staff.amount, Sum, REQUIRED);
+    let item = ("collateral_id", strings.item_number, Id, REQUIRED);
+    match command {
+        Command::Disburse => vec![
+            ("product_id", staff.product, Id, REQUIRED),
+            amount,
+            ("fee", strings.fixed_fee, Sum, REQUIRED),
+            ("share", strings.share_percent, Decimal, REQUIRED),
+            ("final_on", strings.final_date, Date, REQUIRED),
+            ("minimum", strings.minimum, Sum, None),
+            ("period_days", strings.period_days, Count, Some("30")),
+            ("yearly_takings", strings.yearly_takings, Sum, None),
+            ("sale_code", strings.sale_code, Count, None),
+        ],
+        Command::Repay => vec![amount],
+        Command::WriteOff => vec![("reason", staff.reason, Text, None)],
+        Command::AddGuarantee => {
+            vec![("guarantor_account_id", strings.guarantor_account, Id, REQUIRED), amount]
+        }
+        Command::PutCollateral => {
+            vec![item, ("kind", staff.kind, Text, REQUIRED), ("value", strings.valuation, Sum, REQUIRED)]
+        }
+        Command::PledgeCollateral => {
+            vec![item, amount, ("owner_account_id", strings.owner_account, Id, None)]
+        }
+        Command::SetGroup => vec![("members", strings.member_accounts, Text, None)],
+        Command::SetCoverPolicy => vec![
+            ("guarantee", strings.guarantee_weight, Decimal, REQUIRED),
+            ("collateral", strings.collateral_weight, Decimal, REQUIRED),
+            ("group", strings.group_weight, Decimal, REQUIRED),
+        ],
+        Command::ReleaseGuarantee
+        | Command::CallGuarantee
+        | Command::ReleaseCollateral
+        | Command::SecureByGroup
+        | Command::CallGroup => Vec::new(),
+    }
+}
+
+/// Returns the display name of a kind of collateral.
+pub(super) fn collateral_kind(name: &str) -> &'static str {
+    let strings = &MessageCatalog::current().servicing;
+    match name {
+        "property" => strings.kind_property,
+        "vehicle" => strings.kind_vehicle,
+        "equipment" => strings.kind_equipment,
+        "inventory" => strings.kind_inventory,
+        _ => strings.kind_other,
+    }
+}
+
+/// The selectable loan products, as (id, name) pairs.
+pub(super) async fn product_choices(session: &Session) -> Vec<(String, String)> {
+    let choice = |product: products::Product| (product.id.clone(), show::product_name(&product.id));
+    products::cached(session).await.into_iter().map(choice).collect()
+}
+
+fn form(
+    session: &Session,
+    command: Command,
+    subject: Subject<'_>,
+    products: &[(String, String)],
+    input: FormInput<'_>,
+) -> Markup {
+    let ((title, help), fields) = (texts(command), fields(command));
+    let kinds =
+        CollateralKind::ALL.map(|kind| (kind.name().to_owned(), collateral_kind(kind.name()).to_owned()));
+    let given =
+        |name: &str| subject.iter().find(|(field, _)| *field == name).map(|(_, value)| value.as_str());
+    let is_destructive = matches!(command, Command::WriteOff | Command::CallGuarantee | Command::CallGroup);
+    let body = html! {
+        @if !help.is_empty() { p.quiet { (help) } }
+        @for (name, value) in subject {
+            @if fields.iter().all(|(visible, ..)| visible != name) { input type="hidden" name=(name) value=(value); }
+        }
+        @for (name, label, kind, initial) in fields.iter().copied() {
+            @if name == "kind" {
+                (input.choice(label, name, &kinds, ""))
+            } @else if name == "product_id" && !products.is_empty() {
+                (input.choice(label, name, products, ""))
+            } @else if let Some(initial) = initial {
+                (input.field(label, name, kind, initial))
+            } @else {
+                (input.optional(label, name, kind, given(name).unwrap_or_default()))
+            }
+        }
+        button.grave[is_destructive] { (title) }
+    };
+    layout::form(session, &format!("/console/microfinance/{}", command.operation().name()), &body)
+}
+
+/// Renders the forms that the user may submit, as a row of actions.
+pub(super) fn offered(
+    session: &Session,
+    commands: &[Command],
+    subject: Subject<'_>,
+    products: &[(String, String)],
+) -> Markup {
+    html! { @for command in commands.iter().copied() {
+        @if session.may(command.operation().permission()) {
+            details name="act" { summary { (texts(command).0) } (form(session, command, subject, products, FormInput::default())) }
+        }
+    } }
+}
+
+/// Renders a form without fields behind a confirmation, for a row of a table.
+pub(super) fn row_action(session: &Session, command: Command, subject: Subject<'_>) -> Markup {
+    html! { @if session.may(command.operation().permission()) {
+        (layout::confirmation(texts(command).0, &form(session, command, subject, &[], FormInput::default())))
+    } }
+}
+
+/// Renders the form that sets how cover lowers a product's provisions.
+pub(in crate::staff) fn cover_policy_form(session: &Session, product: &str) -> Markup {
+    layout::content(&offered(session, &[Command::SetCoverPolicy], &[("product_id", product.to_owned())], &[]))
+}
+
+/// Returns the page that shows the result of a command.
+fn result_page(command: Command, account: u128, loan: u128, product: u128) -> String {
+    match command {
+        Command::Disburse if loan == 0 => {
+            format!("/console/customers/{}", fen_workflows::customer::of(account))
+        }
+        Command::Disburse | Command::Repay | Command::WriteOff => format!("/console/loans/{}", id(loan)),
+        Command::PutCollateral | Command::SetGroup => format!("/console/accounts/{}/security", id(account)),
+        Command::SetCoverPolicy => format!("/console/products/{product}"),
+        Command::AddGuarantee
+        | Command::ReleaseGuarantee
+        | Command::CallGuarantee
+        | Command::PledgeCollateral
+        | Command::ReleaseCollateral
+        | Command::SecureByGroup
+        | Command::CallGroup => format!("/console/loans/{}/security", id(loan)),
+    }
+}
+
+/// Explains a microfinance rejection, with the label of its field if the form shows that field.
+fn explain(command: Command, status: MicrofinanceStatus) -> FormError {
+    let messages = MessageCatalog::current();
+    if let Some(translated) = messages.language.by_code("cli-status", status.name()) {
+        return FormError::of(status.field(), translated);
+    }
+    let visible = fields(command).into_iter().find(|(name, ..)| *name == status.field());
+    let label = visible.map_or_else(
+        || show::display_term(status.field().trim_end_matches("_id")),
+        |(_, label, ..)| label.to_owned(),
+    );
+    FormError::of(status.field(), format!("{label}: {}.", status.reason()))
+}
+
+/// Sends a command. Returns the loan that it concerns, if any, and a confirmation message.
+fn send(
+    books: &dyn Connection,
+    command: Command,
+    mut submission: Submission,
+) -> Result<(u128, String), ActionError> {
+    let (messages, account) = (MessageCatalog::current(), submission.account.get());
+    if command != Command::SetCoverPolicy {
+        let missing = || FormError::of("", fill!(messages.staff.no_account, account = show::name(account)));
+        submission.ledger = books.account(submission.account)?.ok_or_else(missing)?.ledger.get();
+    }
+    let action = submission.action(command)?;
+    let loan = action.loan_id().unwrap_or_default();
+    let outcome = agree(books, account, None, AgreementAction::Microfinance(action))?;
+    if let Some(status) = MicrofinanceStatus::ALL.into_iter().find(|status| status.name() == outcome.status) {
+        return Err(explain(command, status).into());
+    }
+    let message = fill!(messages.servicing.completed, action = texts(command).0);
+    Ok((loan, confirmation_message(&check_outcome(outcome)?, &message)))
+}
+
+pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> PageResult {
+    let session = &posted.session;
+    let (command, _) =
+        COMMANDS.into_iter().find(|(_, operation)| operation.name() == name).ok_or_else(Error::no_page)?;
+    let number = |field: &str| forms::id(&posted, field).unwrap_or_default();
+    let (account, product) = (number("account_id"), number("product_id"));
+    let back = result_page(command, account, number("loan_id"), product);
+    // Settings have no id in the ledger, so an old form would undo a later change.
+    if let Some(page) = posted.already_processed(&back)? {
+        return Ok(page);
+    }
+    let fields = posted.raw_fields().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let submission = Submission { id: posted.id()?, account: AccountId::new(account), ledger: 0, fields };
+    let result = run_action(session, move |books| send(books, command, submission)).await;
+    if let Err(error) = &result
+        && let Some(pending_approval) = attach_reason(session, error, posted.text("reason")).await
+    {
+        return Ok(pending_approval);
+    }
+    match result? {
+        Ok((loan, message)) => {
+            posted.mark_processed();
+            Ok(redirect_with_flash(session, &result_page(command, account, loan, product), &message))
+        }
+        Err(error) => {
+            let subject = SUBJECT_FIELDS.map(|field| (field, posted.text(field).to_owned()));
+            let products =
+                if command == Command::Disburse { product_choices(session).await } else { Vec::new() };
+            let form = form(session, command, &subject, &products, FormInput::resubmitted(&posted, &error));
+            Ok(rejected(session, texts(command).0, &back, &error, &form))
+        }
+    }
+}

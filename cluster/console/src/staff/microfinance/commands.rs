@@ -1,0 +1,168 @@
+//! Converts the submitted fields of a microfinance form into a ledger command. The fields have the names that
+//! they have in `fen exec`, so a rejection identifies its field directly.
+
+use crate::i18n::MessageCatalog;
+use crate::staff::forms::{self, ActionError, FormError};
+use crate::staff::show;
+use fen_access::Operation;
+use fen_book::microfinance::{CollateralKind, CoverPolicy, MicrofinanceAction, TakingsTerms};
+use fen_book::{AccountId, Amount};
+use fen_terms::Percent;
+use fen_workflows::formatting::grouped_amount;
+use fen_workflows::input;
+use fen_workflows::order::numbers_in_slot;
+use std::collections::BTreeMap;
+
+/// The operations that have a form.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Command {
+    Disburse,
+    Repay,
+    WriteOff,
+    AddGuarantee,
+    ReleaseGuarantee,
+    CallGuarantee,
+    PutCollateral,
+    PledgeCollateral,
+    ReleaseCollateral,
+    SetGroup,
+    SecureByGroup,
+    CallGroup,
+    SetCoverPolicy,
+}
+
+/// Each command with its operation, whose name is also the last part of the form's address.
+pub(super) const COMMANDS: [(Command, Operation); 13] = [
+    (Command::Disburse, Operation::DisburseTakingsLoan),
+    (Command::Repay, Operation::RepayTakingsLoan),
+    (Command::WriteOff, Operation::WriteOffTakingsLoan),
+    (Command::AddGuarantee, Operation::AddGuarantee),
+    (Command::ReleaseGuarantee, Operation::ReleaseGuarantee),
+    (Command::CallGuarantee, Operation::CallGuarantee),
+    (Command::PutCollateral, Operation::PutCollateral),
+    (Command::PledgeCollateral, Operation::PledgeCollateral),
+    (Command::ReleaseCollateral, Operation::ReleaseCollateral),
+    (Command::SetGroup, Operation::SetGroup),
+    (Command::SecureByGroup, Operation::SecureByGroup),
+    (Command::CallGroup, Operation::CallGroup),
+    (Command::SetCoverPolicy, Operation::SetCoverPolicy),
+];
+
+impl Command {
+    pub(super) fn operation(self) -> Operation {
+        let found = COMMANDS.into_iter().find(|(command, _)| *command == self);
+        found.expect("every command is listed").1
+    }
+}
+
+/// A submitted form.
+pub(super) struct Submission {
+    /// The form's id, which is the idempotency key of a payment and determines the id of a new loan.
+    pub(super) id: u128,
+    pub(super) account: AccountId,
+    pub(super) ledger: u32,
+    pub(super) fields: BTreeMap<String, String>,
+}
+
+impl Submission {
+    fn text(&self, field: &str) -> &str {
+        self.fields.get(field).map_or("", |text| text.trim())
+    }
+
+    fn number(&self, field: &str) -> Result<u128, FormError> {
+        show::read(self.text(field))
+            .map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_id))
+    }
+
+    fn party(&self, field: &str) -> Result<AccountId, FormError> {
+        self.number(field).map(AccountId::new)
+    }
+
+    /// Parses an amount. An empty field is zero, which the ledger rejects where an amount is required.
+    fn amount(&self, field: &str) -> Result<Amount, FormError> {
+        let text = self.text(field);
+        let minor = if text.is_empty() { Some(0) } else { grouped_amount(text, self.ledger) };
+        minor.map_or_else(|| forms::amount(text, field, self.ledger), Ok).map(Amount::new)
+    }
+
+    fn percent(&self, field: &str) -> Result<Percent, ActionError> {
+        Ok(input::percent(field, self.text(field))?)
+    }
+
+    fn count(&self, field: &str) -> Result<u16, FormError> {
+        let text = Some(self.text(field)).filter(|text| !text.is_empty()).unwrap_or("0");
+        text.parse().map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_count))
+    }
+
+    fn owner(&self) -> Result<AccountId, FormError> {
+        if self.text("owner_account_id").is_empty() {
+            Ok(self.account)
+        } else {
+            self.party("owner_account_id")
+        }
+    }
+
+    fn members(&self) -> Result<Vec<AccountId>, FormError> {
+        let names = self.text("members").split([',', '，', ' ']).filter(|name| !name.is_empty());
+        let members: Result<Vec<AccountId>, String> =
+            names.map(|name| show::read(name).map(AccountId::new)).collect();
+        members.map_err(|_| FormError::of("members", MessageCatalog::current().staff.invalid_id))
+    }
+
+    fn disbursement(&self) -> Result<MicrofinanceAction, ActionError> {
+        let terms = TakingsTerms {
+            amount: self.amount("amount")?,
+            fee: self.amount("fee")?,
+            share: self.percent("share")?,
+            final_on: forms::required_day(self.text("final_on"), "final_on")?,
+            minimum: self.amount("minimum")?,
+            period_days: self.count("period_days")?,
+            yearly_takings: self.amount("yearly_takings")?,
+            year_days: 365,
+            sale_code: self.count("sale_code")?,
+        };
+        let loan_id = numbers_in_slot(self.account, self.id).next().unwrap_or(self.id);
+        Ok(MicrofinanceAction::Disburse { loan_id, product_id: self.number("product_id")?, terms })
+    }
+
+    pub(super) fn action(&self, command: Command) -> Result<MicrofinanceAction, ActionError> {
+        use MicrofinanceAction as Action;
+        let (id, loan, item) = (self.id, || self.number("loan_id"), || self.number("collateral_id"));
+        let (guarantor, amount) = (|| self.party("guarantor_account_id"), || self.amount("amount"));
+        Ok(match command {
+            Command::Disburse => self.disbursement()?,
+            Command::Repay => Action::Repay { id, loan_id: loan()?, amount: amount()? },
+            Command::WriteOff => Action::WriteOff { loan_id: loan()? },
+            Command::AddGuarantee => {
+                Action::AddGuarantee { loan_id: loan()?, guarantor: guarantor()?, amount: amount()? }
+            }
+            Command::ReleaseGuarantee => {
+                Action::ReleaseGuarantee { loan_id: loan()?, guarantor: guarantor()? }
+            }
+            Command::CallGuarantee => Action::CallGuarantee { id, loan_id: loan()?, guarantor: guarantor()? },
+            Command::PutCollateral => {
+                let kind = CollateralKind::ALL.into_iter().find(|kind| kind.name() == self.text("kind"));
+                let kind =
+                    kind.ok_or_else(|| FormError::of("kind", MessageCatalog::current().staff.choose))?;
+                Action::PutCollateral { collateral_id: item()?, kind, value: self.amount("value")? }
+            }
+            Command::PledgeCollateral => Action::PledgeCollateral {
+                loan_id: loan()?,
+                owner: self.owner()?,
+                collateral_id: item()?,
+                amount: amount()?,
+            },
+            Command::ReleaseCollateral => {
+                Action::ReleaseCollateral { loan_id: loan()?, owner: self.owner()?, collateral_id: item()? }
+            }
+            Command::SetGroup => Action::SetGroup { members: self.members()? },
+            Command::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
+            Command::CallGroup => Action::CallGroup { id, loan_id: loan()? },
+            Command::SetCoverPolicy => {
+                let (guarantee, collateral) = (self.percent("guarantee")?, self.percent("collateral")?);
+                let policy = CoverPolicy { guarantee, collateral, group: self.percent("group")? };
+                Action::SetCoverPolicy { product_id: self.number("product_id")?, policy }
+            }
+        })
+    }
+}

@@ -1,0 +1,153 @@
+//! The page of a loan that is repaid from takings, and a customer's list of such loans.
+
+use super::actions::{offered, product_choices};
+use super::commands::Command;
+use crate::components::{Tone, badge, facts, meter};
+use crate::i18n::{MessageCatalog, fill};
+use crate::layout::{self, TableColumn, items};
+use crate::session::Session;
+use crate::staff::show;
+use fen_book::{Account, AccountId};
+use fen_connection::{Connection, ConnectionError, question};
+use fen_json::microfinance::TakingsLoanResponse;
+use fen_json::responses::Minor;
+use fen_terms::shown::{currency, decimal, money};
+use fen_workflows::formatting::{id, ratio};
+use maud::{Markup, html};
+
+/// Treats a query that nodes of an earlier release reject as one without results.
+fn or_none(
+    found: Result<Vec<Option<TakingsLoanResponse>>, ConnectionError>,
+) -> Result<Vec<TakingsLoanResponse>, ConnectionError> {
+    match found {
+        Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
+        found => Ok(found?.into_iter().flatten().collect()),
+    }
+}
+
+pub(in crate::staff) fn find_takings_loan(
+    books: &dyn Connection,
+    loan: u128,
+) -> Result<Option<TakingsLoanResponse>, ConnectionError> {
+    Ok(or_none(books.run_report(question::TakingsLoans(vec![loan])))?.pop())
+}
+
+fn status(loan: &TakingsLoanResponse) -> Markup {
+    if loan.state == "active" { show::arrears(loan.days_past_due) } else { show::status(&loan.state) }
+}
+
+pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanResponse) -> Markup {
+    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let amount = |sum: Minor| html! { (money(loan.ledger, sum.0)) };
+    let unless_zero = |sum: Minor| html! { @if sum.0 != 0 { (amount(sum)) } };
+    let percent = |value: Option<&str>| html! { @if let Some(value) = value { (decimal(value)) " %" } };
+    let total = loan.amount.0 + loan.fee.0;
+    let mut metrics = vec![
+        (strings.still_owed, html! { (amount(loan.owed)) " " small { (currency(loan.ledger)) } }),
+        (staff.past_due, html! { span.bad-word[loan.overdue.0 > 0] { (amount(loan.overdue)) } }),
+        (
+            staff.paid_so_far,
+            html! { (amount(loan.repaid)) " " small { (ratio(loan.repaid.0, total)) } (meter(Tone::Neutral, loan.repaid.0, total)) },
+        ),
+    ];
+    if let Some(day) = loan.next_due_on {
+        metrics.push((
+            strings.next_minimum,
+            html! { (amount(loan.next_due)) " " small.day { (fill!(staff.on_day, due_on = day.0)) } },
+        ));
+    }
+    let terms = [
+        (staff.account, show::account(AccountId::new(loan.account_id.0))),
+        (staff.product, show::product(&loan.product_id.0.to_string())),
+        (staff.drawn, amount(loan.amount)),
+        (strings.fixed_fee, amount(loan.fee)),
+        (strings.share_of_sales, percent(Some(&loan.share))),
+        (strings.minimum, unless_zero(loan.minimum)),
+        (strings.period_days, html! { @if loan.minimum.0 > 0 { (loan.period_days) } }),
+        (staff.disbursed_on, show::day(loan.disbursed_on.0)),
+        (strings.final_date, show::day(loan.final_on.0)),
+        (strings.expected_cost, percent(loan.expected_annual_cost.as_deref())),
+        (strings.actual_cost, percent(loan.annual_cost.as_deref())),
+        (staff.principal_owed, amount(loan.principal)),
+        (strings.fee_earned, amount(loan.fee_earned)),
+        (staff.provisions, amount(loan.provision)),
+        (staff.written_off_total, unless_zero(loan.written_off)),
+        (staff.recovered, unless_zero(loan.recovered)),
+    ];
+    let commands: &[Command] = match loan.state.as_str() {
+        "active" => &[Command::Repay, Command::WriteOff],
+        "written_off" => &[Command::Repay],
+        _ => &[],
+    };
+    let subject = [("account_id", id(loan.account_id.0)), ("loan_id", id(loan.id.0))];
+    let body = html! {
+        p.badges {
+            (status(loan)) " "
+            @if loan.class != "normal" { (show::status(&loan.class)) " " }
+            (badge(Tone::Neutral, strings.repaid_from_takings))
+        }
+        (items(&metrics))
+        (facts(&terms))
+        (layout::content(&html! {
+            (offered(session, commands, &subject, &[]))
+            a href=(format!("/console/loans/{}/security", id(loan.id.0))) { (strings.security) }
+            a href=(format!("/console/accounts/{}", id(loan.account_id.0))) { (strings.sales_and_repayments) }
+        }))
+    };
+    layout::page(session, &format!("{} {}", staff.loan, id(loan.id.0)), &body)
+}
+
+fn loan_table(loans: &[TakingsLoanResponse]) -> Markup {
+    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
+    let columns = [
+        TableColumn::Text(staff.loan),
+        TableColumn::Text(staff.product),
+        TableColumn::Text(staff.state),
+        TableColumn::Number(strings.share_of_sales),
+        TableColumn::Number(staff.drawn),
+        TableColumn::Number(strings.still_owed),
+        TableColumn::Number(staff.past_due),
+    ];
+    let row = |loan: &TakingsLoanResponse| {
+        let head = [
+            show::loan(loan.id.0),
+            show::product(&loan.product_id.0.to_string()),
+            status(loan),
+            html! { (decimal(&loan.share)) " %" },
+        ];
+        head.into_iter()
+            .chain([loan.amount, loan.owed, loan.overdue].map(|sum| html! { (money(loan.ledger, sum.0)) }))
+            .collect()
+    };
+    layout::list(&columns, &loans.iter().map(row).collect::<Vec<_>>())
+}
+
+/// Renders a customer's takings loans, and for each account the form for a new one and a link to its security.
+pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Account]) -> Markup {
+    let strings = &session.messages().servicing;
+    let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
+    let found = session.query(move |books| {
+        let mut loans = Vec::new();
+        for account in ids {
+            loans.extend(or_none(books.run_report(question::AccountTakingsLoans(account)))?);
+        }
+        Ok(loans)
+    });
+    let found = found.await;
+    let may_lend = session.may(Command::Disburse.operation().permission());
+    let products = if may_lend { product_choices(session).await } else { Vec::new() };
+    html! {
+        @match &found {
+            Ok(loans) => { @if !loans.is_empty() { h2 { (strings.takings_loans) } (loan_table(loans)) } },
+            Err(error) => (show::unavailable_section(error)),
+        }
+        @for account in accounts {
+            @let number = id(account.id.get());
+            @if accounts.len() > 1 { h3 { (session.messages().staff.account) " " (show::name(account.id.get())) } }
+            (layout::content(&html! {
+                (offered(session, &[Command::Disburse], &[("account_id", number.clone())], &products))
+                a href=(format!("/console/accounts/{number}/security")) { (strings.account_security) }
+            }))
+        }
+    }
+}
