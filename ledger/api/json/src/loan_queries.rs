@@ -3,6 +3,7 @@
 use crate::line::Field;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
 use crate::loans::{reschedule, write_reschedule};
+use crate::report::request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::responses::{Minor, ToResponse as _, responses};
 use crate::terms::{Fields, day};
 use crate::{FieldError, Json, Path, id};
@@ -76,17 +77,29 @@ fn date_field(name: &str, date: Option<Day>) -> String {
     date.map(|date| format!(",\"{name}\":\"{date}\"")).unwrap_or_default()
 }
 
-impl QuoteRequest {
-    pub(crate) fn parse(fields: &[Field]) -> Result<Self, FieldError> {
+impl ReportRequest for QuoteRequest {
+    const FORM: ReportParameters = ReportParameters::Query(&[QueryParameter::new(
+        "on",
+        "date",
+        "The settlement date; defaults to the business date",
+    )]);
+
+    fn read(fields: &[Field]) -> Result<Self, FieldError> {
         let json = Json::Object(fields.to_vec());
         let fields = Fields::of(&json, &Path::Root, &["op", "loan_id", "on"])?;
         Ok(Self { loan_id: fields.required("loan_id", id)?, on: fields.optional("on", day)? })
     }
 
-    pub(crate) fn json_fields(&self) -> String {
+    fn to_json_fields(&self) -> String {
         format!(",\"loan_id\":\"{}\"{}", self.loan_id, date_field("on", self.on))
     }
 
+    fn ids(&self) -> Vec<String> {
+        vec![self.loan_id.to_string()]
+    }
+}
+
+impl QuoteRequest {
     /// Computes the quote. Returns `None` if the book does not hold the loan.
     pub fn evaluate(&self, book: &Book) -> Option<LoanQuoteResponse> {
         let [id, product_id, account_id] = identify(book, self.loan_id)?;
@@ -107,8 +120,22 @@ impl QuoteRequest {
     }
 }
 
-impl PreviewRequest {
-    pub(crate) fn parse(fields: &[Field]) -> Result<Self, FieldError> {
+impl ReportRequest for PreviewRequest {
+    const FORM: ReportParameters = ReportParameters::Query(&[
+        QueryParameter::new("effective_on", "date", "The effective date; defaults to the business date"),
+        QueryParameter::new("from", "date", "The due date to move; requires `to`"),
+        QueryParameter::new("to", "date", "Its new date"),
+        QueryParameter::new("rate", "decimal", "The new rate, in percent"),
+        QueryParameter::new("periods", "u16", "The new number of instalments"),
+        QueryParameter::new(
+            "first_due_on",
+            "date",
+            "With `periods`, restructures the debt from this due date",
+        ),
+        QueryParameter::new("reamortise", "bool", "Spreads the arrears over the remaining instalments"),
+    ]);
+
+    fn read(fields: &[Field]) -> Result<Self, FieldError> {
         let json = Json::Object(fields.to_vec());
         let common: &[&str] = &["op", "loan_id", "effective_on"];
         let known = [common, WriteOperation::Reschedule.spec().fields].concat();
@@ -120,13 +147,19 @@ impl PreviewRequest {
         })
     }
 
-    pub(crate) fn json_fields(&self) -> String {
+    fn to_json_fields(&self) -> String {
         let mut fields =
             format!(",\"loan_id\":\"{}\"{}", self.loan_id, date_field("effective_on", self.effective_on));
         write_reschedule(&mut fields, &self.change);
         fields
     }
 
+    fn ids(&self) -> Vec<String> {
+        vec![self.loan_id.to_string()]
+    }
+}
+
+impl PreviewRequest {
     /// Computes the preview. Returns `None` if the book does not hold the loan.
     pub fn evaluate(&self, book: &Book) -> Option<LoanPreviewResponse> {
         let [id, product_id, account_id] = identify(book, self.loan_id)?;

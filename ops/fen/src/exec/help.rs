@@ -72,11 +72,14 @@ Loans (fields in the line, or several events in "events"; every event has id, lo
     fees {disbursement {amount, percent}, instalment {amount, percent}, late {amount, percent, after_days}},
     holidays {roll following|modified_following|preceding, weekend [DAY], days [DATE], working_days [DATE]},
     line revolving|closed_end, draws_max, write_off_after_days, subsidy {party, points, share_max, per_borrower},
+    floating {reference, from, margin}, repricing {annual_rate or daily_rate, from}, amortise_disbursement_fee,
     compensation {party, share, per_loan}, watch {months, class, stage}. Default of penalty_multiple: 1.5; "0" charges no penalty interest
 <loans>
   lookup_loans, lookup_products: ids
   lookup_loans_to_watch: those that are past due, or restructured and watched
   get_account_loans: account_id
+  quote_loan: loan_id, on
+  preview_reschedule: loan_id, effective_on, and the fields of reschedule
   day_end: through
 
 Deposits:

@@ -177,7 +177,7 @@ impl Loans {
         }
     }
 
-    /// Enters the loans that a new product version reprices in the day-end calendar. Scans every record.
+    /// Enters the loans that a new product version reprices in the day-end calendar. Scans the records in memory.
     pub(crate) fn schedule_repricing(&mut self, product: &Product, accounts: &Accounts) {
         let Some([.., previous, _]) = self.products.get(&product.id).map(|entry| entry.versions.as_slice())
         else {
@@ -187,7 +187,7 @@ impl Loans {
         if announced(previous) == announced(product) {
             return;
         }
-        let slots = self.register.served_slots();
+        let slots = self.register.active_slots();
         let slots: Vec<LoanSlot> =
             slots.filter(|slot| self.register.agreement(*slot).product_id == product.id).collect();
         for slot in slots {
