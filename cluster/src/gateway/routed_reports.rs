@@ -55,6 +55,12 @@ impl Gateway {
             Report::Loans(ids) if locates_by_home(&directory) => {
                 return self.by_id(IdKind::Loan, ids, Report::Loans, call).await;
             }
+            Report::LoanQuote(request) if locates_by_home(&directory) => {
+                return self.by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call).await;
+            }
+            Report::LoanPreview(request) if locates_by_home(&directory) => {
+                return self.by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call).await;
+            }
             Report::Decisions(ids) if locates_by_home(&directory) => {
                 return self.by_id(IdKind::Decision, ids, Report::Decisions, call).await;
             }
@@ -69,6 +75,8 @@ impl Gateway {
             Report::Deposits(_)
             | Report::Rules(_)
             | Report::Loans(_)
+            | Report::LoanQuote(_)
+            | Report::LoanPreview(_)
             | Report::Decisions(_)
             | Report::Receivables(_)
             | Report::Models(())
@@ -94,7 +102,7 @@ impl Gateway {
         &self,
         kind: IdKind,
         ids: &[u128],
-        report_of: ReportOf,
+        report_of: impl Fn(Vec<u128>) -> Report,
         call: &Call,
     ) -> Result<Vec<Documents>, ServeError> {
         let directory = self.context.router.directory();
@@ -118,7 +126,7 @@ impl Gateway {
         &self,
         ids: &[u128],
         indexes: BTreeMap<GroupId, Vec<usize>>,
-        report_of: ReportOf,
+        report_of: impl Fn(Vec<u128>) -> Report,
         call: &Call,
     ) -> Result<Documents, ServeError> {
         let mut reads = Vec::with_capacity(indexes.len());

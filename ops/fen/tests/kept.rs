@@ -9,6 +9,8 @@ mod answers;
 mod commands;
 #[path = "kept/customers.rs"]
 mod customers;
+#[path = "kept/loan_notes.rs"]
+mod loan_notes;
 #[path = "kept/recorded.rs"]
 mod recorded;
 #[path = "kept/standby.rs"]
@@ -158,6 +160,10 @@ fn released_cluster_starts_and_responds_unchanged() {
         let _cluster = Dev::start(directory.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
+        // This cluster has no access control, and keeps the rules of its release until it is upgraded.
+        if release.ends_with("0.2.0") {
+            loan_notes::check(&endpoint);
+        }
     }
 }
 

@@ -145,6 +145,8 @@ fn run_reads(api: &Api<'_>) {
         ("?shard=1&older=1&newer=2", "proveConsistency"),
         ("1001?format=csv", "getStatementDocument"),
         ("17?format=csv", "getScheduleDocument"),
+        ("17?on=2026-06-30", "quoteLoan"),
+        ("17?periods=7", "previewReschedule"),
     ];
     for (target, names) in reads {
         for name in names.split(' ') {

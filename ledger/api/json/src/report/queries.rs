@@ -11,6 +11,7 @@ use super::models::{self, ModelReport};
 use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
 use crate::decisions::DecisionResponse;
 use crate::line::{Field, ids, single_field, values};
+use crate::loan_queries::{LoanPreviewResponse, LoanQuoteResponse, PreviewRequest, QuoteRequest};
 use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::receivables::ReceivableResponse;
 use crate::reply::{Document, to_json};
@@ -249,7 +250,15 @@ reports! {
 
     /// Loans as of the business date, with their instalments.
     "lookup_loans" "/v1/loans/{what}" Loan
-    Loans(ids: Vec<LoanId>) -> LoanResponse, BY_ID, |book| ids.iter().map(|id| loan_response(book, *id)).collect();
+    Loans(ids: Vec<LoanId>) -> LoanResponse, BY_ID, |book| ids.iter().map(|id| LoanResponse::of(book, *id)).collect();
+
+    /// The amount that settles a loan on the business date or a later date.
+    "quote_loan" "/v1/loans/{what}/quote" Loan
+    LoanQuote(request: QuoteRequest) -> LoanQuoteResponse, BY_ID, |book| vec![request.evaluate(book)];
+
+    /// A loan as a rescheduling would leave it. Nothing is changed.
+    "preview_reschedule" "/v1/loans/{what}/preview" Loan
+    LoanPreview(request: PreviewRequest) -> LoanPreviewResponse, BY_ID, |book| vec![request.evaluate(book)];
 
     /// The loans and credit lines of an account, in order of creation.
     "get_account_loans" "/v1/accounts/{id}/loans" Loan
@@ -322,12 +331,6 @@ fn results<T: for<'de> Deserialize<'de>>(replies: &[String]) -> serde_json::Resu
 /// Returns one result for each id.
 fn each<I, V, T: for<'v> From<&'v V>>(ids: &[I], find: impl Fn(&I) -> Option<V>) -> Vec<Option<T>> {
     ids.iter().map(|id| find(id).as_ref().map(T::from)).collect()
-}
-
-fn loan_response(book: &Book, id: LoanId) -> Option<LoanResponse> {
-    let view = book.loans().view(id, book.accounts())?;
-    let rate_since = book.loans().rate_since(id, book.accounts()).map(|day| day.to_string());
-    Some(LoanResponse { rate_since, ..LoanResponse::from(&view) })
 }
 
 /// Converts every value to a result.
@@ -482,6 +485,16 @@ mod tests {
             Report::Deposits(ids.clone()),
             Report::Rules(ids),
             Report::Loans(vec![3]),
+            Report::LoanQuote(QuoteRequest { loan_id: 3, on: fen_terms::Day::parse("2026-06-30") }),
+            Report::LoanPreview(PreviewRequest {
+                loan_id: 3,
+                effective_on: None,
+                change: fen_book::loan::order::Reschedule {
+                    rate: fen_terms::Percent::parse("9.5"),
+                    period: Some(fen_terms::Period { unit: fen_terms::PeriodUnit::Week, every: 2 }),
+                    ..Default::default()
+                },
+            }),
             Report::AccountLoans(AccountId::new(9)),
             Report::Decisions(vec![7]),
             Report::Models(()),
