@@ -1,1 +1,75 @@
-//! Storage outside the node, for backups and archives: a mounted directory or an S3 bucket.
+//! Storage outside the node, for backups, the log archive and old history.
+//!
+//! A *location* is a directory or an `s3://bucket/prefix` URL. Both are passed as a [`Path`].
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `archive_disk` | the log archive as a disk of whole, encrypted files |
+//! | `history` | a node's data directory whose old segments are in a bucket |
+//! | `bucket`, `s3` | the operations on a bucket, and their implementation with `object_store` |
+//! | `probe` | checks that a location gives the guarantees that Fen needs |
+//!
+//! **Invariants.** The endpoint and the credentials come only from the standard `AWS_*` environment variables: there is
+//! no default endpoint, and no instance metadata service is queried. Archives and history are never written to a bucket
+//! unencrypted. All calls block.
+
+mod archive_disk;
+mod bucket;
+mod history;
+mod memory_file;
+mod probe;
+#[cfg(feature = "s3")]
+mod s3;
+#[cfg(test)]
+mod tests;
+
+pub use archive_disk::{create_exclusive, open_archive};
+pub use bucket::{Bucket, open_bucket};
+pub use history::{has_history_url, set_history_url, with_remote_history};
+pub use probe::{check_mount, probe};
+
+use fen_encryption::Keys;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// The environment variable that names the file with the keys of the log archive and of old history.
+pub const KEY_FILE_VARIABLE: &str = "FEN_ARCHIVE_KEY_FILE";
+
+const SCHEME: &str = "s3://";
+
+/// Returns whether a location is in a bucket.
+pub fn is_url(location: &Path) -> bool {
+    location.to_str().is_some_and(|text| text.starts_with(SCHEME))
+}
+
+/// Resolves a location that is relative to `directory`. A URL is returned unchanged.
+pub fn resolve(directory: &Path, location: &Path) -> PathBuf {
+    if is_url(location) { location.to_owned() } else { directory.join(location) }
+}
+
+/// Makes a location independent of the working directory.
+pub fn absolute(location: &Path) -> io::Result<PathBuf> {
+    if is_url(location) { Ok(location.to_owned()) } else { std::path::absolute(location) }
+}
+
+/// Loads the keys that [`KEY_FILE_VARIABLE`] names, if it is set.
+pub fn archive_keys() -> io::Result<Option<Keys>> {
+    let Some(file) = std::env::var_os(KEY_FILE_VARIABLE).filter(|file| !file.is_empty()) else {
+        return Ok(None);
+    };
+    let keys = Keys::from_file(Path::new(&file));
+    keys.map(Some).map_err(|reason| invalid_input(format!("{KEY_FILE_VARIABLE}: {reason}")))
+}
+
+/// Loads the keys for a bucket, which requires them.
+pub fn required_keys() -> io::Result<Keys> {
+    archive_keys()?.ok_or_else(|| {
+        invalid_input(format!(
+            "data in a bucket must be encrypted: set {KEY_FILE_VARIABLE} to a file with the output of `openssl rand -hex 32`"
+        ))
+    })
+}
+
+fn invalid_input(reason: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidInput, reason.into())
+}

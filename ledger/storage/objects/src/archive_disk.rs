@@ -1,0 +1,193 @@
+//! The log archive as a disk. Its files are written whole and never modified, so each maps to one object.
+//!
+//! | the caller | in a directory | in a bucket |
+//! |---|---|---|
+//! | writes `draft-N` and renames it | the same, with encrypted content | one `PUT` |
+//! | creates any other file and syncs it | an exclusive create | one `PUT` with `If-None-Match: *` |
+//!
+//! Encryption binds a file to its path in the archive. A file that fails authentication reads as empty, which every
+//! reader treats as corrupt. A missing key is an I/O error instead, so that no node appends to an archive that it cannot
+//! read. A directory may still hold unencrypted files from before it had a key; a bucket may not.
+
+use crate::bucket::{Bucket, open_bucket};
+use crate::memory_file::{Drafts, MemoryFile, read_all};
+use crate::{KEY_FILE_VARIABLE, archive_keys, invalid_input, is_url, required_keys};
+use fen_encryption::Keys;
+use fen_encryption::keys::{SEAL_OVERHEAD_BYTES, is_sealed};
+use fen_store::disk::{Disk, File, RealDisk};
+use fen_store::log_archive::{self, ArchiveError};
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Opens the log archive at a location, with the keys that the environment names. Does not access the location.
+pub fn open_archive(location: &Path) -> io::Result<Arc<dyn Disk>> {
+    let (backend, keys) = if is_url(location) {
+        (Backend::Bucket(open_bucket(location)?), Some(required_keys()?))
+    } else {
+        (Backend::Directory(Arc::new(RealDisk::shared(location))), archive_keys()?)
+    };
+    Ok(Arc::new(ArchiveDisk::new(backend, keys)))
+}
+
+/// Writes a file only if it does not exist. Of several concurrent callers, all but one get `AlreadyExists`.
+pub fn create_exclusive(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    disk.create(path)?.write_durable_at(bytes, 0)?;
+    match disk.sync_dir(path.parent().unwrap_or(Path::new(""))) {
+        // Some network file systems cannot sync a directory.
+        Err(error) if matches!(error.kind(), io::ErrorKind::Unsupported | io::ErrorKind::InvalidInput) => {
+            Ok(())
+        }
+        synced => synced,
+    }
+}
+
+#[derive(Clone)]
+pub(crate) enum Backend {
+    Directory(Arc<dyn Disk>),
+    Bucket(Arc<dyn Bucket>),
+}
+
+pub(crate) struct ArchiveDisk {
+    backend: Backend,
+    keys: Option<Arc<Keys>>,
+    drafts: Drafts,
+    /// The directories that were created in a bucket, which stores no empty ones.
+    directories: Mutex<BTreeSet<PathBuf>>,
+}
+
+/// Returns the writer's number if the path is that of a temporary file.
+fn writer_of(path: &Path) -> Option<u64> {
+    path.file_name()?.to_str()?.strip_prefix("draft-")?.parse().ok()
+}
+
+fn seal(keys: Option<&Keys>, path: &Path, bytes: &[u8]) -> io::Result<Vec<u8>> {
+    match keys {
+        Some(keys) => keys.seal(&path.to_string_lossy(), bytes).map_err(io::Error::other),
+        None => Ok(bytes.to_vec()),
+    }
+}
+
+fn starts_sealed(file: &dyn File) -> io::Result<bool> {
+    if file.size()? < SEAL_OVERHEAD_BYTES {
+        return Ok(false);
+    }
+    let mut header = vec![0; usize::try_from(SEAL_OVERHEAD_BYTES).map_err(io::Error::other)?];
+    file.read_at(&mut header, 0)?;
+    Ok(is_sealed(&header))
+}
+
+impl ArchiveDisk {
+    pub(crate) fn new(backend: Backend, keys: Option<Keys>) -> Self {
+        Self { backend, keys: keys.map(Arc::new), drafts: Drafts::default(), directories: Mutex::default() }
+    }
+
+    fn decrypt(&self, path: &Path, stored: Vec<u8>) -> io::Result<Vec<u8>> {
+        if !is_sealed(&stored) {
+            return Ok(Vec::new());
+        }
+        let keys = self.keys.as_ref().filter(|keys| !keys.lacks_key_for(&stored)).ok_or_else(|| {
+            invalid_input(format!(
+                "the file is encrypted with a key that is not in the file that {KEY_FILE_VARIABLE} names"
+            ))
+        })?;
+        Ok(keys.open(&path.to_string_lossy(), stored).unwrap_or_default())
+    }
+}
+
+impl Disk for ArchiveDisk {
+    fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        let stored = match &self.backend {
+            Backend::Directory(disk) => {
+                let file = disk.open(path)?;
+                if !starts_sealed(&*file)? {
+                    return Ok(file);
+                }
+                read_all(&*file)?
+            }
+            Backend::Bucket(bucket) => bucket.get(path)?,
+        };
+        Ok(Arc::new(MemoryFile::of(self.decrypt(path, stored)?)))
+    }
+
+    fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        if let (Backend::Directory(disk), None) = (&self.backend, &self.keys) {
+            return disk.create(path);
+        }
+        if writer_of(path).is_some() {
+            return Ok(self.drafts.create(path));
+        }
+        let (backend, keys, path) = (self.backend.clone(), self.keys.clone(), path.to_owned());
+        Ok(Arc::new(MemoryFile::with_commit(Box::new(move |bytes| {
+            let sealed = seal(keys.as_deref(), &path, bytes)?;
+            match &backend {
+                Backend::Directory(disk) => create_exclusive(&**disk, &path, &sealed),
+                Backend::Bucket(bucket) => bucket.put_new(&path, &sealed),
+            }
+        }))))
+    }
+
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        match &self.backend {
+            Backend::Directory(disk) => disk.create_dir(path),
+            Backend::Bucket(_) => {
+                self.directories.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned());
+                Ok(())
+            }
+        }
+    }
+
+    fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
+        let names = match &self.backend {
+            Backend::Directory(disk) => return disk.list(directory),
+            Backend::Bucket(bucket) => bucket.list(directory)?,
+        };
+        if names.is_empty()
+            && !self.directories.lock().unwrap_or_else(PoisonError::into_inner).contains(directory)
+        {
+            return Err(io::Error::new(
+                io::ErrorKind::NotFound,
+                "the bucket has no objects with this prefix",
+            ));
+        }
+        Ok(names)
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        if let (Backend::Directory(disk), None) = (&self.backend, &self.keys) {
+            return disk.rename(from, to);
+        }
+        let draft = self.drafts.take(from).ok_or(io::ErrorKind::NotFound)?;
+        let sealed = seal(self.keys.as_deref(), to, &draft.bytes())?;
+        match &self.backend {
+            Backend::Directory(disk) => {
+                match log_archive::put(&**disk, to, &sealed, writer_of(from).unwrap_or(0)) {
+                    Ok(()) => Ok(()),
+                    Err(ArchiveError::Io { source, .. }) => Err(source),
+                    Err(error) => Err(io::Error::other(error.to_string())),
+                }
+            }
+            Backend::Bucket(bucket) => bucket.put(to, &sealed),
+        }
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        if self.drafts.take(path).is_some() {
+            return Ok(());
+        }
+        match &self.backend {
+            Backend::Directory(disk) => disk.remove(path),
+            Backend::Bucket(_) if writer_of(path).is_some() => Ok(()),
+            Backend::Bucket(bucket) => bucket.remove(path),
+        }
+    }
+
+    fn sync_dir(&self, directory: &Path) -> io::Result<()> {
+        match (&self.backend, &self.keys) {
+            (Backend::Directory(disk), None) => disk.sync_dir(directory),
+            // The rename or the sync has made the file durable.
+            (Backend::Directory(_), Some(_)) | (Backend::Bucket(_), _) => Ok(()),
+        }
+    }
+}

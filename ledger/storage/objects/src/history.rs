@@ -1,0 +1,241 @@
+//! Old history in a bucket: a data directory in which `journal/archive` continues at the URL in `journal/archive.url`.
+//!
+//! New files of that directory go to the bucket. Files that were there before stay on the disk. A segment is encrypted in
+//! blocks, each bound to the segment's name, its number and the segment's length, so that a query downloads only the
+//! blocks that it reads.
+//!
+//! **Invariants.** An upload is read back before it is reported complete, because the caller then deletes the original.
+//! An unreachable bucket looks like an unmounted disk: its segments are missing, and everything else works.
+
+use crate::bucket::{Bucket, open_bucket};
+use crate::memory_file::{Drafts, read_all};
+use crate::{invalid_input, required_keys};
+use fen_encryption::Keys;
+use fen_encryption::keys::SEAL_OVERHEAD_BYTES;
+use fen_store::disk::{Disk, File};
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+const ARCHIVE: &str = "journal/archive";
+const URL_EXTENSION: &str = "url";
+const BLOCK_BYTES: u64 = 64 << 10;
+const SEALED_BLOCK_BYTES: u64 = BLOCK_BYTES + SEAL_OVERHEAD_BYTES;
+
+/// Wraps a node's data directory, so that it follows the URLs that [`set_history_url`] records.
+pub fn with_remote_history(disk: Arc<dyn Disk>) -> Arc<dyn Disk> {
+    Arc::new(HistoryDisk::new(disk, Box::new(Remote::open)))
+}
+
+/// Returns whether a journal's `archive` directory continues in a bucket.
+pub fn has_history_url(archive: &Path) -> bool {
+    archive.with_extension(URL_EXTENSION).exists()
+}
+
+/// Makes a journal's `archive` directory continue in a bucket. The URL cannot be changed afterwards.
+pub fn set_history_url(archive: &Path, url: &Path) -> io::Result<()> {
+    Remote::open(url)?.bucket.list(Path::new(""))?;
+    let (path, url) = (archive.with_extension(URL_EXTENSION), url.to_string_lossy());
+    match fs::read_to_string(&path) {
+        Ok(recorded) if recorded == url => return Ok(()),
+        Ok(recorded) => {
+            return Err(invalid_input(format!("the old history of this replica is in {recorded}")));
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        Err(error) => return Err(error),
+    }
+    let draft = archive.with_extension("draft");
+    let mut file = fs::File::create(&draft)?;
+    file.write_all(url.as_bytes())?;
+    file.sync_all()?;
+    fs::rename(&draft, &path)?;
+    fs::File::open(archive.parent().unwrap_or(Path::new(".")))?.sync_all()
+}
+
+/// The bucket of one journal, and its keys.
+pub(crate) struct Remote {
+    pub(crate) bucket: Arc<dyn Bucket>,
+    pub(crate) keys: Keys,
+}
+
+fn block_name(name: &Path, block: u64, size: u64) -> String {
+    format!("{}#{block}/{size}", name.display())
+}
+
+impl Remote {
+    fn open(url: &Path) -> io::Result<Self> {
+        Ok(Self { bucket: open_bucket(url)?, keys: required_keys()? })
+    }
+
+    fn upload(&self, name: &Path, bytes: &[u8]) -> io::Result<()> {
+        let mut sealed = Vec::new();
+        for (number, block) in
+            (0..).zip(bytes.chunks(usize::try_from(BLOCK_BYTES).map_err(io::Error::other)?))
+        {
+            let name = block_name(name, number, bytes.len() as u64);
+            sealed.extend(self.keys.seal(&name, block).map_err(io::Error::other)?);
+        }
+        self.bucket.put(name, &sealed)?;
+        if self.bucket.get(name)? != sealed {
+            return Err(io::Error::other("the bucket returned other bytes than were uploaded"));
+        }
+        Ok(())
+    }
+}
+
+struct RemoteFile {
+    remote: Arc<Remote>,
+    name: PathBuf,
+    /// The length of the object.
+    stored_size: u64,
+}
+
+impl File for RemoteFile {
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        let (size, end) = (self.size()?, offset.saturating_add(buffer.len() as u64));
+        if end > size {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        if buffer.is_empty() {
+            return Ok(());
+        }
+        let first = offset / BLOCK_BYTES;
+        let range = first * SEALED_BLOCK_BYTES
+            ..(end.div_ceil(BLOCK_BYTES) * SEALED_BLOCK_BYTES).min(self.stored_size);
+        let sealed = self.remote.bucket.get_range(&self.name, range)?;
+        let to_index = |offset: u64| usize::try_from(offset).map_err(io::Error::other);
+        let mut plain = Vec::new();
+        for (number, block) in (first..).zip(sealed.chunks(to_index(SEALED_BLOCK_BYTES)?)) {
+            let opened = self.remote.keys.open(&block_name(&self.name, number, size), block.to_vec());
+            plain.extend(opened.map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))?);
+        }
+        let start = to_index(offset % BLOCK_BYTES)?;
+        let source = plain.get(start..start + buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
+        buffer.copy_from_slice(source);
+        Ok(())
+    }
+
+    fn write_at(&self, _buffer: &[u8], _offset: u64) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn size(&self) -> io::Result<u64> {
+        Ok(self
+            .stored_size
+            .saturating_sub(self.stored_size.div_ceil(SEALED_BLOCK_BYTES) * SEAL_OVERHEAD_BYTES))
+    }
+
+    fn allocate(&self, _size: u64) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
+    }
+}
+
+type Connect = Box<dyn Fn(&Path) -> io::Result<Remote> + Send + Sync>;
+
+pub(crate) struct HistoryDisk {
+    local: Arc<dyn Disk>,
+    connect: Connect,
+    /// By archive directory.
+    remotes: Mutex<BTreeMap<PathBuf, Arc<Remote>>>,
+    drafts: Drafts,
+}
+
+fn is_missing<T>(result: &io::Result<T>) -> bool {
+    result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+}
+
+fn name_of(path: &Path) -> &Path {
+    Path::new(path.file_name().unwrap_or_default())
+}
+
+impl HistoryDisk {
+    pub(crate) fn new(local: Arc<dyn Disk>, connect: Connect) -> Self {
+        Self { local, connect, remotes: Mutex::default(), drafts: Drafts::default() }
+    }
+
+    /// Returns the bucket in which a directory continues, if any.
+    fn remote(&self, directory: &Path) -> io::Result<Option<Arc<Remote>>> {
+        if !directory.ends_with(ARCHIVE) {
+            return Ok(None);
+        }
+        let mut remotes = self.remotes.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(remote) = remotes.get(directory) {
+            return Ok(Some(remote.clone()));
+        }
+        let file = self.local.open(&directory.with_extension(URL_EXTENSION));
+        if is_missing(&file) {
+            return Ok(None);
+        }
+        let url = String::from_utf8(read_all(&*file?)?).map_err(io::Error::other)?;
+        let remote = Arc::new((self.connect)(Path::new(&url))?);
+        remotes.insert(directory.to_owned(), remote.clone());
+        Ok(Some(remote))
+    }
+
+    fn remote_of_file(&self, path: &Path) -> io::Result<Option<Arc<Remote>>> {
+        path.parent().map_or(Ok(None), |directory| self.remote(directory))
+    }
+}
+
+impl Disk for HistoryDisk {
+    fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        let local = self.local.open(path);
+        if !is_missing(&local) {
+            return local;
+        }
+        let Some(remote) = self.remote_of_file(path)? else { return local };
+        let name = name_of(path).to_owned();
+        let stored_size =
+            remote.bucket.size(&name).map_err(|error| io::Error::new(io::ErrorKind::NotFound, error))?;
+        Ok(Arc::new(RemoteFile { remote, name, stored_size }))
+    }
+
+    fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        if self.remote_of_file(path)?.is_some() {
+            return Ok(self.drafts.create(path));
+        }
+        self.local.create(path)
+    }
+
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.local.create_dir(path)
+    }
+
+    fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
+        let local = self.local.list(directory);
+        let Some(remote) = self.remote(directory)? else { return local };
+        let mut names = if is_missing(&local) { Vec::new() } else { local? };
+        names.extend(remote.bucket.list(Path::new("")).unwrap_or_default());
+        names.sort();
+        names.dedup();
+        Ok(names)
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        match (self.drafts.take(from), self.remote_of_file(to)?) {
+            (Some(draft), Some(remote)) => remote.upload(name_of(to), &draft.bytes()),
+            (None, _) | (_, None) => self.local.rename(from, to),
+        }
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        if self.drafts.take(path).is_some() {
+            return Ok(());
+        }
+        let local = self.local.remove(path);
+        match self.remote_of_file(path)? {
+            Some(remote) if is_missing(&local) => remote.bucket.remove(name_of(path)),
+            Some(_) | None => local,
+        }
+    }
+
+    fn sync_dir(&self, directory: &Path) -> io::Result<()> {
+        self.local.sync_dir(directory)
+    }
+}

@@ -1,0 +1,84 @@
+//! Files that exist only in memory: an object that was downloaded, or one that has not been uploaded yet.
+
+use fen_store::disk::File;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Stores a file's content when the file is synced.
+pub(crate) type Commit = Box<dyn Fn(&[u8]) -> io::Result<()> + Send + Sync>;
+
+#[derive(Default)]
+pub(crate) struct MemoryFile {
+    bytes: Mutex<Vec<u8>>,
+    commit: Option<Commit>,
+}
+
+impl MemoryFile {
+    pub(crate) fn of(bytes: Vec<u8>) -> Self {
+        Self { bytes: Mutex::new(bytes), commit: None }
+    }
+
+    pub(crate) fn with_commit(commit: Commit) -> Self {
+        Self { bytes: Mutex::default(), commit: Some(commit) }
+    }
+
+    pub(crate) fn bytes(&self) -> MutexGuard<'_, Vec<u8>> {
+        self.bytes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl File for MemoryFile {
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        let (bytes, start) = (self.bytes(), usize::try_from(offset).map_err(io::Error::other)?);
+        let source =
+            bytes.get(start..start.saturating_add(buffer.len())).ok_or(io::ErrorKind::UnexpectedEof)?;
+        buffer.copy_from_slice(source);
+        Ok(())
+    }
+
+    fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
+        self.allocate(offset + buffer.len() as u64)?;
+        let start = usize::try_from(offset).map_err(io::Error::other)?;
+        self.bytes()[start..start + buffer.len()].copy_from_slice(buffer);
+        Ok(())
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.commit.as_ref().map_or(Ok(()), |commit| commit(&self.bytes()))
+    }
+
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.bytes().len() as u64)
+    }
+
+    fn allocate(&self, size: u64) -> io::Result<()> {
+        let mut bytes = self.bytes();
+        let size = usize::try_from(size).map_err(io::Error::other)?.max(bytes.len());
+        bytes.resize(size, 0);
+        Ok(())
+    }
+}
+
+/// Temporary files that wait for their rename. Only then is the name known to which their encryption is bound.
+#[derive(Default)]
+pub(crate) struct Drafts(Mutex<BTreeMap<PathBuf, Arc<MemoryFile>>>);
+
+impl Drafts {
+    pub(crate) fn create(&self, path: &Path) -> Arc<MemoryFile> {
+        let file = Arc::new(MemoryFile::default());
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned(), file.clone());
+        file
+    }
+
+    pub(crate) fn take(&self, path: &Path) -> Option<Arc<MemoryFile>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(path)
+    }
+}
+
+pub(crate) fn read_all(file: &dyn File) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; usize::try_from(file.size()?).map_err(io::Error::other)?];
+    file.read_at(&mut bytes, 0)?;
+    Ok(bytes)
+}

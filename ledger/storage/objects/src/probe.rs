@@ -1,0 +1,94 @@
+//! Checks that a location gives the guarantees that backups, the log archive and the fence rely on.
+//!
+//! [`probe`] tests those that one machine can observe. It cannot observe whether a synced file has left the machine, so
+//! [`check_mount`] rejects by name the file systems that emulate a directory on a bucket.
+
+use crate::archive_disk::create_exclusive;
+use crate::memory_file::read_all;
+use fen_store::disk::Disk;
+use std::io;
+use std::path::Path;
+
+/// The type or source of a mount, as the kernel lists it, and the product's name.
+const BUCKET_MOUNTS: [(&str, &str); 7] = [
+    ("fuse.rclone", "rclone mount"),
+    ("fuse.s3fs", "s3fs"),
+    ("mountpoint-s3", "Mountpoint for Amazon S3"),
+    ("fuse.goofys", "goofys"),
+    ("fuse.geesefs", "GeeseFS"),
+    ("fuse.gcsfuse", "Cloud Storage FUSE"),
+    ("blobfuse2", "BlobFuse"),
+];
+
+/// Rejects a directory on a mounted bucket. The directory need not exist yet.
+pub fn check_mount(location: &Path) -> Result<(), String> {
+    if crate::is_url(location) {
+        return Ok(());
+    }
+    let absolute = std::path::absolute(location).unwrap_or_default();
+    let Some(directory) = absolute.ancestors().find_map(|ancestor| ancestor.canonicalize().ok()) else {
+        return Ok(());
+    };
+    let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
+    bucket_mount(&mounts, &directory).map_or(Ok(()), |product| {
+        Err(format!(
+            "{} is a bucket mounted with {product}, which does not guarantee that a synced file is durable and visible \
+             to other machines: use an s3:// URL or a network file system",
+            location.display()
+        ))
+    })
+}
+
+/// Returns the product that provides a directory, if it is a mounted bucket.
+pub(crate) fn bucket_mount(mounts: &str, directory: &Path) -> Option<&'static str> {
+    let containing = mounts.lines().filter_map(|line| {
+        let mut fields = line.split(' ');
+        let (source, point, kind) = (fields.next()?, fields.next()?.replace("\\040", " "), fields.next()?);
+        directory.starts_with(&point).then_some((point.len(), source, kind))
+    });
+    // Of two mounts on one point, the later hides the earlier.
+    let (_, source, kind) = containing.max_by_key(|(length, _, _)| *length)?;
+    BUCKET_MOUNTS.iter().find(|(name, _)| *name == kind || *name == source).map(|(_, product)| *product)
+}
+
+/// Exercises an existing directory with a temporary file. The error names the first guarantee that it lacks.
+/// Concurrent callers need different `writer` numbers.
+pub fn probe(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), String> {
+    let name = format!("probe-{writer}");
+    let (path, draft) = (directory.join(&name), directory.join(format!("draft-{}", u64::MAX - writer)));
+    let holds = |content: &[u8]| Ok(read_all(&*disk.open(&path)?)? == content);
+    let is_listed = || disk.list(directory).map(|names| names.contains(&name));
+    let is_rejected = |created: io::Result<()>| match created {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => holds(b"first"),
+        created => created.map(|()| false),
+    };
+    let replace = || {
+        disk.create(&draft)?.write_durable_at(b"third", 0)?;
+        disk.rename(&draft, &path)?;
+        holds(b"third")
+    };
+    // An earlier probe may have been interrupted.
+    drop((disk.remove(&path), disk.remove(&draft)));
+    let checked = (|| {
+        require(
+            "reading a file after writing it",
+            create_exclusive(disk, &path, b"first").and_then(|()| holds(b"first")),
+        )?;
+        require("listing a new file", is_listed())?;
+        require("conditional writes", is_rejected(create_exclusive(disk, &path, b"second")))?;
+        require("replacing a file", replace())?;
+        require("deleting a file", disk.remove(&path).and_then(|()| is_listed()).map(|is_listed| !is_listed))
+    })();
+    if checked.is_err() {
+        drop((disk.remove(&path), disk.remove(&draft)));
+    }
+    checked
+}
+
+fn require(guarantee: &str, observed: io::Result<bool>) -> Result<(), String> {
+    match observed {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(format!("the storage does not support {guarantee}")),
+        Err(error) => Err(format!("the storage failed the check for {guarantee}: {error}")),
+    }
+}
