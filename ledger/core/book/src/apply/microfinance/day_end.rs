@@ -1,0 +1,88 @@
+//! The day-end of takings loans and security: collects unpaid minimums, ages arrears, writes off by rule, and
+//! recalculates the provision relief of the secured loans that have changed.
+
+use super::posting::PostingDetails;
+use crate::book::Book;
+use crate::day_end_item::DayEndItem;
+use crate::loan::control::{Position, Role};
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::microfinance::register::LoanKey;
+use crate::microfinance::security::pro_rata;
+use crate::microfinance::{PROVISION_CODE, TAKINGS_REPAYMENT_CODE};
+use crate::quantity::{AccountSlot, Timestamp};
+use fen_terms::Day;
+
+impl Book {
+    /// Processes at most `budget` loans at the start of a day and returns their number.
+    pub(crate) fn roll_microfinance(&mut self, day: Day, budget: usize, timestamp: &mut Timestamp) -> usize {
+        for count in 0..budget {
+            let state = &self.microfinance;
+            if let Some((_, key)) = state.calendar.first().copied().filter(|(on, _)| *on <= day) {
+                self.day_end_item = Some(DayEndItem::Borrower(key.0.get()));
+                *timestamp = self.roll_takings_loan(key, day, *timestamp);
+            } else if let Some((on, id)) = state.stale.first().copied().filter(|(on, _)| *on <= day) {
+                let borrower =
+                    state.secured.get(&id).and_then(|security| self.accounts.slot_of(security.borrower));
+                self.day_end_item = borrower.map(|slot| DayEndItem::Borrower(slot.get()));
+                self.microfinance.stale.remove(&(on, id));
+                // A loan that has moved to another shard is processed there.
+                if borrower.is_some() {
+                    *timestamp = self.post_relief(id, day, *timestamp);
+                }
+            } else {
+                return count;
+            }
+        }
+        budget
+    }
+
+    fn roll_takings_loan(&mut self, key: LoanKey, day: Day, after: Timestamp) -> Timestamp {
+        if !self.accounts.serves(self.accounts.get(key.0).id) {
+            self.microfinance.unschedule(key);
+            return after;
+        }
+        let amount = self.microfinance.loan(key).arrears(day).0.min(self.free_funds(key.0, Money::ZERO));
+        let code = if amount.is_zero() { PROVISION_CODE } else { TAKINGS_REPAYMENT_CODE };
+        let details = PostingDetails { external: Some((key.0, amount)), code, day, after };
+        let closed = day.plus_days(-1).unwrap_or(day);
+        let mut last = self.change_takings_loan(key, details, &|loan| {
+            if amount.is_positive() {
+                loan.repay(amount, closed);
+            }
+        });
+        let loan = self.microfinance.loan(key);
+        let (id, (overdue, days_past_due)) = (loan.id, loan.arrears(day));
+        let days_max = self.loans.version(loan.product_id, loan.product_version).write_off_days;
+        if overdue.is_positive() && days_max.is_some_and(|days| days_past_due >= u32::from(days)) {
+            last = self.post_takings_write_off(key, day, last);
+        }
+        self.schedule_relief(id, day);
+        last
+    }
+
+    /// Posts the change in the part of a loan's provision that its cover makes unnecessary.
+    fn post_relief(&mut self, id: LoanId, day: Day, after: Timestamp) -> Timestamp {
+        let relief = self.exposure(id).map_or(Money::ZERO, |loan| {
+            pro_rata(loan.provision, self.recognised_cover(&loan), loan.principal)
+        });
+        let Some(security) = self.microfinance.secured.get_mut(&id) else { return after };
+        let increase = relief - core::mem::replace(&mut security.relief, relief);
+        let product_id = security.product_id;
+        let mut change = Position::default();
+        change[Role::Provision] = increase;
+        change[Role::ProvisionExpense] = -increase;
+        let details = PostingDetails { external: None, code: PROVISION_CODE, day, after };
+        self.post_to_product((product_id, id), &change, details)
+    }
+
+    /// Removes a borrower's takings loans and provision relief from the day-end until their next change.
+    pub(crate) fn quarantine_borrower(&mut self, slot: AccountSlot) {
+        for index in 0..self.microfinance.account(slot).map_or(0, |account| account.loans.len()) {
+            self.microfinance.unschedule((slot, index));
+        }
+        let (borrower, secured) = (self.accounts.get(slot).id, &self.microfinance.secured);
+        let is_other = |id: &LoanId| secured.get(id).is_none_or(|security| security.borrower != borrower);
+        self.microfinance.stale.retain(|(_, id)| is_other(id));
+    }
+}

@@ -1,0 +1,260 @@
+//! Reads takings loans and security, for queries and for the operations that depend on them.
+
+use crate::book::Book;
+use crate::loan::classes::Class;
+use crate::loan::control::Role;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
+use crate::loan::view::LoanState;
+use crate::microfinance::Microfinance;
+use crate::microfinance::register::LoanKey;
+use crate::microfinance::security::{Guarantee, ItemKey, LoanSecurity};
+use crate::microfinance::takings::percent_of;
+use crate::microfinance::view::{
+    AccountSecurityView, CollateralView, GuaranteeView, PledgeView, SecurityView, TakingsSummary, TakingsView,
+};
+use crate::quantity::{AccountId, LedgerCode};
+
+/// The properties of a loan of either kind that its security depends on.
+#[derive(Clone, Copy)]
+pub(super) struct Exposure {
+    pub(super) id: LoanId,
+    pub(super) account_id: AccountId,
+    pub(super) product_id: ProductId,
+    pub(super) ledger: LedgerCode,
+    /// The amount in proportion to which guarantees are released. A write-off does not reduce it.
+    pub(super) debt: Money,
+    /// The principal on the balance sheet.
+    pub(super) principal: Money,
+    /// The amount for which security can be called: the arrears, or everything after a write-off.
+    pub(super) overdue: Money,
+    /// The posted provision, before any relief.
+    pub(super) provision: Money,
+    pub(super) is_written_off: bool,
+    /// The days past due, the class, the stage, and whether the loan is in non-accrual.
+    pub(super) classification: (u32, Class, u8, bool),
+}
+
+impl Book {
+    /// Returns the state of takings loans and security.
+    pub fn microfinance(&self) -> &Microfinance {
+        &self.microfinance
+    }
+
+    /// Returns the borrower's account for a loan of either kind, even if it has moved to another shard.
+    pub fn borrower_of(&self, id: LoanId) -> Option<AccountId> {
+        let takings = self.microfinance.by_id.get(&id).map(|(slot, _)| self.accounts.get(*slot).id);
+        takings.or_else(|| self.loans.whose(id, &self.accounts))
+    }
+
+    /// Returns a takings loan's summary, unless it has moved to another shard.
+    fn takings_summary(&self, key: LoanKey) -> Option<TakingsSummary> {
+        let (loan, account) = (self.microfinance.loan(key), self.accounts.read(key.0));
+        if !self.accounts.serves(account.id) {
+            return None;
+        }
+        let classes = &self.loans.version(loan.product_id, loan.product_version).classes;
+        let today = self.loans.today().max(loan.as_of);
+        let (overdue, days_past_due) = loan.arrears(today);
+        let is_written_off = loan.repaid_at_write_off.is_some();
+        Some(TakingsSummary {
+            id: loan.id,
+            account_id: account.id,
+            product_id: loan.product_id,
+            ledger: account.ledger,
+            disbursed_on: loan.disbursed_on,
+            amount: Money::from_minor(loan.terms.amount.get()),
+            repaid: loan.repaid,
+            owed: loan.owed(),
+            principal: loan.principal(),
+            overdue: if is_written_off { loan.owed() } else { overdue },
+            days_past_due,
+            class: if is_written_off { Class::Loss } else { classes.class(days_past_due) },
+            stage: if is_written_off { 3 } else { classes.stage(days_past_due) },
+            is_non_accrual: classes.is_non_accrual(days_past_due),
+            provision: loan.provision,
+            lost_principal: is_written_off.then(|| loan.balance()),
+            recovered: loan.recovered(),
+            next_due: loan.next_due(today),
+        })
+    }
+
+    /// Iterates over the takings loans of the customers that this book serves, in order of id.
+    pub fn takings_loans(&self) -> impl Iterator<Item = TakingsSummary> + '_ {
+        self.microfinance.by_id.values().filter_map(|key| self.takings_summary(*key))
+    }
+
+    /// Returns a takings loan as of the business date.
+    pub fn takings_loan(&self, id: LoanId) -> Option<TakingsView> {
+        let key = *self.microfinance.by_id.get(&id)?;
+        let loan = self.microfinance.loan(key);
+        Some(TakingsView {
+            summary: self.takings_summary(key)?,
+            terms: loan.terms,
+            fee_earned: loan.fee_earned,
+            written_off: loan.repaid_at_write_off.map_or(Money::ZERO, |repaid| loan.terms.total() - repaid),
+            expected_payment: Money::from_minor(loan.amortisation.payment),
+            expected_payments: loan.amortisation.payments,
+            daily_rate: loan.amortisation.daily_rate(),
+            expected_annual_cost: loan.expected_cost(),
+            annual_cost: loan.actual_cost(self.loans.today()),
+        })
+    }
+
+    /// Returns an account's takings loans, oldest first.
+    pub fn takings_loans_of(&self, account: AccountId) -> Vec<TakingsView> {
+        let account = self.accounts.slot_of(account).and_then(|slot| self.microfinance.account(slot));
+        account
+            .into_iter()
+            .flat_map(|account| &account.loans)
+            .filter_map(|loan| self.takings_loan(loan.id))
+            .collect()
+    }
+
+    pub(super) fn exposure(&self, id: LoanId) -> Option<Exposure> {
+        let Some(key) = self.microfinance.by_id.get(&id) else { return self.ordinary_exposure(id) };
+        let loan = self.takings_summary(*key)?;
+        Some(Exposure {
+            id,
+            account_id: loan.account_id,
+            product_id: loan.product_id,
+            ledger: loan.ledger,
+            debt: loan.owed,
+            principal: loan.principal,
+            overdue: loan.overdue,
+            provision: loan.provision,
+            is_written_off: loan.lost_principal.is_some(),
+            classification: (loan.days_past_due, loan.class, loan.stage, loan.is_non_accrual),
+        })
+    }
+
+    fn ordinary_exposure(&self, id: LoanId) -> Option<Exposure> {
+        let (slot, loan) = (self.loans.register.slot_of(id)?, self.loans.view(id, &self.accounts)?);
+        let (debt, overdue) = match (loan.state, loan.given_up) {
+            (LoanState::WrittenOff, Some(lost)) => {
+                let claim = (lost.parts.total() - lost.recovered).or_zero();
+                (claim.min(lost.parts.principal), claim)
+            }
+            (LoanState::Active | LoanState::ChargedOff, _) => {
+                (loan.outstanding.principal, loan.overdue.total())
+            }
+            _ => (Money::ZERO, Money::ZERO),
+        };
+        let standing = loan.standing;
+        Some(Exposure {
+            id,
+            account_id: loan.account_id,
+            product_id: loan.product_id,
+            ledger: self.loans.product(loan.product_id)?.ledger,
+            debt,
+            principal: if loan.state == LoanState::Active { debt } else { Money::ZERO },
+            overdue,
+            provision: -self.loans.posted_state(slot).0[Role::Provision],
+            is_written_off: loan.state == LoanState::WrittenOff,
+            classification: (standing.days_past_due, standing.class, standing.stage, standing.is_non_accrual),
+        })
+    }
+
+    /// Returns the amount on hold for a guarantee, or zero if the guarantor has moved to another shard.
+    fn held_for(&self, guarantor: AccountId, loan_id: LoanId, guarantee: &Guarantee) -> Money {
+        let restrictions = self.accounts.slot_of(guarantor).and_then(|slot| self.purposes.get(slot));
+        let hold = restrictions.and_then(|restrictions| restrictions.holds.get(&loan_id));
+        Money::from_minor(hold.map_or(0, |hold| hold.amount.get()).min(guarantee.held.to_amount().get()))
+    }
+
+    /// Returns the part of a guarantee's hold that the account's balance covers after all other holds.
+    pub(super) fn callable(&self, guarantor: AccountId, loan_id: LoanId, guarantee: &Guarantee) -> Money {
+        let held = self.held_for(guarantor, loan_id, guarantee);
+        self.accounts.slot_of(guarantor).map_or(Money::ZERO, |slot| held.min(self.free_funds(slot, held)))
+    }
+
+    /// Returns a loan's cover from guarantees and from collateral.
+    fn cover(&self, id: LoanId, security: &LoanSecurity) -> (Money, Money) {
+        let guarantees = security.guarantees.iter();
+        let held = guarantees.map(|(guarantor, guarantee)| self.callable(*guarantor, id, guarantee)).sum();
+        let pledges = security.pledges.keys().filter_map(|key| self.pledge_view(id, *key));
+        (held, pledges.map(|pledge| pledge.cover).sum())
+    }
+
+    /// Returns the part of a loan's principal that its product exempts from provisioning.
+    pub(super) fn recognised_cover(&self, loan: &Exposure) -> Money {
+        let state = &self.microfinance;
+        let (Some(security), Some(policy)) =
+            (state.secured.get(&loan.id), state.policies.get(&loan.product_id))
+        else {
+            return Money::ZERO;
+        };
+        let (held, pledged) = self.cover(loan.id, security);
+        let group = security.group.and_then(|leader| state.groups.get(&leader));
+        let is_liable = |member: &AccountId| *member != loan.account_id && self.accounts.serves(*member);
+        let has_group = group.is_some_and(|group| group.members.iter().any(is_liable));
+        let by_group = if has_group { percent_of(loan.principal, policy.group) } else { Money::ZERO };
+        (percent_of(held, policy.guarantee) + percent_of(pledged, policy.collateral) + by_group)
+            .min(loan.principal)
+    }
+
+    fn guarantee_view(&self, loan_id: LoanId, guarantor: AccountId) -> Option<GuaranteeView> {
+        let guarantee = self.microfinance.secured.get(&loan_id)?.guarantees.get(&guarantor)?;
+        Some(GuaranteeView {
+            loan_id,
+            guarantor_account_id: guarantor,
+            amount: guarantee.amount,
+            held: self.held_for(guarantor, loan_id, guarantee),
+            called: guarantee.called,
+        })
+    }
+
+    fn pledge_view(&self, loan_id: LoanId, key: ItemKey) -> Option<PledgeView> {
+        let security = self.microfinance.secured.get(&loan_id)?;
+        let amount = *security.pledges.get(&key)?;
+        // After a shard split, only the owner's shard knows the item's value.
+        let counts = security.is_owed && self.accounts.serves(key.0);
+        let cover = if counts { self.microfinance.pledge_cover(key, amount) } else { Money::ZERO };
+        Some(PledgeView { loan_id, owner_account_id: key.0, collateral_id: key.1, amount, cover })
+    }
+
+    /// Returns the security of a loan of either kind, which may be empty, or `None` if there is no such loan.
+    pub fn loan_security(&self, id: LoanId) -> Option<SecurityView> {
+        let (loan, unsecured) = (self.exposure(id)?, LoanSecurity::default());
+        let security = self.microfinance.secured.get(&id).unwrap_or(&unsecured);
+        let (held, pledged) = self.cover(id, security);
+        Some(SecurityView {
+            loan_id: id,
+            account_id: loan.account_id,
+            ledger: loan.ledger,
+            principal: loan.principal,
+            overdue: loan.overdue,
+            secured: held + pledged,
+            recognised: self.recognised_cover(&loan),
+            provision_relief: security.relief,
+            guarantees: security.guarantees.keys().filter_map(|one| self.guarantee_view(id, *one)).collect(),
+            pledges: security.pledges.keys().filter_map(|key| self.pledge_view(id, *key)).collect(),
+            group_leader_account_id: security.group,
+            group_called: security.group_called,
+        })
+    }
+
+    /// Returns the guarantees, the collateral and the group of an account, or `None` if it does not exist.
+    pub fn account_security(&self, account_id: AccountId) -> Option<AccountSecurityView> {
+        let (state, slot) = (&self.microfinance, self.accounts.slot_of(account_id)?);
+        let own = (account_id, 0)..=(account_id, u128::MAX);
+        let guarantees = state.guaranteed.range(own.clone());
+        let collateral = state.collateral.range(own).map(|(key, item)| CollateralView {
+            collateral_id: key.1,
+            kind: item.kind,
+            value: item.value(),
+            pledged: state.pledged(*key),
+            valuations: item.valuations.clone(),
+            pledges: item.loans.iter().filter_map(|id| self.pledge_view(*id, *key)).collect(),
+        });
+        let group = state.leaders.get(&account_id).and_then(|leader| state.groups.get(leader));
+        Some(AccountSecurityView {
+            account_id,
+            ledger: self.accounts.get(slot).ledger,
+            guarantees: guarantees.filter_map(|(_, id)| self.guarantee_view(*id, account_id)).collect(),
+            collateral: collateral.collect(),
+            group_members: group.map(|group| group.members.clone()).unwrap_or_default(),
+        })
+    }
+}

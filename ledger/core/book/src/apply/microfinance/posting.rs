@@ -1,0 +1,133 @@
+//! Posts changes of takings loans and of provision relief to a product's control accounts.
+
+use crate::account::AccountFlags;
+use crate::bank_ids::bank_id;
+use crate::book::Book;
+use crate::loan::control::{Position, legs};
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
+use crate::microfinance::register::LoanKey;
+use crate::microfinance::takings::TakingsLoan;
+use crate::plan::{Effect, Spending, TransferPlan};
+use crate::purpose::register::AccountRestrictions;
+use crate::quantity::{AccountSlot, Code, Timestamp};
+use crate::transfer::{Transfer, TransferFlags};
+use fen_terms::Day;
+
+/// Totals below this value cannot overflow from any posting.
+const SAFE_TOTAL_MAX: u128 = 1 << 120;
+
+/// The details of a posting other than its change to the control accounts.
+#[derive(Clone, Copy)]
+pub(super) struct PostingDetails {
+    /// The customer's account and the amount debited (positive) or credited (negative).
+    pub(super) external: Option<(AccountSlot, Money)>,
+    pub(super) code: u16,
+    /// The day as of which the loan is evaluated.
+    pub(super) day: Day,
+    /// The timestamp before that of the first transfer.
+    pub(super) after: Timestamp,
+}
+
+impl Book {
+    /// Returns whether an account's totals are too far from overflow for any loan posting to reach it.
+    pub(super) fn has_safe_totals(&self, slot: AccountSlot) -> bool {
+        let account = self.accounts.get(slot);
+        [account.debits_posted, account.debits_pending, account.credits_posted, account.credits_pending]
+            .iter()
+            .all(|total| total.get() < SAFE_TOTAL_MAX)
+    }
+
+    /// Returns the balance that is neither reserved nor held, if `released` of the holds is not counted. An
+    /// overdraft is not included, and a closed account has none.
+    pub(super) fn free_funds(&self, slot: AccountSlot, released: Money) -> Money {
+        let account = self.accounts.get(slot);
+        if account.flags.contains(AccountFlags::CLOSED) || !self.has_safe_totals(slot) {
+            return Money::ZERO;
+        }
+        let held = self.purposes.get(slot).map_or(0, AccountRestrictions::total_held);
+        let held = held.saturating_sub(released.to_amount().get());
+        let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
+        Money::from_minor(account.credits_posted.get().saturating_sub(debits).saturating_sub(held))
+    }
+
+    /// Posts a change as one linked chain and returns the last timestamp used. The caller has checked that
+    /// the customer's account can take it.
+    pub(super) fn post_to_product(
+        &mut self,
+        (product_id, loan_id): (ProductId, LoanId),
+        change: &Position,
+        details: PostingDetails,
+    ) -> Timestamp {
+        let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");
+        // The audit of the loan register allows for this part of the control accounts.
+        versions.settled.add(change);
+        let ledger = versions.current().ledger;
+        let mut buffer = core::mem::take(&mut self.leg_buffer);
+        legs(&versions.controls, change, details.external, &mut buffer);
+        let chain = Timestamp::new(details.after.get().saturating_add(1));
+        let mut timestamp = details.after;
+        for (index, leg) in buffer.iter().enumerate() {
+            timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+            let is_last = index.saturating_add(1) == buffer.len();
+            let record = Transfer {
+                id: bank_id(timestamp),
+                debit_account_id: self.accounts.get(leg.debit).id,
+                credit_account_id: self.accounts.get(leg.credit).id,
+                amount: leg.amount.to_amount(),
+                user_data_128: loan_id,
+                user_data_32: details.day.number().cast_unsigned(),
+                ledger,
+                code: Code::new(details.code),
+                flags: if is_last { TransferFlags::NONE } else { TransferFlags::LINKED },
+                timestamp,
+                ..Transfer::default()
+            };
+            let (debit, credit, spending) = (leg.debit, leg.credit, Spending::Exempt(Timestamp::ZERO));
+            self.post(&TransferPlan { record, debit, credit, chain, effect: Effect::Post, spending });
+        }
+        self.leg_buffer = buffer;
+        timestamp
+    }
+
+    /// Changes a takings loan, posts the difference in its position and updates everything that depends on
+    /// it. Returns the last timestamp used.
+    pub(super) fn change_takings_loan(
+        &mut self,
+        key: LoanKey,
+        details: PostingDetails,
+        change: &dyn Fn(&mut TakingsLoan),
+    ) -> Timestamp {
+        let before = self.microfinance.loan(key).position();
+        self.post_takings_loan(key, &before, details, change)
+    }
+
+    /// Like [`Book::change_takings_loan`], given the position that was posted before.
+    pub(super) fn post_takings_loan(
+        &mut self,
+        key: LoanKey,
+        before: &Position,
+        details: PostingDetails,
+        change: &dyn Fn(&mut TakingsLoan),
+    ) -> Timestamp {
+        let account = self.microfinance.account_mut(key.0);
+        let loan = &mut account.loans[key.1];
+        let woke_on = loan.wakes_on;
+        change(loan);
+        loan.evaluate(details.day, &self.loans.version(loan.product_id, loan.product_version).classes);
+        let (ids, wakes_on) = ((loan.product_id, loan.id), loan.wakes_on);
+        let difference = loan.position().since(before);
+        let repaid = details.external.map_or(Money::ZERO, |(_, amount)| amount.or_zero());
+        account.update_intervals(details.after, repaid);
+        if wakes_on != woke_on {
+            if let Some(day) = woke_on {
+                self.microfinance.calendar.remove(&(day, key));
+            }
+            self.microfinance.calendar.extend(wakes_on.map(|day| (day, key)));
+        }
+        let last = self.post_to_product(ids, &difference, details);
+        self.update_security(ids.1);
+        last
+    }
+}

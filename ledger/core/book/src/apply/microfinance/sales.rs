@@ -1,0 +1,266 @@
+//! Repays takings loans from sales, in the command that posts each sale.
+//!
+//! Every record needs its own timestamp, so in a book with takings loans a transfer gets eight:
+//!
+//! ```text
+//! | refund, if the transfer reverses a sale (3) | the transfer | repayment, if it is a sale (4) |
+//! ```
+//!
+//! The refund comes first because the reversal needs its funds. A book without takings loans runs its transfers
+//! as if this module did not exist. In any other, a transfer between other accounts costs two bit tests.
+//!
+//! **Invariant.** Later members of a linked chain are planned against a balance that is never above the one
+//! that posting leaves, so a chain cannot spend the share of its own sale.
+
+use super::posting::PostingDetails;
+use crate::bank_ids::Originator;
+use crate::book::Book;
+use crate::clearing::{Step, is_clearing, step_id};
+use crate::command::Command;
+use crate::command_batch::{Batch, EventPosition, run};
+use crate::loan::money::Money;
+use crate::microfinance::takings::TakingsLoan;
+use crate::microfinance::takings_account::Refund;
+use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE, TIMESTAMPS_PER_SALE};
+use crate::outcome::Outcome;
+use crate::plan::{Effect, Overlay, Spending, TransferPlan, TransferRequest, View};
+use crate::prefetch::Prefetch;
+use crate::quantity::{AccountSlot, Timestamp};
+use crate::reversal::takes_back;
+use crate::transfer::{Transfer, TransferFlags};
+use core::marker::PhantomData;
+
+/// [`TIMESTAMPS_PER_SALE`] as a number of timestamps.
+const STRIDE: u64 = 8;
+const _: () = assert!(TIMESTAMPS_PER_SALE == 8, "the two constants must be equal");
+
+/// The number of a transfer's timestamps that precede its own.
+const REFUND_TIMESTAMPS: u64 = 3;
+
+/// The flags that an exact reversal cannot have.
+const INEXACT: TransferFlags = TransferFlags::PENDING
+    .with(TransferFlags::POST_PENDING_TRANSFER)
+    .with(TransferFlags::VOID_PENDING_TRANSFER)
+    .with(TransferFlags::BALANCING_DEBIT)
+    .with(TransferFlags::BALANCING_CREDIT);
+
+/// A batch of transfers, extended by the repayments and refunds that they cause.
+struct WithSales<B>(PhantomData<B>);
+
+impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for WithSales<B> {
+    type Event = Transfer;
+    type Plan = (TransferPlan, Option<Box<Refund>>);
+    type Status = B::Status;
+    type Output = B::Output;
+
+    const TIMESTAMPS_PER_EVENT: u64 = STRIDE;
+    const LINKED_EVENT_FAILED: B::Status = B::LINKED_EVENT_FAILED;
+    const LINKED_EVENT_CHAIN_OPEN: B::Status = B::LINKED_EVENT_CHAIN_OPEN;
+
+    fn is_linked(event: &Transfer) -> bool {
+        B::is_linked(event)
+    }
+
+    #[inline]
+    fn plan(
+        view: View<'_>,
+        events: &[Transfer],
+        position: EventPosition,
+    ) -> Result<Self::Plan, Outcome<B::Status>> {
+        let transfer = &events[position.index];
+        let refund = if transfer.user_data_128 == 0 { None } else { plan_refund(view, transfer) };
+        let refunded = refund.map(|(slot, refund)| {
+            let mut overlay = view.overlay.cloned().unwrap_or_default();
+            overlay.repay_takings(view.book, slot, -refund.amount);
+            overlay
+        });
+        let view = View { overlay: refunded.as_ref().or(view.overlay), ..view };
+        Ok((B::plan(view, events, position)?, refund.map(|(_, refund)| Box::new(refund))))
+    }
+
+    fn preview(overlay: &mut Overlay, book: &Book, (plan, refund): &Self::Plan) {
+        if let Some(refund) = refund {
+            overlay.repay_takings(book, plan.debit, -refund.amount);
+        }
+        B::preview(overlay, book, plan);
+        let Some(account) = book.microfinance.account(plan.credit).filter(|_| is_posted(plan)) else {
+            return;
+        };
+        let (planned, may_reopen) = overlay.planned_takings(plan.credit);
+        let loans = account.loans.iter().filter(|loan| may_reopen || loan.owed().is_positive());
+        let share = loans.map(|loan| loan.share_of(&plan.record)).max().unwrap_or_default();
+        // After a refund in the chain, any of the loans may be owed again.
+        let repayment = if may_reopen { share } else { share.min((account.owed() - planned).or_zero()) };
+        overlay.repay_takings(book, plan.credit, repayment);
+    }
+
+    fn timestamp((plan, _): &Self::Plan) -> Timestamp {
+        B::timestamp(plan)
+    }
+
+    #[inline]
+    fn post(book: &mut Book, (plan, refund): &Self::Plan) -> B::Output {
+        if let Some(refund) = refund {
+            book.post_refund(plan, **refund);
+        }
+        let output = B::post(book, plan);
+        if plan.record.flags.contains(TransferFlags::TO_ELSEWHERE) {
+            if book.microfinance.account(plan.debit).is_some() {
+                book.end_refund_in_flight(plan);
+            }
+        } else if book.microfinance.account(plan.credit).is_some() && is_posted(plan) {
+            book.repay_from_sale(plan);
+        }
+        output
+    }
+
+    fn record_rejection(book: &mut Book, event: &Transfer, status: B::Status) {
+        B::record_rejection(book, event, status);
+    }
+
+    fn rejected(outcome: Outcome<B::Status>) -> B::Output {
+        B::rejected(outcome)
+    }
+
+    fn look_ahead(book: &Book, events: &[Transfer]) -> usize {
+        B::look_ahead(book, events)
+    }
+}
+
+const fn is_posted(plan: &TransferPlan) -> bool {
+    matches!(plan.effect, Effect::Post | Effect::Settle { .. })
+}
+
+/// Returns the borrower's account and the refund if a transfer reverses a sale that repaid a loan.
+fn plan_refund(view: View<'_>, transfer: &Transfer) -> Option<(AccountSlot, Refund)> {
+    let (book, payment) = (view.book, takes_back(transfer)?);
+    let slot = book.accounts.slot_of(transfer.debit_account_id)?;
+    let account = book.microfinance.account(slot)?;
+    if transfer.flags.intersects(INEXACT) || !book.has_safe_totals(slot) {
+        return None;
+    }
+    let (timestamp, chain) = (Timestamp::ZERO, Timestamp::ZERO);
+    let request = TransferRequest { transfer, timestamp, chain, initiator: Originator::Client };
+    let Ok(Spending::Reversal(_)) = view.spending(request) else { return None };
+    // A sale of the same chain has repaid nothing yet, and reversing it there refunds nothing.
+    let posted = View { overlay: None, ..view };
+    let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
+    let sale = posted.record(payment).filter(is_credit);
+    let refund = match sale.or_else(|| posted.record(step_id(payment, Step::Leg)).filter(is_credit)) {
+        Some(sale) => account.refund_for(sale, book.spending_day(sale.timestamp)),
+        None if is_clearing(transfer.credit_account_id) => account.refund_for_unidentified(transfer),
+        None => None,
+    }?;
+    // Earlier refunds of the chain may already return a part of what the loan has received.
+    let (planned, _) = view.overlay.map_or((Money::ZERO, false), |overlay| overlay.planned_takings(slot));
+    let amount = refund.amount.min(account.loans[refund.loan].repaid + planned.min(Money::ZERO));
+    amount.is_positive().then_some((slot, Refund { amount, ..refund }))
+}
+
+impl Book {
+    /// Returns the number of timestamps that a command uses in this book. It exceeds
+    /// [`Command::stamp_count`] for transfers once the book has a takings loan, so a log owner must reserve
+    /// this number.
+    pub fn stamp_count(&self, command: &Command<'_>) -> usize {
+        if self.microfinance.has_takings() {
+            command.stamp_count_with_takings()
+        } else {
+            command.stamp_count()
+        }
+    }
+
+    /// Returns the number of timestamps per transfer in this book.
+    pub(crate) fn timestamps_per_transfer(&self) -> u64 {
+        if self.microfinance.has_takings() { STRIDE } else { 1 }
+    }
+
+    /// Runs a client's transfers, whose timestamps end at `last`.
+    pub(crate) fn run_transfers<B: Batch<Event = Transfer, Plan = TransferPlan>>(
+        &mut self,
+        events: &[Transfer],
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) -> Vec<B::Output> {
+        // Imported transfers bring their own timestamps and are not sales.
+        let is_imported = events.first().is_some_and(|event| event.flags.contains(TransferFlags::IMPORTED));
+        if !self.microfinance.has_takings() || is_imported {
+            return run::<B>(self, events, last, prefetch);
+        }
+        let shifted = Timestamp::new(last.get().saturating_add(REFUND_TIMESTAMPS));
+        run::<WithSales<B>>(self, events, shifted, prefetch)
+    }
+
+    #[cold]
+    fn repay_from_sale(&mut self, plan: &TransferPlan) {
+        let (slot, sale) = (plan.credit, &plan.record);
+        let Some(index) = self.microfinance.account(slot).and_then(|account| account.active()) else {
+            return;
+        };
+        let loan = self.microfinance.loan((slot, index));
+        let amount = loan.share_of(sale).min(loan.owed());
+        // Such a sale is reversed under the id of its post, which only the payer's shard knows.
+        let is_unidentified =
+            is_clearing(sale.debit_account_id) && sale.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
+        let paid_on = (!is_unidentified).then(|| self.loans.today());
+        self.post_share(slot, Refund { loan: index, amount, paid_on }, sale.timestamp);
+    }
+
+    /// Posts a share of a sale, described by the refund that would reverse it.
+    fn post_share(&mut self, slot: AccountSlot, share: Refund, after: Timestamp) {
+        let (amount, day) = (share.amount, self.loans.today());
+        if !amount.is_positive() || !self.has_safe_totals(slot) {
+            return;
+        }
+        let details = PostingDetails { external: Some((slot, amount)), code: TAKINGS_SHARE_CODE, day, after };
+        self.change_takings_loan((slot, share.loan), details, &|loan: &mut TakingsLoan| {
+            loan.repay(amount, share.paid_on.unwrap_or(day));
+            if share.paid_on.is_none() {
+                loan.repaid_unidentified += amount;
+            }
+        });
+    }
+
+    #[cold]
+    fn post_refund(&mut self, reversal: &TransferPlan, refund: Refund) {
+        let (slot, day) = (reversal.debit, self.loans.today());
+        let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan)).repaid);
+        let after = Timestamp::new(reversal.record.timestamp.get().saturating_sub(REFUND_TIMESTAMPS + 1));
+        let details =
+            PostingDetails { external: Some((slot, -amount)), code: TAKINGS_REFUND_CODE, day, after };
+        self.change_takings_loan((slot, refund.loan), details, &|loan: &mut TakingsLoan| {
+            if refund.paid_on.is_none() {
+                loan.repaid_unidentified = (loan.repaid_unidentified - amount).or_zero();
+            }
+            loan.refund(amount, refund.paid_on.unwrap_or(day));
+        });
+        if reversal.record.flags.contains(TransferFlags::TO_ELSEWHERE) {
+            let in_flight = &mut self.microfinance.account_mut(slot).refunds_in_flight;
+            in_flight.insert(reversal.record.id, Refund { amount, ..refund });
+        }
+    }
+
+    /// Handles another shard's decision on a payment. If it rejects a reversal, the sale stands and repays the
+    /// loan again.
+    #[cold]
+    fn end_refund_in_flight(&mut self, plan: &TransferPlan) {
+        if matches!(plan.effect, Effect::Reserve(_)) {
+            return;
+        }
+        let refund = self.microfinance.account_mut(plan.debit).refunds_in_flight.remove(&plan.record.id);
+        if let (Some(refund), Effect::Release { .. }) = (refund, plan.effect) {
+            let amount = refund.amount.min(self.microfinance.loan((plan.debit, refund.loan)).owed());
+            self.post_share(plan.debit, Refund { amount, ..refund }, plan.record.timestamp);
+        }
+    }
+}
+
+impl Command<'_> {
+    /// Returns the number of timestamps that the command uses in a book with takings loans.
+    pub fn stamp_count_with_takings(&self) -> usize {
+        let has_transfers = matches!(
+            self,
+            Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) | Self::EndChains(_)
+        );
+        self.stamp_count().saturating_mul(if has_transfers { TIMESTAMPS_PER_SALE } else { 1 })
+    }
+}

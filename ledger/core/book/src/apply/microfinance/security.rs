@@ -1,0 +1,268 @@
+//! Applies guarantees, collateral and cover policies, and keeps holds in step with their loans.
+
+use super::lookups::Exposure;
+use super::takings::positive;
+use super::{Applied, check_id, require};
+use crate::agreement::status::AgreementStatus;
+use crate::bank_ids::{Originator, bank_id};
+use crate::book::Book;
+use crate::loan::money::Money;
+use crate::loan::order::{LoanAction, LoanId, LoanOrder};
+use crate::loan::product::ProductId;
+use crate::loan::register::customer;
+use crate::loan::status::LoanStatus;
+use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
+use crate::microfinance::security::{
+    Collateral, Guarantee, ItemKey, LoanSecurity, SECURITIES_MAX, VALUATIONS_MAX,
+};
+use crate::microfinance::{CollateralKind, CoverPolicy, MicrofinanceStatus as Status};
+use crate::prefetch::Prefetch;
+use crate::purpose::register::HOLDS_MAX;
+use crate::quantity::{AccountId, AccountSlot, Amount, BusinessDate, Timestamp};
+use fen_terms::Day;
+use std::collections::BTreeSet;
+
+impl Book {
+    /// Finds a loan of either kind that belongs to an account.
+    pub(super) fn loan_to_secure(
+        &self,
+        (account, id): (AccountId, LoanId),
+    ) -> Result<Exposure, AgreementStatus> {
+        let exposure = self.exposure(id).filter(|exposure| exposure.account_id == account);
+        exposure.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
+    }
+
+    /// Returns a loan's security, which is created if necessary.
+    pub(super) fn security_mut(&mut self, loan: &Exposure) -> &mut LoanSecurity {
+        self.microfinance.secured.entry(loan.id).or_insert_with(|| LoanSecurity {
+            borrower: loan.account_id,
+            product_id: loan.product_id,
+            ..LoanSecurity::default()
+        })
+    }
+
+    /// Updates a loan's security after any change to the loan.
+    #[inline]
+    pub(crate) fn update_security(&mut self, id: LoanId) {
+        if self.microfinance.secured.contains_key(&id) {
+            self.update_holds(id);
+        }
+    }
+
+    /// Adjusts the guarantors' holds to the loan's debt, and schedules its provision relief for day-end.
+    #[cold]
+    fn update_holds(&mut self, id: LoanId) {
+        let debt = self.exposure(id).map_or(Money::ZERO, |exposure| exposure.debt);
+        let Some(security) = self.microfinance.secured.get_mut(&id) else { return };
+        let was_owed = core::mem::replace(&mut security.is_owed, debt.is_positive());
+        let mut changes = Vec::new();
+        for (guarantor, guarantee) in &mut security.guarantees {
+            let liability = guarantee.liability_for(debt);
+            changes.push((*guarantor, liability - core::mem::replace(&mut guarantee.held, liability)));
+        }
+        // The other loans that an item secures share its value with this one.
+        let items = security.pledges.keys().copied().filter(|_| was_owed != debt.is_positive());
+        for item in items.collect::<Vec<ItemKey>>() {
+            self.schedule_relief_for_item(item);
+        }
+        for (guarantor, change) in changes {
+            self.change_hold(guarantor, id, change);
+        }
+        self.schedule_relief(id, self.tomorrow());
+    }
+
+    fn tomorrow(&self) -> Day {
+        self.loans.today().plus_days(1).unwrap_or(Day::MAX)
+    }
+
+    /// Has day-end recalculate the provision relief of a loan, if it is secured, at the start of a day.
+    #[inline]
+    pub(crate) fn schedule_relief(&mut self, id: LoanId, day: Day) {
+        if self.microfinance.secured.contains_key(&id) {
+            self.microfinance.stale.insert((day, id));
+        }
+    }
+
+    fn schedule_relief_for_item(&mut self, key: ItemKey) {
+        let day = self.tomorrow();
+        let loans = self.microfinance.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
+        self.microfinance.stale.extend(loans.map(|id| (day, *id)));
+    }
+
+    /// Changes a guarantee's hold by a difference, so that a part that the bank released stays released. After
+    /// a shard split, the guarantor may be on another shard, where the hold no longer follows the loan.
+    fn change_hold(&mut self, guarantor: AccountId, loan_id: LoanId, change: Money) {
+        let Some(slot) = self.accounts.slot_of(guarantor).filter(|_| !change.is_zero()) else { return };
+        self.update_agreements(slot, |restrictions| {
+            let hold = restrictions.holds.entry(loan_id).or_default();
+            hold.amount = Amount::new(hold.amount.get().saturating_add_signed(change.get()));
+            if hold.amount.is_zero() {
+                restrictions.holds.remove(&loan_id);
+            }
+        });
+    }
+
+    pub(super) fn add_guarantee(
+        &mut self,
+        ids: (AccountId, LoanId),
+        guarantor: AccountId,
+        amount: Amount,
+    ) -> Applied {
+        let (loan, amount) = (self.loan_to_secure(ids)?, positive(amount)?);
+        let guarantees = self.microfinance.secured.get(&loan.id).map(|security| &security.guarantees);
+        if let Some(existing) = guarantees.and_then(|guarantees| guarantees.get(&guarantor)) {
+            require(existing.amount == amount, Status::SecurityHasDifferentAmount)?;
+            return Err(AgreementStatus::Exists);
+        }
+        require(loan.debt.is_positive(), Status::NothingOwed)?;
+        let slot = self.eligible_account(guarantor).ok();
+        let slot = slot.filter(|slot| self.accounts.get(*slot).ledger == loan.ledger);
+        let slot = slot.ok_or(Status::GuarantorNotFound)?;
+        require(customer(guarantor) != customer(loan.account_id), Status::GuarantorIsTheBorrower)?;
+        require(
+            guarantees.is_none_or(|guarantees| guarantees.len() < SECURITIES_MAX),
+            Status::TooMuchSecurity,
+        )?;
+        let holds = self.purposes.get(slot).map(|restrictions| &restrictions.holds);
+        let can_be_held = holds.is_none_or(|holds| holds.len() < HOLDS_MAX && !holds.contains_key(&loan.id));
+        require(can_be_held, Status::GuarantorCannotBeHeld)?;
+        require(amount <= self.free_funds(slot, Money::ZERO), Status::ExceedsFreeFunds)?;
+        let guarantee =
+            Guarantee { amount, liability: amount, debt: loan.debt, held: Money::ZERO, called: Money::ZERO };
+        self.security_mut(&loan).guarantees.insert(guarantor, guarantee);
+        self.microfinance.guaranteed.insert((guarantor, loan.id));
+        self.update_security(loan.id);
+        Ok(())
+    }
+
+    pub(super) fn release_guarantee(&mut self, ids: (AccountId, LoanId), guarantor: AccountId) -> Applied {
+        let loan = self.loan_to_secure(ids)?;
+        let security = self.microfinance.secured.get_mut(&loan.id);
+        let guarantee = security.and_then(|security| security.guarantees.remove(&guarantor));
+        let guarantee = guarantee.ok_or(Status::GuaranteeNotFound)?;
+        self.microfinance.guaranteed.remove(&(guarantor, loan.id));
+        self.change_hold(guarantor, loan.id, -guarantee.held);
+        self.update_security(loan.id);
+        Ok(())
+    }
+
+    pub(super) fn call_guarantee(
+        &mut self,
+        ids: (AccountId, LoanId),
+        guarantor: AccountId,
+        context: (Timestamp, &Prefetch),
+    ) -> Applied {
+        let loan = self.loan_to_secure(ids)?;
+        let security = self.microfinance.secured.get(&loan.id);
+        let before = security.and_then(|security| security.guarantees.get(&guarantor)).copied();
+        let (before, slot) = before.zip(self.accounts.slot_of(guarantor)).ok_or(Status::GuaranteeNotFound)?;
+        require(loan.overdue.is_positive(), Status::NothingOverdue)?;
+        let amount = loan.overdue.min(self.callable(guarantor, loan.id, &before));
+        require(amount.is_positive(), Status::NothingToCall)?;
+        self.collect_from_party(&loan, (slot, amount), context)?;
+        let debt = self.exposure(loan.id).map_or(Money::ZERO, |exposure| exposure.debt);
+        if let Some(guarantee) = self.security_mut(&loan).guarantees.get_mut(&guarantor) {
+            (guarantee.liability, guarantee.debt) = (before.held - amount, debt);
+            guarantee.called += amount;
+        }
+        self.update_security(loan.id);
+        Ok(())
+    }
+
+    /// Repays a loan of either kind from another customer's account. Uses the timestamps of one loan event.
+    pub(super) fn collect_from_party(
+        &mut self,
+        loan: &Exposure,
+        (payer, amount): (AccountSlot, Money),
+        (after, prefetch): (Timestamp, &Prefetch),
+    ) -> Applied {
+        if let Some(key) = self.microfinance.by_id.get(&loan.id).copied() {
+            self.collect_for_takings_loan(key, (payer, amount), after);
+            return Ok(());
+        }
+        let (account_id, amount) = (self.accounts.get(payer).id, amount.to_amount());
+        let mut operation = LoanOrder {
+            id: bank_id(Timestamp::new(after.get().saturating_add(1))).get(),
+            loan_id: loan.id,
+            effective_on: BusinessDate::new(self.loans.today().number()),
+            act: if loan.is_written_off {
+                LoanAction::Recover { account_id, amount }
+            } else {
+                LoanAction::Repay { account_id, amount, in_advance: None }
+            },
+        };
+        let last = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
+        let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, prefetch).status;
+        require(status == LoanStatus::Created, AgreementStatus::Loan(status))
+    }
+
+    pub(super) fn put_collateral(&mut self, key: ItemKey, kind: CollateralKind, value: Amount) -> Applied {
+        check_id(key.1)?;
+        self.eligible_account(key.0)?;
+        let value = Money::from_amount(value).ok_or(Status::ValueOutOfRange)?;
+        let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
+        if let Some(item) = self.microfinance.collateral.get(&key) {
+            require(item.kind == kind, Status::CollateralHasDifferentKind)?;
+            require(item.valuations.last() != Some(&(today, value)), AgreementStatus::Exists)?;
+        }
+        let new = || Collateral { kind, valuations: Vec::new(), loans: BTreeSet::new() };
+        let valuations = &mut self.microfinance.collateral.entry(key).or_insert_with(new).valuations;
+        if valuations.len() == VALUATIONS_MAX {
+            valuations.remove(0);
+        }
+        valuations.push((today, value));
+        self.schedule_relief_for_item(key);
+        Ok(())
+    }
+
+    pub(super) fn pledge_collateral(
+        &mut self,
+        ids: (AccountId, LoanId),
+        key: ItemKey,
+        amount: Amount,
+    ) -> Applied {
+        let (loan, amount) = (self.loan_to_secure(ids)?, positive(amount)?);
+        let pledges = self.microfinance.secured.get(&loan.id).map(|security| &security.pledges);
+        if let Some(existing) = pledges.and_then(|pledges| pledges.get(&key)) {
+            require(*existing == amount, Status::SecurityHasDifferentAmount)?;
+            return Err(AgreementStatus::Exists);
+        }
+        require(loan.debt.is_positive(), Status::NothingOwed)?;
+        let has_same_ledger =
+            self.accounts.slot_of(key.0).is_some_and(|slot| self.accounts.get(slot).ledger == loan.ledger);
+        let item = self.microfinance.collateral.get(&key).filter(|_| has_same_ledger);
+        let value = item.ok_or(Status::CollateralNotFound)?.value();
+        require(pledges.is_none_or(|pledges| pledges.len() < SECURITIES_MAX), Status::TooMuchSecurity)?;
+        require(self.microfinance.pledged(key) + amount <= value, Status::CollateralOverPledged)?;
+        self.security_mut(&loan).pledges.insert(key, amount);
+        if let Some(item) = self.microfinance.collateral.get_mut(&key) {
+            item.loans.insert(loan.id);
+        }
+        self.update_security(loan.id);
+        Ok(())
+    }
+
+    pub(super) fn release_collateral(&mut self, ids: (AccountId, LoanId), key: ItemKey) -> Applied {
+        let loan = self.loan_to_secure(ids)?;
+        let security = self.microfinance.secured.get_mut(&loan.id);
+        security.and_then(|security| security.pledges.remove(&key)).ok_or(Status::PledgeNotFound)?;
+        self.schedule_relief_for_item(key);
+        if let Some(item) = self.microfinance.collateral.get_mut(&key) {
+            item.loans.remove(&loan.id);
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_cover_policy(&mut self, product_id: ProductId, policy: CoverPolicy) -> Applied {
+        let weights = [policy.guarantee, policy.collateral, policy.group];
+        require(!weights.iter().any(|weight| weight.exceeds_hundred()), Status::WeightAboveHundred)?;
+        require(self.loans.product(product_id).is_some(), AgreementStatus::ProductNotFound)?;
+        let previous = self.microfinance.policies.insert(product_id, policy);
+        require(previous != Some(policy), AgreementStatus::Exists)?;
+        let day = self.tomorrow();
+        let loans = self.microfinance.secured.iter();
+        let loans = loans.filter(|(_, security)| security.is_owed && security.product_id == product_id);
+        self.microfinance.stale.extend(loans.map(|(id, _)| (day, *id)));
+        Ok(())
+    }
+}

@@ -1,0 +1,205 @@
+//! Disburses, repays and writes off takings loans.
+
+use super::posting::PostingDetails;
+use super::{Applied, check_id, require};
+use crate::account::AccountFlags;
+use crate::agreement::status::AgreementStatus;
+use crate::book::Book;
+use crate::home::{Home, home};
+use crate::loan::control::{Position, Role, control_account};
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::{Product, ProductId};
+use crate::loan::register::{Borrower, customer};
+use crate::loan::status::LoanStatus;
+use crate::microfinance::register::LoanKey;
+use crate::microfinance::takings::TakingsLoan;
+use crate::microfinance::{
+    MicrofinanceStatus as Status, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REPAYMENT_CODE, TAKINGS_WRITE_OFF_CODE,
+    TakingsTerms,
+};
+use crate::plan::{PaymentCheck, View};
+use crate::prefetch::Prefetch;
+use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
+use fen_terms::Day;
+use std::collections::BTreeSet;
+
+/// Converts the amount of an operation, which must be positive.
+pub(super) fn positive(amount: Amount) -> Result<Money, AgreementStatus> {
+    let amount = Money::from_amount(amount).filter(|amount| amount.is_positive());
+    amount.ok_or(AgreementStatus::Microfinance(Status::AmountOutOfRange))
+}
+
+impl Book {
+    /// Returns the slot of an open customer account that can hold a credit balance.
+    pub(super) fn eligible_account(&self, id: AccountId) -> Result<AccountSlot, AgreementStatus> {
+        let slot = self.accounts.slot_of(id).ok_or(AgreementStatus::AccountNotFound)?;
+        let flags = self.accounts.get(slot).flags;
+        let is_closed = flags.contains(AccountFlags::CLOSED) || self.purposes.customers.is_closed(id);
+        require(!is_closed, AgreementStatus::AccountAlreadyClosed)?;
+        let is_eligible = home(id) != Home::Everywhere
+            && !flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
+            && self.has_safe_totals(slot);
+        require(is_eligible, Status::AccountNotEligible).map(|()| slot)
+    }
+
+    pub(super) fn disburse_takings_loan(
+        &mut self,
+        account_id: AccountId,
+        (loan_id, product_id): (LoanId, ProductId),
+        terms: &TakingsTerms,
+        after: Timestamp,
+    ) -> Applied {
+        check_id(loan_id)?;
+        if let Some(key) = self.microfinance.by_id.get(&loan_id) {
+            let loan = self.microfinance.loan(*key);
+            let is_same = (self.accounts.get(key.0).id, loan.product_id, loan.terms)
+                == (account_id, product_id, *terms);
+            require(is_same, AgreementStatus::Loan(LoanStatus::LoanExists))?;
+            return Err(AgreementStatus::Exists);
+        }
+        require(self.borrower_of(loan_id).is_none(), AgreementStatus::Loan(LoanStatus::LoanExists))?;
+        if let Some(status) = terms.first_contradiction() {
+            return Err(status.into());
+        }
+        let product = self.loans.product(product_id).ok_or(AgreementStatus::ProductNotFound)?;
+        let slot = self.eligible_account(account_id)?;
+        let has_same_ledger = self.accounts.get(slot).ledger == product.ledger;
+        require(has_same_ledger, AgreementStatus::AccountMustHaveTheProductsLedger)?;
+        let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
+        require(terms.can_start_on(today), Status::FinalOnOutOfRange)?;
+        let has_third_parties =
+            !product.funders.is_empty() || product.subsidy.is_some() || product.compensation.is_some();
+        require(!has_third_parties && product.limits.regions.is_empty(), Status::ProductNotForTakings)?;
+        require(!self.microfinance.is_owed_by(slot), Status::AccountHasATakingsLoan)?;
+        let amount = positive(terms.amount)?;
+        if let Some(status) = self.first_exceeded_limit(product, account_id, amount, today) {
+            return Err(AgreementStatus::Loan(status));
+        }
+        let version = self.loans.product_version(product_id).unwrap_or(0);
+        let key =
+            self.microfinance.add_loan(slot, TakingsLoan::new(loan_id, (product_id, version), *terms, today));
+        let external = Some((slot, -amount));
+        let details = PostingDetails { external, code: TAKINGS_DISBURSEMENT_CODE, day: today, after };
+        self.post_takings_loan(key, &Position::default(), details, &|_| {});
+        Ok(())
+    }
+
+    /// Checks the limits of the product and the customer against their ordinary and takings loans together.
+    fn first_exceeded_limit(
+        &self,
+        product: &Product,
+        account: AccountId,
+        amount: Money,
+        today: Day,
+    ) -> Option<LoanStatus> {
+        let (limits, customers) = (&product.limits, &self.purposes.customers);
+        let versions = self.loans.products.get(&product.id)?;
+        let borrower = Borrower { product_id: product.id, customer: customer(account) };
+        let ordinary = self.loans.register.owed_by(borrower, &self.accounts);
+        let (mut exposure, mut own) = (versions.exposure + amount, ordinary.unwrap_or_default() + amount);
+        let (mut in_currency, mut borrowers) = (amount, BTreeSet::new());
+        let has_limits = limits.borrowers.is_some()
+            || limits.exposure.is_some()
+            || limits.exposure_per_borrower.is_some()
+            || customers.whose(account).is_some_and(|entry| entry.record.owed_max.is_some());
+        let loans = has_limits.then(|| self.takings_loans()).into_iter().flatten();
+        for loan in loans.filter(|loan| loan.principal.is_positive() && loan.ledger == product.ledger) {
+            let is_own = customer(loan.account_id) == borrower.customer;
+            in_currency += if is_own { loan.principal } else { Money::ZERO };
+            if loan.product_id == product.id {
+                exposure += loan.principal;
+                own += if is_own { loan.principal } else { Money::ZERO };
+                borrowers.insert(customer(loan.account_id));
+            }
+        }
+        let is_new = ordinary.is_none() && !borrowers.contains(&borrower.customer);
+        let count = versions.borrowers.saturating_add(u32::try_from(borrowers.len()).unwrap_or(u32::MAX));
+        let may_owe =
+            customers.may_owe((&self.accounts, &self.loans), account, product.ledger, in_currency.get());
+        let rules = [
+            (product.is_stopped, LoanStatus::ProductStopped),
+            (product.amount.is_below(amount), LoanStatus::AmountBelowProductMinimum),
+            (product.amount.is_above(amount), LoanStatus::AmountAboveProductMaximum),
+            (limits.ends_on.is_some_and(|last| today > last), LoanStatus::ProductEnded),
+            (is_new && limits.borrowers.is_some_and(|limit| count >= limit), LoanStatus::ExceedsBorrowers),
+            (limits.exposure.is_some_and(|limit| exposure > limit), LoanStatus::ExceedsExposure),
+            (
+                limits.exposure_per_borrower.is_some_and(|limit| own > limit),
+                LoanStatus::ExceedsExposurePerBorrower,
+            ),
+            (!customers.may_pay(account), LoanStatus::CustomerMayNotBorrow),
+            (!may_owe, LoanStatus::ExceedsCustomerOwedMax),
+        ];
+        rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
+    }
+
+    /// Finds a takings loan of an account.
+    fn takings_key(&self, (account, loan_id): (AccountId, LoanId)) -> Result<LoanKey, AgreementStatus> {
+        let key = self.microfinance.by_id.get(&loan_id).copied();
+        let key = key.filter(|key| self.accounts.slot_of(account) == Some(key.0));
+        key.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
+    }
+
+    /// Applies a voluntary repayment. The part that is not overdue is a payment like any other, so the
+    /// account's spending rule and the customer's limits apply to it.
+    pub(super) fn repay_takings_loan(
+        &mut self,
+        ids: (AccountId, LoanId),
+        amount: Amount,
+        (after, prefetch): (Timestamp, &Prefetch),
+    ) -> Applied {
+        let key = self.takings_key(ids)?;
+        let (loan, amount, today) = (self.microfinance.loan(key), positive(amount)?, self.loans.today());
+        require(amount <= loan.owed(), Status::ExceedsOwed)?;
+        require(amount <= self.free_funds(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
+        let voluntary = (amount - loan.arrears(today).0).or_zero().to_amount();
+        let (payee, payer) = (control_account(loan.product_id, Role::Principal), self.accounts.get(key.0));
+        if !voluntary.is_zero() && payer.flags.contains(AccountFlags::AGREED) {
+            let check = PaymentCheck {
+                payer: (key.0, payer),
+                payee: (payee, None),
+                amount: voluntary,
+                today,
+                repays_own_debt: true,
+            };
+            if let Some(status) = (View { book: self, prefetch, overlay: None }).first_violation(&check) {
+                return Err(AgreementStatus::Payment(status));
+            }
+            self.count_operation_payment(
+                (key.0, payee),
+                voluntary,
+                Timestamp::new(after.get().saturating_add(1)),
+            );
+        }
+        self.collect_for_takings_loan(key, (key.0, amount), after);
+        Ok(())
+    }
+
+    /// Repays a takings loan from an account that has the funds.
+    pub(super) fn collect_for_takings_loan(
+        &mut self,
+        key: LoanKey,
+        (payer, amount): (AccountSlot, Money),
+        after: Timestamp,
+    ) {
+        let day = self.loans.today();
+        let details =
+            PostingDetails { external: Some((payer, amount)), code: TAKINGS_REPAYMENT_CODE, day, after };
+        self.change_takings_loan(key, details, &|loan| loan.repay(amount, day));
+    }
+
+    pub(super) fn write_off_takings_loan(&mut self, ids: (AccountId, LoanId), after: Timestamp) -> Applied {
+        let key = self.takings_key(ids)?;
+        let loan = self.microfinance.loan(key);
+        require(loan.repaid_at_write_off.is_none(), AgreementStatus::Exists)?;
+        require(loan.owed().is_positive(), Status::NothingOwed)?;
+        self.post_takings_write_off(key, self.loans.today(), after);
+        Ok(())
+    }
+
+    pub(super) fn post_takings_write_off(&mut self, key: LoanKey, day: Day, after: Timestamp) -> Timestamp {
+        let details = PostingDetails { external: None, code: TAKINGS_WRITE_OFF_CODE, day, after };
+        self.change_takings_loan(key, details, &|loan| loan.repaid_at_write_off = Some(loan.repaid))
+    }
+}

@@ -1,0 +1,205 @@
+//! The operations on takings loans and security. Each belongs to an account: the borrower's, unless its
+//! documentation names another.
+
+use super::terms::TakingsTerms;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
+use crate::quantity::{AccountId, Amount};
+use fen_terms::{Percent, named};
+
+/// The maximum number of members of a group, including its leader.
+pub const GROUP_MEMBERS_MAX: usize = 30;
+
+named! {
+    /// The kind of an item of collateral.
+    CollateralKind {
+        /// Land or buildings.
+        Property = 1, "property";
+        /// A vehicle.
+        Vehicle = 2, "vehicle";
+        /// Machines or tools.
+        Equipment = 3, "equipment";
+        /// Goods for sale, crops or livestock.
+        Inventory = 4, "inventory";
+        /// Any other asset.
+        Other = 5, "other";
+    }
+}
+
+/// The percentage of each kind of cover that a product deducts from the principal before provisioning.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CoverPolicy {
+    /// The weight of the savings held from guarantors.
+    pub guarantee: Percent,
+    /// The weight of pledged collateral.
+    pub collateral: Percent,
+    /// The weight of the principal for which a group is liable.
+    pub group: Percent,
+}
+
+/// An operation on a takings loan, or on the security of any loan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum MicrofinanceAction {
+    /// Disburses a takings loan to the account whose sales repay it.
+    Disburse {
+        /// The new loan's id, which is also the idempotency key.
+        loan_id: LoanId,
+        /// The loan product, which provides the control accounts, limits, classes and provision rates.
+        product_id: ProductId,
+        /// The terms.
+        terms: TakingsTerms,
+    },
+    /// Repays a takings loan from the borrower's balance.
+    Repay {
+        /// The idempotency key, which is unique per loan.
+        id: u128,
+        /// The loan.
+        loan_id: LoanId,
+        /// The amount.
+        amount: Amount,
+    },
+    /// Writes off a takings loan. Later repayments are recoveries.
+    WriteOff {
+        /// The loan.
+        loan_id: LoanId,
+    },
+    /// Adds a guarantor and places a hold on their savings.
+    AddGuarantee {
+        /// The loan.
+        loan_id: LoanId,
+        /// The guarantor's account.
+        guarantor: AccountId,
+        /// The amount guaranteed.
+        amount: Amount,
+    },
+    /// Ends a guarantee and its hold.
+    ReleaseGuarantee {
+        /// The loan.
+        loan_id: LoanId,
+        /// The guarantor's account.
+        guarantor: AccountId,
+    },
+    /// Repays the overdue amount from a guarantor's held savings.
+    CallGuarantee {
+        /// The idempotency key, which is unique per loan.
+        id: u128,
+        /// The loan.
+        loan_id: LoanId,
+        /// The guarantor's account.
+        guarantor: AccountId,
+    },
+    /// Registers an item of collateral under its owner's account, or records a new valuation.
+    PutCollateral {
+        /// The item's id, which is unique per owner's account.
+        collateral_id: u128,
+        /// The kind of item.
+        kind: CollateralKind,
+        /// The value on the business date.
+        value: Amount,
+    },
+    /// Pledges a part of an item's value for a loan.
+    PledgeCollateral {
+        /// The loan.
+        loan_id: LoanId,
+        /// The owner's account.
+        owner: AccountId,
+        /// The item.
+        collateral_id: u128,
+        /// The amount pledged.
+        amount: Amount,
+    },
+    /// Ends a pledge.
+    ReleaseCollateral {
+        /// The loan.
+        loan_id: LoanId,
+        /// The owner's account.
+        owner: AccountId,
+        /// The item.
+        collateral_id: u128,
+    },
+    /// Sets the members of the joint-liability group that the account leads.
+    SetGroup {
+        /// The members other than the leader. None dissolves the group.
+        members: Vec<AccountId>,
+    },
+    /// Makes the borrower's group liable for a loan.
+    SecureByGroup {
+        /// The loan.
+        loan_id: LoanId,
+    },
+    /// Repays the overdue amount from the other members' balances, in equal parts as far as they suffice.
+    CallGroup {
+        /// The idempotency key, which is unique per loan.
+        id: u128,
+        /// The loan.
+        loan_id: LoanId,
+    },
+    /// Sets how cover lowers the provisions of a product. It applies to the entire bank and has no account.
+    SetCoverPolicy {
+        /// The loan product.
+        product_id: ProductId,
+        /// The weights.
+        policy: CoverPolicy,
+    },
+}
+
+impl MicrofinanceAction {
+    /// Returns the loan that the action concerns.
+    pub const fn loan_id(&self) -> Option<LoanId> {
+        match self {
+            Self::Disburse { loan_id, .. }
+            | Self::Repay { loan_id, .. }
+            | Self::WriteOff { loan_id }
+            | Self::AddGuarantee { loan_id, .. }
+            | Self::ReleaseGuarantee { loan_id, .. }
+            | Self::CallGuarantee { loan_id, .. }
+            | Self::PledgeCollateral { loan_id, .. }
+            | Self::ReleaseCollateral { loan_id, .. }
+            | Self::SecureByGroup { loan_id }
+            | Self::CallGroup { loan_id, .. } => Some(*loan_id),
+            Self::PutCollateral { .. } | Self::SetGroup { .. } | Self::SetCoverPolicy { .. } => None,
+        }
+    }
+
+    /// Returns the id of the loan that the action creates.
+    pub const fn new_loan_id(&self) -> Option<LoanId> {
+        if let Self::Disburse { loan_id, .. } = self { Some(*loan_id) } else { None }
+    }
+
+    /// Returns the product that the action names.
+    pub const fn product_id(&self) -> Option<ProductId> {
+        if let Self::Disburse { product_id, .. } | Self::SetCoverPolicy { product_id, .. } = self {
+            Some(*product_id)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the idempotency key of a payment on an existing loan.
+    pub const fn payment_id(&self) -> Option<u128> {
+        if let Self::Repay { id, .. } | Self::CallGuarantee { id, .. } | Self::CallGroup { id, .. } = self {
+            Some(*id)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the further accounts that must be on the shard of the action's account.
+    pub fn parties(&self) -> &[AccountId] {
+        match self {
+            Self::AddGuarantee { guarantor: party, .. }
+            | Self::CallGuarantee { guarantor: party, .. }
+            | Self::PledgeCollateral { owner: party, .. } => core::slice::from_ref(party),
+            Self::SetGroup { members } => members,
+            Self::Disburse { .. }
+            | Self::Repay { .. }
+            | Self::WriteOff { .. }
+            | Self::ReleaseGuarantee { .. }
+            | Self::PutCollateral { .. }
+            | Self::ReleaseCollateral { .. }
+            | Self::SecureByGroup { .. }
+            | Self::CallGroup { .. }
+            | Self::SetCoverPolicy { .. } => &[],
+        }
+    }
+}

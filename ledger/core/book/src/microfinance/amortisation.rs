@@ -1,0 +1,116 @@
+//! Earns a takings loan's fee by the effective-interest method, in integers.
+//!
+//! At disbursement, the expected daily payments determine the daily rate at which their present value equals
+//! the amount. The balance after `k` payments is the present value of the others, and the fee earned is
+//! whatever the payments did not take off the balance. Actual repayments move the loan along that schedule by
+//! amount, not by date, and linearly within one expected payment.
+//!
+//! **Invariant.** The fee earned is zero before the first repayment and the entire fee after the last.
+
+use super::terms::{TakingsTerms, divide_rounded};
+use crate::loan::money::Money;
+use fen_terms::Day;
+
+/// The number of fractional bits. A sum of 30,000 discount factors times one factor fits in 128 bits.
+const FRACTION_BITS: u32 = 54;
+const ONE: u128 = 1 << FRACTION_BITS;
+
+/// The expected repayment of a loan.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Amortisation {
+    amount: u128,
+    fee: u128,
+    /// The daily payment. The last one is the remainder.
+    pub(crate) payment: u128,
+    pub(crate) payments: u32,
+    /// The discount factor for one day, in fixed point.
+    pub(crate) discount: u64,
+}
+
+fn multiply(one: u128, other: u128) -> u128 {
+    one.saturating_mul(other).saturating_add(ONE / 2) >> FRACTION_BITS
+}
+
+/// Returns `v^days` and `v + v^2 + ... + v^days`. Doubling needs no division, so it is precise for low rates.
+fn annuity(discount: u128, days: u32) -> (u128, u128) {
+    let (mut power, mut sum) = (ONE, 0_u128);
+    for bit in (0..u32::BITS.saturating_sub(days.leading_zeros())).rev() {
+        sum = multiply(sum, ONE.saturating_add(power));
+        power = multiply(power, power);
+        if (days >> bit) & 1 == 1 {
+            power = multiply(power, discount);
+            sum = sum.saturating_add(power);
+        }
+    }
+    (power, sum)
+}
+
+impl Amortisation {
+    /// Finds the effective rate of valid terms by bisection.
+    pub(crate) fn solve(terms: &TakingsTerms, disbursed_on: Day) -> Self {
+        let with = |discount: u64| Self::with_discount(terms, disbursed_on, discount);
+        let (mut low, mut high) = (0_u64, 1_u64 << FRACTION_BITS);
+        let amount = terms.amount.get().saturating_mul(ONE);
+        while !terms.fee.is_zero() && high.saturating_sub(low) > 1 {
+            let middle = low.midpoint(high);
+            if with(middle).present_value(0) < amount {
+                low = middle;
+            } else {
+                high = middle;
+            }
+        }
+        with(high)
+    }
+
+    /// Restores an amortisation whose discount factor is known.
+    pub(crate) fn with_discount(terms: &TakingsTerms, disbursed_on: Day, discount: u64) -> Self {
+        let (amount, fee) = (terms.amount.get(), terms.fee.get());
+        let payment = terms.expected_payment(disbursed_on).max(1);
+        let payments = u32::try_from(amount.saturating_add(fee).div_ceil(payment)).unwrap_or(u32::MAX);
+        Self { amount, fee, payment, payments, discount }
+    }
+
+    /// Returns the sum of the first payments.
+    fn paid_after(&self, count: u32) -> u128 {
+        self.payment.saturating_mul(u128::from(count)).min(self.amount.saturating_add(self.fee))
+    }
+
+    /// Returns the present value of the payments after the first `count`, in fixed point.
+    fn present_value(&self, count: u32) -> u128 {
+        let before_last = self.payments.saturating_sub(1);
+        let Some(level) = before_last.checked_sub(count) else { return 0 };
+        let last = self.paid_after(self.payments).saturating_sub(self.paid_after(before_last));
+        let discount = u128::from(self.discount);
+        let (power, sum) = annuity(discount, level);
+        self.payment.saturating_mul(sum).saturating_add(last.saturating_mul(multiply(power, discount)))
+    }
+
+    fn earned_after(&self, count: u32) -> u128 {
+        if count == 0 {
+            return 0;
+        }
+        let balance = divide_rounded(self.present_value(count), ONE);
+        balance.saturating_add(self.paid_after(count)).saturating_sub(self.amount).min(self.fee)
+    }
+
+    /// Returns the part of the fee that a total repayment has earned.
+    pub(crate) fn earned(&self, repaid: Money) -> Money {
+        let repaid = repaid.to_amount().get();
+        let count = u32::try_from(repaid.checked_div(self.payment).unwrap_or(0)).unwrap_or(u32::MAX);
+        let next = count.saturating_add(1);
+        let (before, paid_before) = (self.earned_after(count), self.paid_after(count));
+        let interest = self.earned_after(next).saturating_sub(before);
+        let part = interest.saturating_mul(repaid.saturating_sub(paid_before));
+        let earned =
+            before.saturating_add(divide_rounded(part, self.paid_after(next).saturating_sub(paid_before)));
+        // The principal stays between zero and the amount, whatever the rounding.
+        Money::from_minor(earned.min(repaid).max(repaid.saturating_sub(self.amount)))
+    }
+
+    /// Returns the daily rate in units of 10^-8.
+    pub(crate) fn daily_rate(&self) -> u64 {
+        let discount = u128::from(self.discount);
+        let rate = divide_rounded(ONE.saturating_sub(discount).saturating_mul(100_000_000), discount);
+        u64::try_from(rate).unwrap_or(u64::MAX)
+    }
+}

@@ -1,0 +1,395 @@
+//! The encoding of microfinance operations for the log, and of their state for checkpoints and the digest.
+
+use super::action::{CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction as Action};
+use super::amortisation::Amortisation;
+use super::register::Microfinance;
+use super::security::{Collateral, Group, Guarantee, LoanSecurity, VALUATIONS_MAX};
+use super::takings::{PeriodPaid, TakingsLoan};
+use super::takings_account::{Interval, Refund};
+use super::terms::TakingsTerms;
+use crate::codec::{Reader, Writer};
+use crate::loan::money::Money;
+use crate::quantity::{AccountSlot, Timestamp, TransferId};
+use std::collections::BTreeSet;
+
+/// The first byte of the encoded state.
+const STATE_VERSION: u8 = 1;
+
+fn write_money(writer: &mut Writer, amounts: &[Money]) {
+    for amount in amounts {
+        writer.u128(amount.get().cast_unsigned());
+    }
+}
+
+fn read_money(reader: &mut Reader<'_>) -> Option<Money> {
+    reader.u128().map(|bits| Money::new(bits.cast_signed()))
+}
+
+fn write_count(writer: &mut Writer, count: usize) {
+    writer.u32(u32::try_from(count).unwrap_or(u32::MAX));
+}
+
+fn read_count(reader: &mut Reader<'_>) -> Option<usize> {
+    usize::try_from(reader.u32()?).ok()
+}
+
+fn write_terms(writer: &mut Writer, terms: &TakingsTerms) {
+    for amount in [terms.amount, terms.fee, terms.minimum, terms.yearly_takings] {
+        writer.amount(amount);
+    }
+    writer.percent(terms.share);
+    writer.day(terms.final_on);
+    for number in [terms.period_days, terms.year_days, terms.sale_code] {
+        writer.u16(number);
+    }
+}
+
+fn read_terms(reader: &mut Reader<'_>) -> Option<TakingsTerms> {
+    Some(TakingsTerms {
+        amount: reader.amount()?,
+        fee: reader.amount()?,
+        minimum: reader.amount()?,
+        yearly_takings: reader.amount()?,
+        share: reader.percent()?,
+        final_on: reader.day()?,
+        period_days: reader.u16()?,
+        year_days: reader.u16()?,
+        sale_code: reader.u16()?,
+    })
+}
+
+fn write_policy(writer: &mut Writer, policy: &CoverPolicy) {
+    for weight in [policy.guarantee, policy.collateral, policy.group] {
+        writer.percent(weight);
+    }
+}
+
+fn read_policy(reader: &mut Reader<'_>) -> Option<CoverPolicy> {
+    Some(CoverPolicy {
+        guarantee: reader.percent()?,
+        collateral: reader.percent()?,
+        group: reader.percent()?,
+    })
+}
+
+impl Writer {
+    fn tagged_ids(&mut self, tag: u8, fields: &[u128]) {
+        self.u8(tag);
+        for field in fields {
+            self.u128(*field);
+        }
+    }
+
+    pub(crate) fn microfinance(&mut self, action: &Action) {
+        match action {
+            Action::Disburse { loan_id, product_id, terms } => {
+                self.tagged_ids(1, &[*loan_id, *product_id]);
+                write_terms(self, terms);
+            }
+            Action::Repay { id, loan_id, amount } => self.tagged_ids(2, &[*id, *loan_id, amount.get()]),
+            Action::WriteOff { loan_id } => self.tagged_ids(3, &[*loan_id]),
+            Action::AddGuarantee { loan_id, guarantor, amount } => {
+                self.tagged_ids(4, &[*loan_id, guarantor.get(), amount.get()]);
+            }
+            Action::ReleaseGuarantee { loan_id, guarantor } => {
+                self.tagged_ids(5, &[*loan_id, guarantor.get()])
+            }
+            Action::CallGuarantee { id, loan_id, guarantor } => {
+                self.tagged_ids(6, &[*id, *loan_id, guarantor.get()]);
+            }
+            Action::PutCollateral { collateral_id, kind, value } => {
+                self.tagged_ids(7, &[*collateral_id, value.get()]);
+                self.u8(kind.number());
+            }
+            Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => {
+                self.tagged_ids(8, &[*loan_id, owner.get(), *collateral_id, amount.get()]);
+            }
+            Action::ReleaseCollateral { loan_id, owner, collateral_id } => {
+                self.tagged_ids(9, &[*loan_id, owner.get(), *collateral_id]);
+            }
+            Action::SetGroup { members } => {
+                self.u8(10);
+                self.list(members, |writer, member| writer.u128(member.get()));
+            }
+            Action::SecureByGroup { loan_id } => self.tagged_ids(11, &[*loan_id]),
+            Action::CallGroup { id, loan_id } => self.tagged_ids(12, &[*id, *loan_id]),
+            Action::SetCoverPolicy { product_id, policy } => {
+                self.tagged_ids(13, &[*product_id]);
+                write_policy(self, policy);
+            }
+        }
+    }
+}
+
+impl Reader<'_> {
+    pub(crate) fn microfinance(&mut self) -> Option<Action> {
+        Some(match self.u8()? {
+            1 => {
+                Action::Disburse { loan_id: self.u128()?, product_id: self.u128()?, terms: read_terms(self)? }
+            }
+            2 => Action::Repay { id: self.u128()?, loan_id: self.u128()?, amount: self.amount()? },
+            3 => Action::WriteOff { loan_id: self.u128()? },
+            4 => Action::AddGuarantee {
+                loan_id: self.u128()?,
+                guarantor: self.account()?,
+                amount: self.amount()?,
+            },
+            5 => Action::ReleaseGuarantee { loan_id: self.u128()?, guarantor: self.account()? },
+            6 => {
+                Action::CallGuarantee { id: self.u128()?, loan_id: self.u128()?, guarantor: self.account()? }
+            }
+            7 => Action::PutCollateral {
+                collateral_id: self.u128()?,
+                value: self.amount()?,
+                kind: CollateralKind::from_number(self.u8()?)?,
+            },
+            8 => Action::PledgeCollateral {
+                loan_id: self.u128()?,
+                owner: self.account()?,
+                collateral_id: self.u128()?,
+                amount: self.amount()?,
+            },
+            9 => Action::ReleaseCollateral {
+                loan_id: self.u128()?,
+                owner: self.account()?,
+                collateral_id: self.u128()?,
+            },
+            10 => {
+                Action::SetGroup { members: self.list(GROUP_MEMBERS_MAX.saturating_sub(1), Reader::account)? }
+            }
+            11 => Action::SecureByGroup { loan_id: self.u128()? },
+            12 => Action::CallGroup { id: self.u128()?, loan_id: self.u128()? },
+            13 => Action::SetCoverPolicy { product_id: self.u128()?, policy: read_policy(self)? },
+            _ => return None,
+        })
+    }
+}
+
+fn write_loan(writer: &mut Writer, loan: &TakingsLoan) {
+    write_terms(writer, &loan.terms);
+    writer.day(loan.disbursed_on);
+    writer.u128(loan.id);
+    writer.u128(loan.product_id);
+    writer.u32(loan.product_version);
+    writer.u64(loan.amortisation.discount);
+    writer.list(&loan.periods, |writer, paid| write_money(writer, &[paid.amount, paid.amount_days]));
+    write_money(writer, &[loan.repaid, loan.repaid_unidentified, loan.fee_earned, loan.provision]);
+    writer.optional(loan.repaid_at_write_off, |writer, repaid| write_money(writer, &[repaid]));
+    writer.day(loan.as_of);
+    writer.optional(loan.wakes_on, Writer::day);
+}
+
+fn read_loan(reader: &mut Reader<'_>) -> Option<TakingsLoan> {
+    let terms = read_terms(reader).filter(|terms| terms.first_contradiction().is_none())?;
+    let disbursed_on = reader.day()?;
+    Some(TakingsLoan {
+        terms,
+        disbursed_on,
+        id: reader.u128()?,
+        product_id: reader.u128()?,
+        product_version: reader.u32()?,
+        amortisation: Amortisation::with_discount(&terms, disbursed_on, reader.u64()?),
+        periods: reader.list(usize::MAX, |reader| {
+            Some(PeriodPaid { amount: read_money(reader)?, amount_days: read_money(reader)? })
+        })?,
+        repaid: read_money(reader)?,
+        repaid_unidentified: read_money(reader)?,
+        fee_earned: read_money(reader)?,
+        provision: read_money(reader)?,
+        repaid_at_write_off: reader.optional(read_money)?,
+        as_of: reader.day()?,
+        wakes_on: reader.optional(Reader::day)?,
+    })
+}
+
+fn write_security(writer: &mut Writer, security: &LoanSecurity) {
+    writer.u128(security.borrower.get());
+    writer.u128(security.product_id);
+    writer.flag(security.is_owed);
+    writer.map(&security.guarantees, |writer, (guarantor, guarantee)| {
+        writer.u128(guarantor.get());
+        let Guarantee { amount, liability, debt, held, called } = *guarantee;
+        write_money(writer, &[amount, liability, debt, held, called]);
+    });
+    writer.map(&security.pledges, |writer, ((owner, id), amount)| {
+        writer.u128(owner.get());
+        writer.u128(*id);
+        write_money(writer, &[*amount]);
+    });
+    writer.optional(security.group, |writer, leader| writer.u128(leader.get()));
+    write_money(writer, &[security.group_called, security.relief]);
+}
+
+fn read_guarantee(reader: &mut Reader<'_>) -> Option<Guarantee> {
+    Some(Guarantee {
+        amount: read_money(reader)?,
+        liability: read_money(reader)?,
+        debt: read_money(reader)?,
+        held: read_money(reader)?,
+        called: read_money(reader)?,
+    })
+}
+
+fn read_security(reader: &mut Reader<'_>) -> Option<LoanSecurity> {
+    Some(LoanSecurity {
+        borrower: reader.account()?,
+        product_id: reader.u128()?,
+        is_owed: reader.flag()?,
+        guarantees: reader.map(|reader| Some((reader.account()?, read_guarantee(reader)?)))?,
+        pledges: reader.map(|reader| Some(((reader.account()?, reader.u128()?), read_money(reader)?)))?,
+        group: reader.optional(Reader::account)?,
+        group_called: read_money(reader)?,
+        relief: read_money(reader)?,
+    })
+}
+
+impl Microfinance {
+    /// Serialises the state. The result is empty for a book that has none.
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+        let mut writer = Writer::default();
+        if *self != Self::default() {
+            writer.u8(STATE_VERSION);
+            self.write_takings(&mut writer);
+            self.write_securities(&mut writer);
+        }
+        writer.bytes
+    }
+
+    /// Passes the serialised state to the callback. Equal books produce equal bytes.
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        sink(&self.to_bytes());
+    }
+
+    /// Restores the state from the zero-padded bytes of a checkpoint.
+    pub(crate) fn restore(bytes: &[u8]) -> Result<Self, String> {
+        let (mut state, mut reader) = (Self::default(), Reader::new(bytes));
+        let is_valid = reader.is_at_end()
+            || reader.u8() == Some(STATE_VERSION)
+                && state.read_takings(&mut reader).is_some()
+                && state.read_securities(&mut reader).is_some()
+                && reader.has_only_zeros();
+        let error = || "the takings loans or the security in the checkpoint are malformed".to_owned();
+        is_valid.then_some(state).ok_or_else(error)
+    }
+
+    fn write_takings(&self, writer: &mut Writer) {
+        writer.map(&self.accounts, |writer, (slot, account)| {
+            writer.u32(slot.get());
+            write_count(writer, account.loans.len());
+            for loan in &account.loans {
+                write_loan(writer, loan);
+            }
+            write_count(writer, account.intervals.len());
+            for interval in &account.intervals {
+                write_count(writer, interval.loan);
+                writer.u64(interval.after.get());
+                writer.optional(interval.end, |writer, (end, repaid)| {
+                    writer.u64(end.get());
+                    write_money(writer, &[repaid]);
+                });
+            }
+            writer.map(&account.refunds_in_flight, |writer, (id, refund)| {
+                writer.u128(id.get());
+                write_count(writer, refund.loan);
+                write_money(writer, &[refund.amount]);
+                writer.optional(refund.paid_on, Writer::day);
+            });
+        });
+    }
+
+    fn read_takings(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+        for _ in 0..reader.u32()? {
+            let slot = AccountSlot::new(reader.u32()?);
+            for _ in 0..reader.u32()? {
+                self.add_loan(slot, read_loan(reader)?);
+            }
+            let account = self.accounts.get_mut(&slot)?;
+            let loans = account.loans.len();
+            for _ in 0..reader.u32()? {
+                account.intervals.push(Interval {
+                    loan: read_count(reader).filter(|index| *index < loans)?,
+                    after: Timestamp::new(reader.u64()?),
+                    end: reader
+                        .optional(|reader| Some((Timestamp::new(reader.u64()?), read_money(reader)?)))?,
+                });
+            }
+            account.refunds_in_flight = reader.map(|reader| {
+                let id = TransferId::new(reader.u128()?);
+                let loan = read_count(reader).filter(|index| *index < loans)?;
+                Some((
+                    id,
+                    Refund { loan, amount: read_money(reader)?, paid_on: reader.optional(Reader::day)? },
+                ))
+            })?;
+        }
+        Some(())
+    }
+
+    fn write_securities(&self, writer: &mut Writer) {
+        writer.map(&self.collateral, |writer, ((owner, id), item)| {
+            writer.u128(owner.get());
+            writer.u128(*id);
+            writer.u8(item.kind.number());
+            writer.list(&item.valuations, |writer, (on, value)| {
+                writer.day(*on);
+                write_money(writer, &[*value]);
+            });
+        });
+        writer.map(&self.groups, |writer, (_, group)| {
+            writer.list(&group.members, |writer, member| writer.u128(member.get()));
+        });
+        writer.map(&self.secured, |writer, (id, security)| {
+            writer.u128(*id);
+            write_security(writer, security);
+        });
+        writer.map(&self.policies, |writer, (id, policy)| {
+            writer.u128(*id);
+            write_policy(writer, policy);
+        });
+        writer.map(&self.payments, |writer, (_, (action, is_applied))| {
+            writer.microfinance(action);
+            writer.flag(*is_applied);
+        });
+        write_count(writer, self.stale.len());
+        for (day, id) in &self.stale {
+            writer.day(*day);
+            writer.u128(*id);
+        }
+    }
+
+    fn read_securities(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+        self.collateral = reader.map(|reader| {
+            let key = (reader.account()?, reader.u128()?);
+            let kind = CollateralKind::from_number(reader.u8()?)?;
+            let valuations =
+                reader.list(VALUATIONS_MAX, |reader| Some((reader.day()?, read_money(reader)?)))?;
+            Some((key, Collateral { kind, valuations, loans: BTreeSet::new() }))
+        })?;
+        self.groups = reader.map(|reader| {
+            let members = reader.list(GROUP_MEMBERS_MAX, Reader::account)?;
+            let leader = *members.first()?;
+            Some((leader, Group { members, loans: BTreeSet::new() }))
+        })?;
+        self.secured = reader.map(|reader| Some((reader.u128()?, read_security(reader)?)))?;
+        self.policies = reader.map(|reader| Some((reader.u128()?, read_policy(reader)?)))?;
+        self.payments = reader.map(|reader| {
+            let action = reader.microfinance()?;
+            Some(((action.loan_id()?, action.payment_id()?), (action, reader.flag()?)))
+        })?;
+        self.stale =
+            (0..reader.u32()?).map(|_| Some((reader.day()?, reader.u128()?))).collect::<Option<_>>()?;
+        for (leader, group) in &self.groups {
+            self.leaders.extend(group.members.iter().map(|member| (*member, *leader)));
+        }
+        for (id, security) in &self.secured {
+            self.guaranteed.extend(security.guarantees.keys().map(|guarantor| (*guarantor, *id)));
+            for key in security.pledges.keys() {
+                self.collateral.get_mut(key)?.loans.insert(*id);
+            }
+            if let Some(leader) = &security.group {
+                self.groups.get_mut(leader)?.loans.insert(*id);
+            }
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,81 @@
+//! The effective annual cost of a takings loan: the internal rate of return of its cash flows.
+//!
+//! The repayments of a period count on their average date. The amount still owed is projected at a daily pace
+//! until the final date, on which the rest is paid.
+
+use super::takings::{PeriodPaid, TakingsLoan, times};
+use crate::loan::money::Money;
+use fen_terms::{AnnualCost, Day};
+
+/// The number of projected days that are combined into one cash flow.
+const PROJECTION_DAYS: i32 = 7;
+
+/// Cash flows by days since disbursement.
+struct CashFlows(Vec<(i128, i128)>);
+
+impl CashFlows {
+    fn of(loan: &TakingsLoan) -> Self {
+        Self(vec![(0, (-Money::from_minor(loan.terms.amount.get())).get())])
+    }
+
+    /// Adds repayments on their average date, divided between the two days around it.
+    fn add(&mut self, paid: PeriodPaid) {
+        let (amount, amount_days) = (paid.amount.get(), paid.amount_days.get());
+        if let (Some(day), Some(later)) = (amount_days.checked_div(amount), amount_days.checked_rem(amount)) {
+            self.0.extend([(day, amount.saturating_sub(later)), (day.saturating_add(1), later)]);
+        }
+    }
+
+    /// Adds daily payments of `pace` after day `first` until `owed` is repaid, and any rest on day `last`.
+    fn project(&mut self, mut owed: Money, pace: Money, (first, last): (i32, i32)) {
+        let mut week = PeriodPaid::default();
+        for day in first.saturating_add(1)..=last {
+            let amount = pace.min(owed);
+            owed -= amount;
+            week.amount += amount;
+            week.amount_days += times(amount, day);
+            if day % PROJECTION_DAYS == 0 {
+                self.add(core::mem::take(&mut week));
+            }
+        }
+        self.add(week);
+        self.0.push((i128::from(last.max(first)), owed.get()));
+    }
+
+    fn cost(mut self, disbursed_on: Day) -> Option<AnnualCost> {
+        self.0.retain(|(_, amount)| *amount != 0);
+        self.0.sort_unstable();
+        let dated = |(day, amount)| Some((disbursed_on.plus_days(i64::try_from(day).ok()?)?, amount));
+        AnnualCost::of(&self.0.into_iter().map(dated).collect::<Option<Vec<_>>>()?)
+    }
+}
+
+impl TakingsLoan {
+    fn term_days(&self) -> i32 {
+        self.disbursed_on.days_until(self.terms.final_on)
+    }
+
+    /// Returns the cost if the takings are as expected.
+    pub(crate) fn expected_cost(&self) -> Option<AnnualCost> {
+        let mut flows = CashFlows::of(self);
+        let pace = Money::from_minor(self.amortisation.payment);
+        flows.project(self.terms.total(), pace, (0, self.term_days()));
+        flows.cost(self.disbursed_on)
+    }
+
+    /// Returns the cost of the repayments so far, continued at their daily average. There is none before the
+    /// first repayment, on the day of disbursement, or after a write-off.
+    pub(crate) fn actual_cost(&self, today: Day) -> Option<AnnualCost> {
+        let elapsed = self.disbursed_on.days_until(today);
+        let pace = Money::new(self.repaid.get().checked_div(i128::from(elapsed))?);
+        if self.repaid.is_zero() || self.repaid_at_write_off.is_some() {
+            return None;
+        }
+        let mut flows = CashFlows::of(self);
+        for paid in &self.periods {
+            flows.add(*paid);
+        }
+        flows.project(self.owed(), pace, (elapsed, self.term_days()));
+        flows.cost(self.disbursed_on)
+    }
+}

@@ -1,0 +1,52 @@
+//! Microfinance: loans that are repaid from takings, and security for loans of any kind.
+//!
+//! ```text
+//! sale of 100.00 --> vendor's account --13.00--> principal 11.60 + interest income 1.40
+//!                                                    |
+//!                        guarantor's hold shrinks <--+--> day-end updates the provision relief
+//! ```
+//!
+//! Both use the control accounts, classes and provision rates of a loan product.
+//!
+//! **Invariants.** A loan's principal and earned fee depend only on the total repaid, so a reversal restores
+//! them exactly. The control accounts hold the positions of all takings loans and all provision relief.
+//!
+//! **Limits.** The state is held in memory and is written in full to each checkpoint. A guarantor, the owner
+//! of collateral and the members of a group must be on the borrower's shard.
+
+mod action;
+pub(crate) mod amortisation;
+mod codec;
+pub(crate) mod cost;
+pub(crate) mod register;
+pub(crate) mod security;
+mod status;
+pub(crate) mod takings;
+pub(crate) mod takings_account;
+pub(crate) mod terms;
+pub mod view;
+
+pub use action::{CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction};
+pub use register::Microfinance;
+pub use status::MicrofinanceStatus;
+pub use terms::TakingsTerms;
+
+/// The code of the disbursement of a takings loan.
+pub const TAKINGS_DISBURSEMENT_CODE: u16 = 9_501;
+/// The code of a repayment that is a share of a sale.
+pub const TAKINGS_SHARE_CODE: u16 = 9_502;
+/// The code of the refund of that share when its sale is reversed.
+pub const TAKINGS_REFUND_CODE: u16 = 9_503;
+/// The code of any other repayment: voluntary, collected by day-end, or called from a guarantor.
+pub const TAKINGS_REPAYMENT_CODE: u16 = 9_504;
+/// The code of the write-off of a takings loan.
+pub const TAKINGS_WRITE_OFF_CODE: u16 = 9_505;
+/// The code of a change in provisions at day-end, from ageing or from cover.
+pub const PROVISION_CODE: u16 = 9_506;
+
+/// The number of timestamps per transfer in a book that has takings loans: three for a refund before the
+/// transfer, its own, and four for a repayment after it.
+pub const TIMESTAMPS_PER_SALE: usize = 8;
+
+/// The number of timestamps per operation, enough for a loan event for each member of a group.
+pub(crate) const TIMESTAMPS_PER_ACTION: u64 = 1_024;

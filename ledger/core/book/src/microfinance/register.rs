@@ -1,0 +1,112 @@
+//! The state of takings loans and security, with its indexes. The indexes are rebuilt on restore.
+
+use super::action::{CoverPolicy, MicrofinanceAction};
+use super::security::{Collateral, Group, ItemKey, LoanSecurity, pro_rata};
+use super::takings::TakingsLoan;
+use super::takings_account::TakingsAccount;
+use crate::accounts::slot_to_index;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
+use crate::quantity::{AccountId, AccountSlot};
+use fen_terms::Day;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The location of a takings loan: its account and its index there.
+pub(crate) type LoanKey = (AccountSlot, usize);
+
+/// The takings loans and the security of a book.
+#[derive(Default, PartialEq, Eq, Debug)]
+pub struct Microfinance {
+    pub(crate) accounts: BTreeMap<AccountSlot, TakingsAccount>,
+    pub(crate) secured: BTreeMap<LoanId, LoanSecurity>,
+    pub(crate) collateral: BTreeMap<ItemKey, Collateral>,
+    /// The groups, by their leader's account.
+    pub(crate) groups: BTreeMap<AccountId, Group>,
+    pub(crate) policies: BTreeMap<ProductId, CoverPolicy>,
+    /// The payments that were requested on each loan, by id, and whether they were applied.
+    pub(crate) payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
+    /// The secured loans whose provision relief day-end must recalculate at the start of a day.
+    pub(crate) stale: BTreeSet<(Day, LoanId)>,
+
+    /// One bit for each account slot with a takings loan, so that other transfers need no search.
+    flagged: Vec<u64>,
+    pub(crate) by_id: BTreeMap<LoanId, LoanKey>,
+    /// The takings loans by the day at whose start day-end processes them.
+    pub(crate) calendar: BTreeSet<(Day, LoanKey)>,
+    /// The leader of each member's group.
+    pub(crate) leaders: BTreeMap<AccountId, AccountId>,
+    /// The loans that each account guarantees.
+    pub(crate) guaranteed: BTreeSet<(AccountId, LoanId)>,
+}
+
+impl Microfinance {
+    /// Returns whether any account has or had a takings loan. Transfers then need more timestamps; see
+    /// [`Book::stamp_count`](crate::Book::stamp_count).
+    #[inline]
+    pub fn has_takings(&self) -> bool {
+        !self.flagged.is_empty()
+    }
+
+    /// Returns the takings loans of an account.
+    #[inline]
+    pub(crate) fn account(&self, slot: AccountSlot) -> Option<&TakingsAccount> {
+        let index = slot_to_index(slot);
+        let is_flagged = (self.flagged.get(index / 64)? >> (index % 64)) & 1 == 1;
+        if is_flagged { self.accounts.get(&slot) } else { None }
+    }
+
+    pub(crate) fn account_mut(&mut self, slot: AccountSlot) -> &mut TakingsAccount {
+        self.accounts.get_mut(&slot).expect("the account of a takings loan is in the register")
+    }
+
+    pub(crate) fn loan(&self, (slot, index): LoanKey) -> &TakingsLoan {
+        &self.accounts[&slot].loans[index]
+    }
+
+    /// Returns whether the borrower owes anything on a takings loan of this account.
+    pub(crate) fn is_owed_by(&self, slot: AccountSlot) -> bool {
+        self.account(slot).is_some_and(|account| account.active().is_some())
+    }
+
+    /// Adds a takings loan and returns its location.
+    pub(crate) fn add_loan(&mut self, slot: AccountSlot, loan: TakingsLoan) -> LoanKey {
+        let index = slot_to_index(slot);
+        if self.flagged.len() <= index / 64 {
+            self.flagged.resize((index / 64).saturating_add(1), 0);
+        }
+        self.flagged[index / 64] |= 1 << (index % 64);
+        let loans = &mut self.accounts.entry(slot).or_default().loans;
+        let key = (slot, loans.len());
+        self.by_id.insert(loan.id, key);
+        self.calendar.extend(loan.wakes_on.map(|day| (day, key)));
+        loans.push(loan);
+        key
+    }
+
+    /// Removes a takings loan from the day-end calendar until its next change.
+    pub(crate) fn unschedule(&mut self, key: LoanKey) {
+        if let Some(day) = self.account_mut(key.0).loans[key.1].wakes_on.take() {
+            self.calendar.remove(&(day, key));
+        }
+    }
+
+    /// Returns the first day at whose start day-end has work here.
+    pub(crate) fn first_wake(&self) -> Option<Day> {
+        let loans = self.calendar.first().map(|(day, _)| *day);
+        loans.into_iter().chain(self.stale.first().map(|(day, _)| *day)).min()
+    }
+
+    /// Returns the amount pledged from an item for loans that are still owed.
+    pub(crate) fn pledged(&self, key: ItemKey) -> Money {
+        let loans = self.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
+        let owed = loans.filter_map(|id| self.secured.get(id)).filter(|security| security.is_owed);
+        owed.filter_map(|security| security.pledges.get(&key).copied()).sum()
+    }
+
+    /// Returns the cover from a pledge. If the item is worth less than its pledges, they share the loss.
+    pub(crate) fn pledge_cover(&self, key: ItemKey, amount: Money) -> Money {
+        let value = self.collateral.get(&key).map_or(Money::ZERO, Collateral::value);
+        pro_rata(amount, value, self.pledged(key))
+    }
+}

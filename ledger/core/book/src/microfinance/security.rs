@@ -1,0 +1,88 @@
+//! The security of loans: guarantees, collateral and joint-liability groups.
+
+use super::action::CollateralKind;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
+use crate::quantity::AccountId;
+use fen_terms::Day;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The maximum number of guarantees, and of pledges, for one loan.
+pub(crate) const SECURITIES_MAX: usize = 30;
+
+/// The number of valuations that an item retains. History has all of them.
+pub(crate) const VALUATIONS_MAX: usize = 100;
+
+/// An item of collateral: its owner's account and its id.
+pub(crate) type ItemKey = (AccountId, u128);
+
+/// Returns `amount * part / total`, rounded down, where `part` is at most `total`.
+pub(crate) fn pro_rata(amount: Money, part: Money, total: Money) -> Money {
+    let scaled = amount.get().saturating_mul(part.min(total).get());
+    Money::new(scaled.checked_div(total.get()).unwrap_or(0))
+}
+
+/// One guarantor's commitment. The hold on their account has the loan's id as its reference.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Guarantee {
+    /// The amount originally guaranteed.
+    pub(crate) amount: Money,
+    /// The liability when the guarantee was given or last called, and the loan's debt at that time.
+    pub(crate) liability: Money,
+    pub(crate) debt: Money,
+    /// The liability for which the hold was last adjusted.
+    pub(crate) held: Money,
+    pub(crate) called: Money,
+}
+
+impl Guarantee {
+    /// Returns the liability for a debt. It falls in proportion to the debt, rounded up.
+    pub(crate) fn liability_for(&self, debt: Money) -> Money {
+        if debt.is_zero() {
+            return Money::ZERO;
+        }
+        self.liability - pro_rata(self.liability, (self.debt - debt).or_zero(), self.debt)
+    }
+}
+
+/// The security of one loan.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct LoanSecurity {
+    pub(crate) borrower: AccountId,
+    pub(crate) product_id: ProductId,
+    /// Whether the borrower owed anything after the loan's last change. Only then do its pledges count.
+    pub(crate) is_owed: bool,
+    pub(crate) guarantees: BTreeMap<AccountId, Guarantee>,
+    pub(crate) pledges: BTreeMap<ItemKey, Money>,
+    /// The leader of the group that is liable.
+    pub(crate) group: Option<AccountId>,
+    pub(crate) group_called: Money,
+    /// The posted reduction of the loan's provision.
+    pub(crate) relief: Money,
+}
+
+/// An item of collateral.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Collateral {
+    pub(crate) kind: CollateralKind,
+    /// The latest valuations, oldest first.
+    pub(crate) valuations: Vec<(Day, Money)>,
+    /// The loans for which it is pledged.
+    pub(crate) loans: BTreeSet<LoanId>,
+}
+
+impl Collateral {
+    pub(crate) fn value(&self) -> Money {
+        self.valuations.last().map_or(Money::ZERO, |(_, value)| *value)
+    }
+}
+
+/// A joint-liability group.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct Group {
+    /// The members' accounts, the leader's first.
+    pub(crate) members: Vec<AccountId>,
+    /// The loans for which it is liable.
+    pub(crate) loans: BTreeSet<LoanId>,
+}

@@ -1,0 +1,222 @@
+//! One loan that is repaid from takings: its balance, its arrears and its position in the control accounts.
+//!
+//! Period `i`, counted from zero, ends `(i + 1) * period_days` after disbursement, and its minimum is due on
+//! that day. Repayments clear arrears first. A surplus over one period's minimum does not count towards the
+//! next. The days after the last complete period have no minimum, because everything is due on the final date.
+
+use super::amortisation::Amortisation;
+use super::terms::{TakingsTerms, divide_rounded};
+use crate::loan::classes::Classes;
+use crate::loan::control::{Position, Role};
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
+use fen_terms::{Day, Percent};
+
+/// The repayments of one period.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct PeriodPaid {
+    pub(crate) amount: Money,
+    /// The sum of each repayment times its days since disbursement, which gives their average date.
+    pub(crate) amount_days: Money,
+}
+
+/// A takings loan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct TakingsLoan {
+    pub(crate) id: LoanId,
+    pub(crate) product_id: ProductId,
+    pub(crate) product_version: u32,
+    pub(crate) terms: TakingsTerms,
+    pub(crate) disbursed_on: Day,
+    pub(crate) amortisation: Amortisation,
+    /// The repayments by period, up to the last period that has any.
+    pub(crate) periods: Vec<PeriodPaid>,
+    /// The total repaid, including recoveries.
+    pub(crate) repaid: Money,
+    /// The part of `repaid` from reservations of other shards, whose sales this shard cannot identify.
+    pub(crate) repaid_unidentified: Money,
+    /// The total that was repaid before the write-off, if there was one.
+    pub(crate) repaid_at_write_off: Option<Money>,
+    pub(crate) fee_earned: Money,
+    /// The posted provision, before any relief from cover.
+    pub(crate) provision: Money,
+    /// The day of the last change. During day-end it can be ahead of the business date.
+    pub(crate) as_of: Day,
+    pub(crate) wakes_on: Option<Day>,
+}
+
+/// Returns a percentage of an amount, rounded half up.
+pub(crate) fn percent_of(amount: Money, percent: Percent) -> Money {
+    let scaled = amount.or_zero().to_amount().get().saturating_mul(u128::from(percent.numerator()));
+    Money::from_minor(divide_rounded(scaled, u128::from(percent.denominator()).saturating_mul(100)))
+}
+
+/// Multiplies an amount by a number of days.
+pub(crate) fn times(amount: Money, days: i32) -> Money {
+    Money::new(amount.get().saturating_mul(i128::from(days)))
+}
+
+impl TakingsLoan {
+    /// Creates a loan from valid terms.
+    pub(crate) fn new(id: LoanId, product: (ProductId, u32), terms: TakingsTerms, today: Day) -> Self {
+        Self {
+            id,
+            product_id: product.0,
+            product_version: product.1,
+            terms,
+            disbursed_on: today,
+            amortisation: Amortisation::solve(&terms, today),
+            periods: Vec::new(),
+            repaid: Money::ZERO,
+            repaid_unidentified: Money::ZERO,
+            repaid_at_write_off: None,
+            fee_earned: Money::ZERO,
+            provision: Money::ZERO,
+            as_of: today,
+            wakes_on: None,
+        }
+    }
+
+    /// Returns the amount that the borrower owes, also after a write-off.
+    pub(crate) fn owed(&self) -> Money {
+        self.terms.total() - self.repaid
+    }
+
+    /// Returns the amount disbursed less the principal repaid before any write-off.
+    pub(crate) fn balance(&self) -> Money {
+        let repaid = self.repaid_at_write_off.unwrap_or(self.repaid);
+        Money::from_minor(self.terms.amount.get()) - (repaid - self.fee_earned)
+    }
+
+    /// Returns the principal on the balance sheet.
+    pub(crate) fn principal(&self) -> Money {
+        if self.repaid_at_write_off.is_some() { Money::ZERO } else { self.balance() }
+    }
+
+    pub(crate) fn recovered(&self) -> Money {
+        self.repaid_at_write_off.map_or(Money::ZERO, |before| self.repaid - before)
+    }
+
+    pub(crate) fn position(&self) -> Position {
+        let mut position = Position::default();
+        let role = if self.repaid_at_write_off.is_some() { Role::WrittenOff } else { Role::Principal };
+        position[role] = self.balance();
+        position[Role::InterestIncome] = -self.fee_earned;
+        position[Role::Recovery] = -self.recovered();
+        position[Role::ProvisionExpense] = self.provision;
+        position[Role::Provision] = -self.provision;
+        position
+    }
+
+    /// Returns the number of whole periods in the given number of days.
+    fn periods_in(&self, days: i32) -> usize {
+        usize::try_from(days.checked_div(i32::from(self.terms.period_days)).unwrap_or(0)).unwrap_or(0)
+    }
+
+    /// Returns the number of periods that have a minimum.
+    fn period_count(&self) -> usize {
+        self.periods_in(self.disbursed_on.days_until(self.terms.final_on))
+    }
+
+    /// Returns the period of a day, which is also the number of minimums that fell due before it.
+    fn period_of(&self, day: Day) -> usize {
+        self.periods_in(self.disbursed_on.days_until(day).saturating_sub(1)).min(self.period_count())
+    }
+
+    /// Returns the last day of a period.
+    fn due_on(&self, period: usize) -> Day {
+        let count = i64::try_from(period).unwrap_or(i64::MAX).saturating_add(1);
+        let due_on = self.disbursed_on.plus_days(count.saturating_mul(i64::from(self.terms.period_days)));
+        due_on.map_or(self.terms.final_on, |day| day.min(self.terms.final_on))
+    }
+
+    fn minimum(&self) -> Money {
+        Money::from_minor(self.terms.minimum.get())
+    }
+
+    /// Returns the unpaid minimums that fell due before a day, or, if negative, the amount that counts towards
+    /// that day's period. The result is not capped at the amount owed.
+    fn shortfall(&self, day: Day) -> Money {
+        let ended = self.period_of(day);
+        let paid = |period: usize| self.periods.get(period).map_or(Money::ZERO, |paid| paid.amount);
+        let unpaid = |unpaid: Money, period| (unpaid + self.minimum() - paid(period)).or_zero();
+        (0..ended).fold(Money::ZERO, unpaid) - paid(ended)
+    }
+
+    /// Returns the amount that is overdue on a day, and the number of days since its oldest part fell due.
+    pub(crate) fn arrears(&self, day: Day) -> (Money, u32) {
+        let (owed, shortfall) = (self.owed(), self.shortfall(day).or_zero());
+        let overdue = if day > self.terms.final_on { owed } else { shortfall.min(owed) };
+        if overdue.is_zero() {
+            return (Money::ZERO, 0);
+        }
+        let since = if shortfall.is_zero() {
+            self.terms.final_on
+        } else {
+            let unpaid = shortfall.to_amount().get().div_ceil(self.terms.minimum.get().max(1));
+            self.due_on(self.period_of(day).saturating_sub(usize::try_from(unpaid).unwrap_or(usize::MAX)))
+        };
+        (overdue, since.days_until(day).unsigned_abs())
+    }
+
+    /// Returns the next due date from a day on and the amount that must still be repaid by then, without
+    /// arrears.
+    pub(crate) fn next_due(&self, day: Day) -> Option<(Day, Money)> {
+        let not_overdue = self.owed() - self.arrears(day).0;
+        if !not_overdue.is_positive() || self.repaid_at_write_off.is_some() {
+            return None;
+        }
+        let due_on = self.due_on(self.period_of(day));
+        if self.minimum().is_zero() || due_on == self.terms.final_on {
+            return Some((self.terms.final_on, not_overdue));
+        }
+        let counted = (-self.shortfall(day)).or_zero();
+        Some((due_on, (self.minimum() - counted).or_zero().min(not_overdue)))
+    }
+
+    /// Records a repayment of at most the amount owed.
+    pub(crate) fn repay(&mut self, amount: Money, on: Day) {
+        assert!(amount <= self.owed(), "a repayment never exceeds the amount owed");
+        let period = self.period_of(on);
+        if self.periods.len() <= period {
+            self.periods.resize(period.saturating_add(1), PeriodPaid::default());
+        }
+        self.periods[period].amount += amount;
+        self.periods[period].amount_days += times(amount, self.disbursed_on.days_until(on));
+        self.repaid += amount;
+    }
+
+    /// Reverses a repayment that was made on a day. What that day's period lacks comes from the latest ones.
+    pub(crate) fn refund(&mut self, amount: Money, paid_on: Day) {
+        assert!(amount <= self.repaid, "a refund never exceeds the amount repaid");
+        let (first, days) = (self.period_of(paid_on), self.disbursed_on.days_until(paid_on));
+        let mut rest = amount;
+        for period in [first].into_iter().chain((0..self.periods.len()).rev()) {
+            let Some(paid) = self.periods.get_mut(period) else { continue };
+            let part = rest.min(paid.amount);
+            paid.amount -= part;
+            paid.amount_days = if paid.amount.is_zero() {
+                Money::ZERO
+            } else {
+                (paid.amount_days - times(part, days)).or_zero()
+            };
+            rest -= part;
+        }
+        self.repaid -= amount;
+        self.repaid_unidentified = self.repaid_unidentified.min(self.repaid);
+        self.repaid_at_write_off = self.repaid_at_write_off.map(|before| before.min(self.repaid));
+    }
+
+    /// Recalculates the fee earned, the provision and the next day on which day-end must process the loan.
+    pub(crate) fn evaluate(&mut self, day: Day, classes: &Classes) {
+        self.as_of = self.as_of.max(day);
+        self.fee_earned = self.amortisation.earned(self.repaid_at_write_off.unwrap_or(self.repaid));
+        let (overdue, days_past_due) = self.arrears(self.as_of);
+        self.provision = percent_of(self.principal(), classes.provision_of(classes.class(days_past_due)));
+        let retries_collection = overdue.is_positive() && self.repaid_at_write_off.is_none();
+        let last_unchanged =
+            if retries_collection { Some(self.as_of) } else { self.next_due(self.as_of).map(|(on, _)| on) };
+        self.wakes_on = last_unchanged.and_then(|last| last.plus_days(1));
+    }
+}

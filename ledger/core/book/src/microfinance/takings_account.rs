@@ -1,0 +1,111 @@
+//! The takings loans of one account, and which of them each sale repaid.
+//!
+//! Sales repay the oldest loan that is not fully repaid. Nothing is stored per sale: the account records the
+//! intervals during which each loan received its share, and a sale's timestamp and amount then determine its
+//! repayment. Only the last sale of an interval can have repaid less than the share.
+
+use super::takings::TakingsLoan;
+use super::terms::{RESERVED_CODES, share_of};
+use crate::loan::money::Money;
+use crate::loan::register::customer;
+use crate::quantity::{Timestamp, TransferId};
+use crate::reversal::is_reversal;
+use crate::transfer::{Transfer, TransferFlags};
+use fen_terms::Day;
+use std::collections::BTreeMap;
+
+/// A time during which sales repaid one loan.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Interval {
+    /// The loan's index in the account.
+    pub(crate) loan: usize,
+    /// The last timestamp before the interval.
+    pub(crate) after: Timestamp,
+    /// The last timestamp of the interval and the amount repaid at that time, once it has ended.
+    pub(crate) end: Option<(Timestamp, Money)>,
+}
+
+/// The repayment that the reversal of a sale returns to the borrower.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Refund {
+    /// The loan's index in the account.
+    pub(crate) loan: usize,
+    pub(crate) amount: Money,
+    /// The day of the sale, or `None` if only another shard can identify it.
+    pub(crate) paid_on: Option<Day>,
+}
+
+/// See the module documentation.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct TakingsAccount {
+    /// The loans, oldest first.
+    pub(crate) loans: Vec<TakingsLoan>,
+    pub(crate) intervals: Vec<Interval>,
+    /// The refunds for reversals that another shard has not yet accepted or rejected.
+    pub(crate) refunds_in_flight: BTreeMap<TransferId, Refund>,
+}
+
+/// Returns whether a posted credit is a sale for a loan. Cross-shard credits come from a clearing account.
+pub(crate) fn is_sale(record: &Transfer, loan: &TakingsLoan) -> bool {
+    let code = record.code.get();
+    [0, code].contains(&loan.terms.sale_code)
+        && !RESERVED_CODES.contains(&code)
+        && !record.flags.contains(TransferFlags::IMPORTED)
+        && customer(record.debit_account_id) != customer(record.credit_account_id)
+        && !is_reversal(record)
+}
+
+impl TakingsLoan {
+    /// Returns the loan's share of a credit, regardless of the amount owed.
+    pub(crate) fn share_of(&self, record: &Transfer) -> Money {
+        if is_sale(record, self) {
+            share_of(record.amount, self.terms.share_millionths())
+        } else {
+            Money::ZERO
+        }
+    }
+}
+
+impl TakingsAccount {
+    /// Returns the index of the loan that sales currently repay.
+    pub(crate) fn active(&self) -> Option<usize> {
+        self.loans.iter().position(|loan| loan.owed().is_positive())
+    }
+
+    pub(crate) fn owed(&self) -> Money {
+        self.loans.iter().map(TakingsLoan::owed).sum()
+    }
+
+    /// Updates the intervals after a change at a timestamp, by which `repaid` was repaid.
+    pub(crate) fn update_intervals(&mut self, at: Timestamp, repaid: Money) {
+        let active = self.active();
+        let open = self.intervals.last_mut().filter(|interval| interval.end.is_none());
+        if open.as_ref().map(|interval| interval.loan) == active {
+            return;
+        }
+        if let Some(interval) = open {
+            interval.end = Some((at, repaid));
+        }
+        self.intervals.extend(active.map(|loan| Interval { loan, after: at, end: None }));
+    }
+
+    /// Returns the refund for a credit that was posted on a day.
+    pub(crate) fn refund_for(&self, sale: &Transfer, paid_on: Day) -> Option<Refund> {
+        let interval = self.intervals.iter().rfind(|interval| interval.after < sale.timestamp)?;
+        let loan = self.loans.get(interval.loan)?;
+        let amount = match interval.end {
+            Some((end, _)) if end < sale.timestamp => return None,
+            Some((end, repaid)) if end == sale.timestamp => repaid.min(loan.share_of(sale)),
+            Some(_) | None => loan.share_of(sale),
+        };
+        Some(Refund { loan: interval.loan, amount: amount.min(loan.repaid), paid_on: Some(paid_on) })
+    }
+
+    /// Returns the refund for the reversal of a sale that was reserved on another shard and posted later.
+    pub(crate) fn refund_for_unidentified(&self, reversal: &Transfer) -> Option<Refund> {
+        let index = self.loans.iter().rposition(|loan| loan.repaid_unidentified.is_positive())?;
+        let loan = self.loans.get(index)?;
+        let share = share_of(reversal.amount, loan.terms.share_millionths());
+        Some(Refund { loan: index, amount: share.min(loan.repaid_unidentified), paid_on: None })
+    }
+}

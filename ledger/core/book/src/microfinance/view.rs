@@ -1,0 +1,172 @@
+//! The results of lookups of takings loans and security, as of the business date.
+
+use super::action::CollateralKind;
+use super::terms::TakingsTerms;
+use crate::loan::classes::Class;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
+use crate::quantity::{AccountId, LedgerCode};
+use fen_terms::{AnnualCost, Day};
+
+/// The balances and the classification of a takings loan.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct TakingsSummary {
+    /// The loan's id.
+    pub id: LoanId,
+    /// The borrower's account.
+    pub account_id: AccountId,
+    /// The loan's product.
+    pub product_id: ProductId,
+    /// The currency.
+    pub ledger: LedgerCode,
+    /// The day of disbursement.
+    pub disbursed_on: Day,
+    /// The amount disbursed.
+    pub amount: Money,
+    /// The total repaid, including recoveries.
+    pub repaid: Money,
+    /// The amount plus the fee, less the total repaid. A write-off does not change it.
+    pub owed: Money,
+    /// The principal on the balance sheet: the amount owed less the unearned fee, or zero after a write-off.
+    pub principal: Money,
+    /// The overdue part of the amount owed.
+    pub overdue: Money,
+    /// The number of days since the oldest overdue amount fell due.
+    pub days_past_due: u32,
+    /// The risk class. A written-off loan is a loss.
+    pub class: Class,
+    /// The IFRS 9 stage.
+    pub stage: u8,
+    /// Whether the loan is past the product's non-accrual threshold.
+    pub is_non_accrual: bool,
+    /// The provision, before any relief from cover.
+    pub provision: Money,
+    /// The principal that was written off, if the loan was.
+    pub lost_principal: Option<Money>,
+    /// The amount repaid since the write-off.
+    pub recovered: Money,
+    /// The next due date and the amount that must still be repaid by then, without arrears.
+    pub next_due: Option<(Day, Money)>,
+}
+
+/// A takings loan with its terms and its cost.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct TakingsView {
+    /// The balances and the classification.
+    pub summary: TakingsSummary,
+    /// The terms.
+    pub terms: TakingsTerms,
+    /// The part of the fee that is income.
+    pub fee_earned: Money,
+    /// The amount that was owed at the write-off, or zero.
+    pub written_off: Money,
+    /// The expected daily payment.
+    pub expected_payment: Money,
+    /// The number of expected payments. The last one is the remainder.
+    pub expected_payments: u32,
+    /// The effective daily interest rate, in units of 10^-8.
+    pub daily_rate: u64,
+    /// The effective annual cost if the takings are as expected.
+    pub expected_annual_cost: Option<AnnualCost>,
+    /// The effective annual cost of the repayments so far, continued at their daily average.
+    pub annual_cost: Option<AnnualCost>,
+}
+
+/// A guarantee.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct GuaranteeView {
+    /// The loan.
+    pub loan_id: LoanId,
+    /// The guarantor's account.
+    pub guarantor_account_id: AccountId,
+    /// The amount originally guaranteed.
+    pub amount: Money,
+    /// The amount currently on hold.
+    pub held: Money,
+    /// The amount that the guarantor has paid.
+    pub called: Money,
+}
+
+/// A pledge of collateral.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct PledgeView {
+    /// The loan.
+    pub loan_id: LoanId,
+    /// The account of the item's owner.
+    pub owner_account_id: AccountId,
+    /// The item.
+    pub collateral_id: u128,
+    /// The amount pledged.
+    pub amount: Money,
+    /// The part that the item's value covers; zero once the loan is repaid.
+    pub cover: Money,
+}
+
+/// The security of a loan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct SecurityView {
+    /// The loan.
+    pub loan_id: LoanId,
+    /// The borrower's account.
+    pub account_id: AccountId,
+    /// The currency.
+    pub ledger: LedgerCode,
+    /// The principal on the balance sheet.
+    pub principal: Money,
+    /// The amount for which security can be called.
+    pub overdue: Money,
+    /// The guarantors' held savings plus the cover from collateral.
+    pub secured: Money,
+    /// The part of the principal that the product's cover policy exempts from provisioning.
+    pub recognised: Money,
+    /// The reduction of the provision that the last day-end posted.
+    pub provision_relief: Money,
+    /// The guarantees.
+    pub guarantees: Vec<GuaranteeView>,
+    /// The pledges.
+    pub pledges: Vec<PledgeView>,
+    /// The leader of the group that is liable.
+    pub group_leader_account_id: Option<AccountId>,
+    /// The amount that the group has paid.
+    pub group_called: Money,
+}
+
+/// An item of collateral.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct CollateralView {
+    /// The item's id.
+    pub collateral_id: u128,
+    /// The kind of item.
+    pub kind: CollateralKind,
+    /// The latest valuation.
+    pub value: Money,
+    /// The amount pledged for loans that are still owed.
+    pub pledged: Money,
+    /// The latest valuations, oldest first.
+    pub valuations: Vec<(Day, Money)>,
+    /// The pledges.
+    pub pledges: Vec<PledgeView>,
+}
+
+/// The security that an account provides.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct AccountSecurityView {
+    /// The account.
+    pub account_id: AccountId,
+    /// The currency.
+    pub ledger: LedgerCode,
+    /// The guarantees that it has given.
+    pub guarantees: Vec<GuaranteeView>,
+    /// The collateral that it owns.
+    pub collateral: Vec<CollateralView>,
+    /// The members of its group, the leader first; empty if it is in none.
+    pub group_members: Vec<AccountId>,
+}
