@@ -1,0 +1,11 @@
+//! JSON for takings loans and security: their operations, their fields in the change feed, and the responses
+//! to their queries.
+
+mod operations;
+mod views;
+
+pub(crate) use operations::{microfinance, write_microfinance};
+pub use views::{
+    AccountSecurityResponse, CollateralResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse,
+    TakingsLoanResponse, ValuationResponse,
+};

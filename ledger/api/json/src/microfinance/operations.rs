@@ -1,0 +1,212 @@
+//! Parses the operations on takings loans and security, and writes their fields to the change feed.
+
+use crate::fields::parse_each;
+use crate::terms::{Fields, day, percent};
+use crate::write::append;
+use crate::{FieldError, Json, Path, id, integer, list, money, text};
+use fen_book::microfinance::{
+    CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, TakingsTerms,
+};
+use fen_book::operations::WriteOperation as Op;
+use fen_book::{AccountId, Amount};
+use fen_terms::Percent;
+use std::fmt::Write as _;
+
+/// Parses the fields of an operation other than `account_id` and `effective_on`.
+#[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
+pub(crate) fn microfinance(op: Op, fields: &Fields) -> Result<Action, FieldError> {
+    let number = |name: &str| fields.required(name, id);
+    let amount = |name: &str| fields.required(name, money).map(Amount::new);
+    let loan = || number("loan_id");
+    let guarantor = || number("guarantor_account_id").map(AccountId::new);
+    let owner = || {
+        let specified = fields.optional("owner_account_id", id)?;
+        specified.map_or_else(|| number("account_id"), Ok).map(AccountId::new)
+    };
+    Ok(match op {
+        Op::DisburseTakingsLoan => {
+            Action::Disburse { loan_id: loan()?, product_id: number("product_id")?, terms: terms(fields)? }
+        }
+        Op::RepayTakingsLoan => {
+            Action::Repay { id: number("id")?, loan_id: loan()?, amount: amount("amount")? }
+        }
+        Op::WriteOffTakingsLoan => Action::WriteOff { loan_id: loan()? },
+        Op::AddGuarantee => {
+            Action::AddGuarantee { loan_id: loan()?, guarantor: guarantor()?, amount: amount("amount")? }
+        }
+        Op::ReleaseGuarantee => Action::ReleaseGuarantee { loan_id: loan()?, guarantor: guarantor()? },
+        Op::CallGuarantee => {
+            Action::CallGuarantee { id: number("id")?, loan_id: loan()?, guarantor: guarantor()? }
+        }
+        Op::PutCollateral => Action::PutCollateral {
+            collateral_id: number("collateral_id")?,
+            kind: fields.required("kind", kind)?,
+            value: amount("value")?,
+        },
+        Op::PledgeCollateral => Action::PledgeCollateral {
+            loan_id: loan()?,
+            owner: owner()?,
+            collateral_id: number("collateral_id")?,
+            amount: amount("amount")?,
+        },
+        Op::ReleaseCollateral => Action::ReleaseCollateral {
+            loan_id: loan()?,
+            owner: owner()?,
+            collateral_id: number("collateral_id")?,
+        },
+        Op::SetGroup => Action::SetGroup { members: fields.required("members", members)? },
+        Op::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
+        Op::CallGroup => Action::CallGroup { id: number("id")?, loan_id: loan()? },
+        Op::SetCoverPolicy => {
+            Action::SetCoverPolicy { product_id: number("product_id")?, policy: policy(fields)? }
+        }
+        _ => return Err(fields.path_of("op").error("is not an operation on an agreement")),
+    })
+}
+
+fn terms(fields: &Fields) -> Result<TakingsTerms, FieldError> {
+    let minimum = fields.optional("minimum", money)?;
+    let terms = TakingsTerms {
+        amount: Amount::new(fields.required("amount", money)?),
+        fee: Amount::new(fields.required("fee", money)?),
+        share: fields.required("share", percent)?,
+        final_on: fields.required("final_on", day)?,
+        minimum: Amount::new(minimum.unwrap_or(0)),
+        period_days: fields.optional("period_days", integer)?.unwrap_or(30),
+        yearly_takings: Amount::new(fields.optional("yearly_takings", money)?.unwrap_or(0)),
+        year_days: fields.optional("year_days", integer)?.unwrap_or(365),
+        sale_code: fields.optional("sale_code", integer)?.unwrap_or(0),
+    };
+    let divisor: Option<u16> = fields.optional("minimum_divisor", integer)?;
+    if divisor.is_some_and(|divisor| divisor == 0 || minimum.is_some()) {
+        return Err(fields.path_of("minimum_divisor").error("must be at least 1, and excludes minimum"));
+    }
+    let terms = divisor.map_or(terms, |divisor| terms.with_minimum_divisor(divisor));
+    match terms.first_contradiction() {
+        Some(status) => Err(fields.path_of(status.field()).error(status.reason())),
+        None => Ok(terms),
+    }
+}
+
+fn policy(fields: &Fields) -> Result<CoverPolicy, FieldError> {
+    let weight = |name: &str| match fields.optional(name, percent)? {
+        Some(weight) if weight.exceeds_hundred() => Err(fields.path_of(name).error("must be at most 100")),
+        weight => Ok(weight.unwrap_or(Percent::ZERO)),
+    };
+    Ok(CoverPolicy {
+        guarantee: weight("guarantee_weight")?,
+        collateral: weight("collateral_weight")?,
+        group: weight("group_weight")?,
+    })
+}
+
+fn kind(json: &Json, path: &Path) -> Result<CollateralKind, FieldError> {
+    let name = text(json, path)?;
+    CollateralKind::from_name(name).ok_or_else(|| {
+        let names: Vec<&str> = CollateralKind::ALL.iter().map(|kind| kind.name()).collect();
+        path.error(format!("'{name}' is not one of {}", names.join(", ")))
+    })
+}
+
+fn members(json: &Json, path: &Path) -> Result<Vec<AccountId>, FieldError> {
+    if list(json, path)?.len() >= GROUP_MEMBERS_MAX {
+        return Err(
+            path.error(format!("a group has at most {GROUP_MEMBERS_MAX} members, including its leader"))
+        );
+    }
+    Ok(parse_each(json, path, id)?.into_iter().map(AccountId::new).collect())
+}
+
+/// Appends the fields of an applied operation for the change feed.
+pub(crate) fn write_microfinance(out: &mut String, action: &Action) {
+    let ids =
+        [("id", action.payment_id()), ("loan_id", action.loan_id()), ("product_id", action.product_id())];
+    for (name, value) in ids {
+        if let Some(value) = value {
+            append!(out, ",\"{name}\":\"{value}\"");
+        }
+    }
+    match action {
+        Action::Disburse { terms, .. } => write_terms(out, terms),
+        Action::Repay { amount, .. } => append!(out, ",\"amount\":\"{amount}\""),
+        Action::AddGuarantee { guarantor, amount, .. } => {
+            append!(out, ",\"guarantor_account_id\":\"{guarantor}\",\"amount\":\"{amount}\"");
+        }
+        Action::ReleaseGuarantee { guarantor, .. } | Action::CallGuarantee { guarantor, .. } => {
+            append!(out, ",\"guarantor_account_id\":\"{guarantor}\"");
+        }
+        Action::PutCollateral { collateral_id, kind, value } => {
+            append!(out, ",\"collateral_id\":\"{collateral_id}\",\"kind\":\"{kind}\",\"value\":\"{value}\"");
+        }
+        Action::PledgeCollateral { owner, collateral_id, amount, .. } => {
+            append!(out, ",\"owner_account_id\":\"{owner}\",\"collateral_id\":\"{collateral_id}\"");
+            append!(out, ",\"amount\":\"{amount}\"");
+        }
+        Action::ReleaseCollateral { owner, collateral_id, .. } => {
+            append!(out, ",\"owner_account_id\":\"{owner}\",\"collateral_id\":\"{collateral_id}\"");
+        }
+        Action::SetGroup { members } => {
+            let members: Vec<String> = members.iter().map(|member| format!("\"{member}\"")).collect();
+            append!(out, ",\"members\":[{}]", members.join(","));
+        }
+        Action::SetCoverPolicy { policy: CoverPolicy { guarantee, collateral, group }, .. } => {
+            append!(out, ",\"guarantee_weight\":\"{guarantee}\",\"collateral_weight\":\"{collateral}\"");
+            append!(out, ",\"group_weight\":\"{group}\"");
+        }
+        Action::WriteOff { .. } | Action::SecureByGroup { .. } | Action::CallGroup { .. } => {}
+    }
+}
+
+fn write_terms(out: &mut String, terms: &TakingsTerms) {
+    let TakingsTerms {
+        amount,
+        fee,
+        share,
+        final_on,
+        minimum,
+        period_days,
+        yearly_takings,
+        year_days,
+        sale_code,
+    } = terms;
+    append!(
+        out,
+        ",\"amount\":\"{amount}\",\"fee\":\"{fee}\",\"share\":\"{share}\",\"final_on\":\"{final_on}\""
+    );
+    append!(out, ",\"minimum\":\"{minimum}\",\"period_days\":{period_days}");
+    append!(
+        out,
+        ",\"yearly_takings\":\"{yearly_takings}\",\"year_days\":{year_days},\"sale_code\":{sale_code}"
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::command::parse_command;
+    use crate::parse;
+
+    #[test]
+    fn invalid_terms_are_rejected_with_their_field() {
+        let field_of = |terms: &str| {
+            let line = format!(
+                r#"{{"op":"disburse_takings_loan","account_id":1,"loan_id":2,"product_id":3,"amount":"1000","final_on":"2027-01-01",{terms}}}"#
+            );
+            parse_command(&parse(&line).unwrap()).err().map(|error| error.field)
+        };
+        assert_eq!(field_of(r#""fee":"100","share":"12.5""#), None);
+        for (terms, field) in [
+            (r#""fee":"1001","share":"10""#, "fee"),
+            (r#""fee":"100","share":"0""#, "share"),
+            (r#""fee":"100","share":"100.01""#, "share"),
+            (r#""fee":"100","share":"1.00001""#, "share"),
+            (r#""fee":"100","share":"10","minimum":"1101""#, "minimum"),
+            (r#""fee":"100","share":"10","minimum_divisor":0"#, "minimum_divisor"),
+            (r#""fee":"100","share":"10","period_days":6"#, "period_days"),
+            (r#""fee":"100","share":"10","year_days":364"#, "year_days"),
+            (r#""fee":"100","share":"10","yearly_takings":"1""#, "yearly_takings"),
+            (r#""fee":"100","share":"10","sale_code":9102"#, "sale_code"),
+        ] {
+            assert_eq!(field_of(terms).as_deref(), Some(field), "{terms}");
+        }
+    }
+}

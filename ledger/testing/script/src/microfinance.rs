@@ -1,0 +1,117 @@
+//! Script commands for takings loans and security. An operation has its name and its fields from `fen exec`,
+//! with names in place of ids and amounts in major units.
+//!
+//! ```text
+//! disburse-takings-loan Stalls:Anna loan=cart product=working-capital amount=10000.00 fee=1400.00 share=13 final_on=2027-09-01
+//! add-guarantee Stalls:Anna loan=cart guarantor=Savers:Bo amount=2000.00
+//! set-cover-policy product=working-capital guarantee_weight=100
+//! takings cart                                     the loan's balances and arrears
+//! security cart                                    its cover and provision relief
+//! ```
+
+use crate::args::ScriptArgs;
+use crate::money::Currency;
+use crate::output;
+use crate::run::Runner;
+use fen_book::LedgerCode;
+use fen_book::operations::{OperationArea, RoutingKey, WriteOperation};
+use serde_json::{Map, Value, json};
+
+impl Runner<'_> {
+    /// Executes a command for takings loans or security. Returns whether the line was one.
+    pub(crate) fn microfinance_line(
+        &mut self,
+        verb: &str,
+        args: &mut ScriptArgs<'_>,
+    ) -> Result<bool, String> {
+        let operation = WriteOperation::from_name(&verb.replace('-', "_"));
+        match (verb, operation.filter(|operation| operation.spec().area == OperationArea::Microfinance)) {
+            ("takings", _) => self.show_takings_loan(args.required("the loan's name")?)?,
+            ("security", _) => self.show_security(args.required("the loan's name")?)?,
+            (_, Some(operation)) => self.send_microfinance(verb, operation, args)?,
+            (_, None) => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn send_microfinance(
+        &mut self,
+        label: &str,
+        operation: WriteOperation,
+        args: &mut ScriptArgs<'_>,
+    ) -> Result<(), String> {
+        let mut fields = Map::new();
+        fields.insert("op".to_owned(), json!(operation.name()));
+        let mut currency = Currency::of(LedgerCode::new(156));
+        if operation.spec().routing != RoutingKey::AllShards {
+            let account = self.names.account(args.required("the account")?);
+            currency = self.currency_in(account);
+            fields.insert("account_id".to_owned(), json!(account.get().to_string()));
+        }
+        for (key, value) in args.unused_options() {
+            let (key, number) = match key {
+                "id" => (key, self.names.transfer(value).get()),
+                "loan" => ("loan_id", self.names.loan(value)),
+                "item" => ("collateral_id", self.names.loan(value)),
+                "product" => ("product_id", self.names.product(value)),
+                "guarantor" => ("guarantor_account_id", self.names.account(value).get()),
+                "owner" => ("owner_account_id", self.names.account(value).get()),
+                "amount" | "fee" | "minimum" | "yearly_takings" | "value" => {
+                    (key, currency.amount(value)?.get())
+                }
+                "members" => {
+                    let members = value.split(',').map(|name| self.names.account(name).get().to_string());
+                    fields.insert(key.to_owned(), members.collect::<Value>());
+                    continue;
+                }
+                _ => {
+                    fields.insert(key.to_owned(), json!(value));
+                    continue;
+                }
+            };
+            fields.insert(key.to_owned(), json!(number.to_string()));
+        }
+        self.send_agreement(label, fields)
+    }
+
+    fn show_takings_loan(&mut self, name: &str) -> Result<(), String> {
+        let id = self.names.loan(name);
+        let view = self.subject.takings_loan(id).ok_or_else(|| format!("{name} is not a takings loan"))?;
+        let (loan, currency) = (view.summary, Currency::of(view.summary.ledger));
+        let [owed, principal, earned, overdue, provision] =
+            [loan.owed, loan.principal, view.fee_earned, loan.overdue, loan.provision]
+                .map(|amount| currency.print(amount.to_amount()));
+        let mut parts =
+            vec![format!("owes {owed}, principal {principal}, fee earned {earned}, provision {provision}")];
+        if loan.lost_principal.is_some() {
+            parts.push(format!("written off, recovered {}", currency.print(loan.recovered.to_amount())));
+        } else if loan.overdue.is_positive() {
+            parts.push(format!("{overdue} overdue for {} days", loan.days_past_due));
+        }
+        parts.extend(
+            loan.next_due.map(|(on, due)| format!("{} due on {on}", currency.print(due.to_amount()))),
+        );
+        self.output.push(output::line(name, &parts.join("; ")));
+        Ok(())
+    }
+
+    fn show_security(&mut self, name: &str) -> Result<(), String> {
+        let id = self.names.loan(name);
+        let view = self.subject.loan_security(id).ok_or_else(|| format!("{name} is not a loan"))?;
+        let currency = Currency::of(view.ledger);
+        let [principal, overdue, secured, recognised, relief] =
+            [view.principal, view.overdue, view.secured, view.recognised, view.provision_relief]
+                .map(|amount| currency.print(amount.to_amount()));
+        let text = format!(
+            "principal {principal}, overdue {overdue}, secured {secured}, recognised {recognised}, relief {relief}"
+        );
+        self.output.push(output::line(name, &text));
+        for guarantee in &view.guarantees {
+            let [held, called] =
+                [guarantee.held, guarantee.called].map(|amount| currency.print(amount.to_amount()));
+            let guarantor = self.names.account_name(guarantee.guarantor_account_id);
+            self.output.push(output::list_line(&guarantor, &format!("held {held}, called {called}")));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,186 @@
+//! `fen collateral`: the register of collateral, its pledges, and how cover lowers provisions.
+
+use super::common::{
+    AccountArguments, LoanArguments, account_security, change_security, percent, pledge_table, send,
+    show_security, shown,
+};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n;
+use crate::ids::id;
+use crate::order::{account, amount, print_outcome, to_json_line};
+use crate::print;
+use clap::{Args, Subcommand};
+use fen_book::microfinance::{CollateralKind, CoverPolicy, MicrofinanceAction};
+use fen_book::{AccountId, Amount};
+use fen_json::microfinance::{CollateralResponse, LoanSecurityResponse};
+use fen_terms::Percent;
+
+/// Collateral: value an item, pledge it for loans, and release it.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen collateral value 1001 7 8000.00 --kind vehicle --data ./books
+  fen collateral pledge 400 7 5000.00 --data ./books
+  fen collateral policy 120 --guarantee 100 --collateral 50 --data ./books
+  fen collateral list 1001 --data ./books
+
+See docs/loan-security.md.
+Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Subcommand, Debug)]
+enum Action {
+    /// Register an item under its owner's account, or record a new valuation.
+    Value(Valuation),
+    /// Pledge a part of an item's value for a loan.
+    Pledge {
+        #[command(flatten)]
+        target: ItemArguments,
+        /// The amount pledged, such as 5000.00.
+        #[arg(value_name = "AMOUNT")]
+        amount: String,
+    },
+    /// End a pledge.
+    Release(ItemArguments),
+    /// Set the percentage of each kind of cover that a product deducts before provisioning.
+    Policy(Policy),
+    /// Show the security of a loan.
+    Show(LoanArguments),
+    /// List an account's items with their valuations and pledges.
+    List(AccountArguments),
+}
+
+#[derive(Args, Debug)]
+struct Valuation {
+    #[command(flatten)]
+    owner: AccountArguments,
+    /// The item's id, which is unique per account.
+    #[arg(value_name = "ITEM", value_parser = id)]
+    item: u128,
+    /// The value on the business date, such as 8000.00.
+    #[arg(value_name = "AMOUNT")]
+    amount: String,
+    /// The kind of item: property, vehicle, equipment, inventory or other.
+    #[arg(long, value_name = "KIND", value_parser = kind)]
+    kind: CollateralKind,
+}
+
+#[derive(Args, Debug)]
+struct ItemArguments {
+    #[command(flatten)]
+    secured: LoanArguments,
+    /// The item's id.
+    #[arg(value_name = "ITEM", value_parser = id)]
+    item: u128,
+    /// The account of the item's owner [default: the borrower's].
+    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    owner: Option<u128>,
+}
+
+impl ItemArguments {
+    /// Returns the loan, the owner's account and the item.
+    fn ids(&self, loan: &LoanSecurityResponse) -> (u128, AccountId, u128) {
+        (self.secured.loan, AccountId::new(self.owner.unwrap_or(loan.account_id.0)), self.item)
+    }
+}
+
+#[derive(Args, Debug)]
+struct Policy {
+    /// The loan product.
+    #[arg(value_name = "PRODUCT", value_parser = id)]
+    product: u128,
+    /// The weight of guarantors' held savings.
+    #[arg(long, value_name = "PERCENT", value_parser = percent, default_value = "0")]
+    guarantee: Percent,
+    /// The weight of pledged collateral.
+    #[arg(long, value_name = "PERCENT", value_parser = percent, default_value = "0")]
+    collateral: Percent,
+    /// The weight of the principal for which a group is liable.
+    #[arg(long, value_name = "PERCENT", value_parser = percent, default_value = "0")]
+    group: Percent,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+fn kind(text: &str) -> Result<CollateralKind, String> {
+    CollateralKind::from_name(text).ok_or_else(|| translate!("cli-microfinance-invalid-kind", text))
+}
+
+/// Runs the command.
+pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
+    match &arguments.action {
+        Action::Value(options) => value(options, json),
+        Action::Pledge { target, amount: text } => {
+            let action = |loan: &LoanSecurityResponse| {
+                let (loan_id, owner, collateral_id) = target.ids(loan);
+                let amount = Amount::new(amount(text, loan.ledger)?);
+                Ok(MicrofinanceAction::PledgeCollateral { loan_id, owner, collateral_id, amount })
+            };
+            change_security(&target.secured, &action, json)
+        }
+        Action::Release(target) => {
+            let action = |loan: &LoanSecurityResponse| {
+                let (loan_id, owner, collateral_id) = target.ids(loan);
+                Ok(MicrofinanceAction::ReleaseCollateral { loan_id, owner, collateral_id })
+            };
+            change_security(&target.secured, &action, json)
+        }
+        Action::Policy(options) => {
+            let Policy { product, guarantee, collateral, group, .. } = *options;
+            let policy = CoverPolicy { guarantee, collateral, group };
+            let action = MicrofinanceAction::SetCoverPolicy { product_id: product, policy };
+            let outcome = send(options.books.open()?.as_ref(), 0, action)?;
+            print_outcome(
+                &outcome,
+                &[],
+                &translate!("cli-microfinance-policy", product = print::id(product)),
+                json,
+            )
+        }
+        Action::Show(target) => show_security(target, json),
+        Action::List(target) => list(target, json),
+    }
+}
+
+fn value(options: &Valuation, json: bool) -> Result<Exit, Failure> {
+    let (connection, owner) = (options.owner.books.open()?, options.owner.account);
+    let ledger = account(connection.as_ref(), owner)?.ledger.get();
+    let value = Amount::new(amount(&options.amount, ledger)?);
+    let action = MicrofinanceAction::PutCollateral { collateral_id: options.item, kind: options.kind, value };
+    let outcome = send(connection.as_ref(), owner, action)?;
+    let items = account_security(connection.as_ref(), owner)?.collateral;
+    let item = items.iter().find(|item| item.collateral_id.0 == options.item);
+    print_outcome(&outcome, &[], item.map(|item| describe(ledger, item)).unwrap_or_default().trim_end(), json)
+}
+
+fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
+    let security = account_security(target.books.open()?.as_ref(), target.account)?;
+    let text = if json {
+        to_json_line(&security.collateral)?
+    } else if security.collateral.is_empty() {
+        translate_line!("cli-microfinance-no-collateral", account = print::id(target.account))
+    } else {
+        security.collateral.iter().map(|item| describe(security.ledger, item)).collect::<Vec<_>>().join("\n")
+    };
+    print_stdout(&text)?;
+    Ok(Exit::Done)
+}
+
+fn describe(ledger: u32, item: &CollateralResponse) -> String {
+    let mut text = translate_line!(
+        "cli-microfinance-collateral",
+        item = print::id(item.collateral_id.0),
+        kind = i18n::display_name(&item.kind),
+        value = shown(ledger, item.value),
+        currency = print::currency(ledger),
+        pledged = shown(ledger, item.pledged)
+    );
+    for valuation in &item.valuations {
+        let (on, value) = (valuation.on.0, shown(ledger, valuation.value));
+        text += &translate_line!("cli-microfinance-valuation", on, value);
+    }
+    text + &pledge_table(ledger, &item.pledges)
+}

@@ -1,0 +1,161 @@
+//! Arguments, lookups and output that the commands for takings loans and security share.
+
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::i18n;
+use crate::ids::id;
+use crate::order::{CommandOutcome, account, print_outcome, require_success, to_json_line};
+use crate::print::{self, Column};
+use clap::Args;
+use fen_book::AccountId;
+use fen_book::agreement::command::AgreementAction;
+use fen_book::microfinance::{MicrofinanceAction, MicrofinanceStatus};
+use fen_connection::{Connection, question};
+use fen_json::microfinance::{
+    AccountSecurityResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse,
+};
+use fen_json::responses::Minor;
+use fen_terms::Percent;
+
+// A loan and its ledger. A doc comment would replace the summary of each command that uses it.
+#[derive(Args, Debug)]
+pub(super) struct LoanArguments {
+    /// The loan's id.
+    #[arg(value_name = "LOAN", value_parser = id)]
+    pub(super) loan: u128,
+    #[command(flatten)]
+    pub(super) books: LedgerArguments,
+}
+
+// An account and its ledger.
+#[derive(Args, Debug)]
+pub(super) struct AccountArguments {
+    /// The account.
+    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    pub(super) account: u128,
+    #[command(flatten)]
+    pub(super) books: LedgerArguments,
+}
+
+pub(super) fn percent(text: &str) -> Result<Percent, String> {
+    Percent::parse(text).ok_or_else(|| translate!("cli-microfinance-invalid-percent", text))
+}
+
+/// Formats an amount without its currency.
+pub(super) fn shown(ledger: u32, amount: Minor) -> String {
+    print::unsigned_money(ledger, amount.0.unsigned_abs())
+}
+
+pub(super) fn unknown_loan(loan: u128) -> Failure {
+    Failure::rejected(translate!("cli-microfinance-unknown-loan", loan = print::id(loan)))
+}
+
+/// Looks up the borrower, the currency and the security of a loan of either kind.
+pub(super) fn loan_security(
+    connection: &dyn Connection,
+    loan: u128,
+) -> Result<LoanSecurityResponse, Failure> {
+    let found = connection.run_report(question::LoanSecurity(vec![loan]))?.pop().flatten();
+    found.ok_or_else(|| unknown_loan(loan))
+}
+
+pub(super) fn account_security(
+    connection: &dyn Connection,
+    id: u128,
+) -> Result<AccountSecurityResponse, Failure> {
+    account(connection, id)?;
+    let found = connection.run_report(question::AccountSecurity(AccountId::new(id)))?.pop().flatten();
+    let missing = || translate!("cli-common-account-does-not-exist", account = print::id(id));
+    found.ok_or_else(|| Failure::rejected(missing()))
+}
+
+/// Sends an operation. A rejection becomes a failure that names the field and the reason.
+pub(super) fn send(
+    connection: &dyn Connection,
+    account: u128,
+    action: MicrofinanceAction,
+) -> Result<CommandOutcome, Failure> {
+    let outcome =
+        fen_workflows::order::agree(connection, account, None, AgreementAction::Microfinance(action))?;
+    let Some(status) = MicrofinanceStatus::from_name(&outcome.status) else {
+        return require_success(outcome);
+    };
+    let rejection =
+        format!("{}: {}", status.field(), i18n::rejection(status.name()).unwrap_or(status.reason()));
+    Err(Failure::rejected(translate!("cli-common-rejected-rejection", rejection)))
+}
+
+/// Sends an operation on a loan's security, and prints the resulting security.
+pub(super) fn change_security(
+    arguments: &LoanArguments,
+    action: &dyn Fn(&LoanSecurityResponse) -> Result<MicrofinanceAction, Failure>,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let connection = arguments.books.open()?;
+    let before = loan_security(connection.as_ref(), arguments.loan)?;
+    let action = action(&before)?;
+    let ids: Vec<(&str, u128)> = action.payment_id().map(|id| ("id", id)).into_iter().collect();
+    let outcome = send(connection.as_ref(), before.account_id.0, action)?;
+    let after = loan_security(connection.as_ref(), arguments.loan)?;
+    print_outcome(&outcome, &ids, describe_security(&after).trim_end(), json)
+}
+
+pub(super) fn show_security(arguments: &LoanArguments, json: bool) -> Result<Exit, Failure> {
+    let security = loan_security(arguments.books.open()?.as_ref(), arguments.loan)?;
+    print_stdout(&if json { to_json_line(&security)? } else { describe_security(&security) })?;
+    Ok(Exit::Done)
+}
+
+fn describe_security(security: &LoanSecurityResponse) -> String {
+    let ledger = security.ledger;
+    let mut text = translate_line!(
+        "cli-microfinance-security",
+        loan = print::id(security.loan_id.0),
+        principal = shown(ledger, security.principal),
+        currency = print::currency(ledger),
+        overdue = shown(ledger, security.overdue),
+        secured = shown(ledger, security.secured),
+        coverage = security.coverage.as_deref().unwrap_or("-"),
+        relief = shown(ledger, security.provision_relief)
+    );
+    if let Some(leader) = security.group_leader_account_id {
+        let (leader, called) = (print::id(leader.0), shown(ledger, security.group_called));
+        text += &translate_line!("cli-microfinance-group-is-liable", leader, called);
+    }
+    text + &guarantee_table(ledger, &security.guarantees) + &pledge_table(ledger, &security.pledges)
+}
+
+/// Formats guarantees as a table, which is empty if there are none.
+pub(super) fn guarantee_table(ledger: u32, guarantees: &[GuaranteeResponse]) -> String {
+    let columns = [
+        Column::Text(text!("cli-microfinance-loan")),
+        Column::Text(text!("cli-microfinance-guarantor")),
+        Column::Number(text!("cli-common-amount")),
+        Column::Number(text!("cli-microfinance-held")),
+        Column::Number(text!("cli-microfinance-called")),
+    ];
+    let rows = guarantees.iter().map(|guarantee| {
+        let ids = [guarantee.loan_id, guarantee.guarantor_account_id].map(|id| print::id(id.0));
+        let amounts =
+            [guarantee.amount, guarantee.held, guarantee.called].map(|amount| shown(ledger, amount));
+        ids.into_iter().chain(amounts).collect::<Vec<String>>()
+    });
+    if guarantees.is_empty() { String::new() } else { print::table(&columns, rows) }
+}
+
+/// Formats pledges as a table, which is empty if there are none.
+pub(super) fn pledge_table(ledger: u32, pledges: &[PledgeResponse]) -> String {
+    let columns = [
+        Column::Text(text!("cli-microfinance-loan")),
+        Column::Text(text!("cli-microfinance-owner")),
+        Column::Text(text!("cli-microfinance-item")),
+        Column::Number(text!("cli-microfinance-pledged")),
+        Column::Number(text!("cli-microfinance-cover")),
+    ];
+    let rows = pledges.iter().map(|pledge| {
+        let ids = [pledge.loan_id, pledge.owner_account_id, pledge.collateral_id].map(|id| print::id(id.0));
+        let amounts = [pledge.amount, pledge.cover].map(|amount| shown(ledger, amount));
+        ids.into_iter().chain(amounts).collect::<Vec<String>>()
+    });
+    if pledges.is_empty() { String::new() } else { print::table(&columns, rows) }
+}

@@ -1,0 +1,162 @@
+//! `fen guarantee`: guarantors and joint-liability groups.
+
+use super::common::{
+    AccountArguments, LoanArguments, account_security, change_security, guarantee_table, send, show_security,
+};
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::ids::id;
+use crate::order::{amount, new_id, print_outcome, to_json_line};
+use crate::print;
+use clap::{Args, Subcommand};
+use fen_book::microfinance::{GROUP_MEMBERS_MAX, MicrofinanceAction};
+use fen_book::{AccountId, Amount};
+use fen_json::microfinance::{AccountSecurityResponse, LoanSecurityResponse};
+use serde_json::json;
+
+/// Guarantors and joint-liability groups: add, call and release them.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen guarantee add 400 1002 2000.00 --data ./books
+  fen guarantee call 400 1002 --data ./books
+  fen guarantee set-group 1001 --members 1002,1003 --data ./books
+  fen guarantee add-group 400 --data ./books
+  fen guarantee show 400 --data ./books
+
+See docs/loan-security.md.
+Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Subcommand, Debug)]
+enum Action {
+    /// Add a guarantor. Their savings are held, and released as the loan is repaid.
+    Add {
+        #[command(flatten)]
+        target: GuarantorArguments,
+        /// The amount guaranteed, such as 2000.00.
+        #[arg(value_name = "AMOUNT")]
+        amount: String,
+    },
+    /// Repay the overdue amount from a guarantor's held savings.
+    Call {
+        #[command(flatten)]
+        target: GuarantorArguments,
+        /// An idempotency key [default: a new one].
+        #[arg(long, value_name = "ID", value_parser = id)]
+        id: Option<u128>,
+    },
+    /// End a guarantee and its hold.
+    Release(GuarantorArguments),
+    /// Set the members of the group that an account leads.
+    SetGroup {
+        #[command(flatten)]
+        leader: AccountArguments,
+        /// The other members' accounts, separated by commas [default: none, which dissolves the group].
+        #[arg(long, value_name = "ACCOUNTS", value_parser = id, value_delimiter = ',')]
+        members: Vec<u128>,
+    },
+    /// Make the borrower's group liable for a loan.
+    AddGroup(LoanArguments),
+    /// Repay the overdue amount from the other members' balances, in equal parts.
+    CallGroup {
+        #[command(flatten)]
+        target: LoanArguments,
+        /// An idempotency key [default: a new one].
+        #[arg(long, value_name = "ID", value_parser = id)]
+        id: Option<u128>,
+    },
+    /// Show the security of a loan.
+    Show(LoanArguments),
+    /// List the guarantees that an account has given, and its group.
+    List(AccountArguments),
+}
+
+#[derive(Args, Debug)]
+struct GuarantorArguments {
+    #[command(flatten)]
+    secured: LoanArguments,
+    /// The guarantor's account.
+    #[arg(value_name = "GUARANTOR", value_parser = id)]
+    guarantor: u128,
+}
+
+impl GuarantorArguments {
+    fn ids(&self) -> (u128, AccountId) {
+        (self.secured.loan, AccountId::new(self.guarantor))
+    }
+}
+
+/// Runs the command.
+pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
+    let change = |target: &LoanArguments, action: MicrofinanceAction| {
+        change_security(target, &|_| Ok(action.clone()), json)
+    };
+    match &arguments.action {
+        Action::Add { target, amount: text } => {
+            let (loan_id, guarantor) = target.ids();
+            let action = |loan: &LoanSecurityResponse| {
+                let amount = Amount::new(amount(text, loan.ledger)?);
+                Ok(MicrofinanceAction::AddGuarantee { loan_id, guarantor, amount })
+            };
+            change_security(&target.secured, &action, json)
+        }
+        Action::Call { target, id } => {
+            let (id, (loan_id, guarantor)) = (id.unwrap_or_else(new_id), target.ids());
+            change(&target.secured, MicrofinanceAction::CallGuarantee { id, loan_id, guarantor })
+        }
+        Action::Release(target) => {
+            let (loan_id, guarantor) = target.ids();
+            change(&target.secured, MicrofinanceAction::ReleaseGuarantee { loan_id, guarantor })
+        }
+        Action::SetGroup { leader, members } => set_group(leader, members, json),
+        Action::AddGroup(target) => {
+            change(target, MicrofinanceAction::SecureByGroup { loan_id: target.loan })
+        }
+        Action::CallGroup { target, id } => change(
+            target,
+            MicrofinanceAction::CallGroup { id: id.unwrap_or_else(new_id), loan_id: target.loan },
+        ),
+        Action::Show(target) => show_security(target, json),
+        Action::List(target) => list(target, json),
+    }
+}
+
+fn set_group(leader: &AccountArguments, members: &[u128], json: bool) -> Result<Exit, Failure> {
+    if members.len() >= GROUP_MEMBERS_MAX {
+        return Err(Failure::usage(translate!(
+            "cli-microfinance-group-too-large",
+            count = GROUP_MEMBERS_MAX
+        )));
+    }
+    let connection = leader.books.open()?;
+    let members = members.iter().copied().map(AccountId::new).collect();
+    let outcome = send(connection.as_ref(), leader.account, MicrofinanceAction::SetGroup { members })?;
+    print_outcome(
+        &outcome,
+        &[],
+        &describe_group(&account_security(connection.as_ref(), leader.account)?),
+        json,
+    )
+}
+
+fn describe_group(security: &AccountSecurityResponse) -> String {
+    let account = print::id(security.account_id.0);
+    if security.group_members.is_empty() {
+        return translate!("cli-microfinance-no-group", account);
+    }
+    let members: Vec<String> = security.group_members.iter().map(|member| print::id(member.0)).collect();
+    translate!("cli-microfinance-group-members", account, members = members.join(", "))
+}
+
+fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
+    let security = account_security(target.books.open()?.as_ref(), target.account)?;
+    let text = if json {
+        to_json_line(&json!({"guarantees": security.guarantees, "group_members": security.group_members}))?
+    } else {
+        describe_group(&security) + "\n" + &guarantee_table(security.ledger, &security.guarantees)
+    };
+    print_stdout(&text)?;
+    Ok(Exit::Done)
+}
