@@ -565,6 +565,8 @@ impl<'a> CommandAuthoriser<'a> {
             let ledger = ledger_of_agreement(order, self.facts);
             let sums = if SumKind::of(operation) == SumKind::Lent { &mut sums.1 } else { &mut sums.0 };
             let touched = sums.add(ledger, order.act.limit_amount(), false);
+            let product = agreements::product_of_agreement(&order.act).unwrap_or(0);
+            let touched = EventAttributes { product, ..touched };
             self.admit(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {
                 // A customer's status applies to all currencies, but each limit applies to one.

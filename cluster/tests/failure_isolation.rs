@@ -107,6 +107,9 @@ impl Customer {
         let mut example: Value = serde_json::from_str(operation.spec().example).unwrap();
         let is_sweep = operation == WriteOperation::SetSweep;
         for (field, value) in example.as_object_mut().unwrap() {
+            if field == "members" {
+                *value = json!([2, 3].map(|number| self.account(number).to_string()));
+            }
             let Some(number) = value.as_u64().map(u128::from) else { continue };
             let id = match (field.as_str(), number) {
                 ("loan_id", _) => self.loan,

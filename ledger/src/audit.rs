@@ -190,6 +190,7 @@ impl Recount {
             .loans()
             .audit_sums(book.accounts())
             .into_iter()
+            .chain(book.audit_microfinance())
             .chain(book.batches().audit())
             .chain(book.receivables().faults())
         {

@@ -3,12 +3,16 @@
 
 use fen_book::deposit::product::DepositRole;
 use fen_book::deposit::{ACCRUED_CODE, CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
+use fen_book::microfinance::{
+    PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE, TAKINGS_REPAYMENT_CODE,
+    TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
+};
 use fen_book::purpose::REST_CODE;
 use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income};
 use fen_book::{AccountId, Transfer};
 
 /// The descriptions of the bank's own postings, by transfer code.
-const POSTINGS: [(u16, &str); 8] = [
+const POSTINGS: [(u16, &str); 14] = [
     (INTEREST_CODE, "interest"),
     (TAX_CODE, "tax on interest"),
     (PENALTY_CODE, "penalty for early withdrawal"),
@@ -17,6 +21,12 @@ const POSTINGS: [(u16, &str); 8] = [
     (SWEEP_CODE, "swept"),
     (REST_CODE, "rest under a spending rule"),
     (DISCOUNT_CODE, "earned on a receivable"),
+    (TAKINGS_DISBURSEMENT_CODE, "takings loan disbursed"),
+    (TAKINGS_SHARE_CODE, "loan repayment from sale"),
+    (TAKINGS_REFUND_CODE, "loan repayment refunded"),
+    (TAKINGS_REPAYMENT_CODE, "takings loan repayment"),
+    (TAKINGS_WRITE_OFF_CODE, "takings loan written off"),
+    (PROVISION_CODE, "provision adjusted"),
 ];
 
 /// Returns the description of a bank posting to a deposit, or `None` for a client's transfer.

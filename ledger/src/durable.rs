@@ -110,6 +110,7 @@ impl Durable {
             last_index: LogIndex::new(shard.applied().get()),
             last_timestamp: shard.book().clock(),
             behaviour: shard.book().behaviour(),
+            may_have_takings: shard.book().microfinance().has_takings(),
             current_caller: Some(shard.book().asks()).filter(|name| !name.is_empty()).map(Arc::from),
             disk_space: seal_disk_space.clone(),
             release: Arc::clone(&release),

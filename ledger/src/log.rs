@@ -6,6 +6,7 @@ use crate::clock::Clock;
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::skipped::SkippedList;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
+use fen_book::agreement::command::AgreementCommand;
 use fen_book::{Behaviour, Reply, Timestamp};
 use fen_store::disk_space::DiskSpace;
 use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalError};
@@ -47,6 +48,8 @@ pub(crate) struct Log {
     pub(crate) last_timestamp: Timestamp,
     /// The behaviour version in force at the end of the log.
     pub(crate) behaviour: Behaviour,
+    /// Whether the book may have a takings loan at the end of the log, so that transfers need more timestamps.
+    pub(crate) may_have_takings: bool,
     /// The caller in force at the end of the log.
     pub(crate) current_caller: Option<Arc<str>>,
     /// Reports low disk space while history cannot be written. No commands are accepted in that state.
@@ -157,7 +160,11 @@ impl Log {
     fn append(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> LedgerResult<()> {
         let command = submission.body.command();
         let (kind, body) = command.encode();
-        let timestamps = command.stamp_count() as u64;
+        self.may_have_takings |=
+            matches!(submission.body, Body::Agreements(_)) && AgreementCommand::has_microfinance(body);
+        let timestamps =
+            if self.may_have_takings { command.stamp_count_with_takings() } else { command.stamp_count() }
+                as u64;
         let timestamp = match submission.body {
             // These entries do not advance the ledger's clock, so the following command keeps its timestamp.
             Body::Behave(_) | Body::Caller(_) => self.last_timestamp,

@@ -24,7 +24,8 @@ impl Memory {
     /// Applies a command. Each timestamp that it uses advances the clock by one.
     pub(crate) fn apply(&mut self, body: &Body) -> LedgerResult<Reply> {
         let command = body.command();
-        let timestamp = self.clock_after(u64::try_from(command.stamp_count()).unwrap_or(u64::MAX))?;
+        let timestamp =
+            self.clock_after(u64::try_from(self.book.stamp_count(&command)).unwrap_or(u64::MAX))?;
         let reply = self.book.apply(&command, timestamp, &Prefetch::nothing());
         self.clock = timestamp;
         Ok(reply)

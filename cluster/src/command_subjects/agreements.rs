@@ -6,6 +6,8 @@ use fen_access::Operation;
 use fen_access::check::EventAttributes;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::home::{Home, home};
+use fen_book::loan::control::{Role, control_account};
+use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Amount};
 
@@ -35,8 +37,14 @@ pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFac
     let account_ledger = facts.ledger_of(order.account_id).get();
     let assignment = order.act.receivable().and_then(|receivable| receivable.act.passing());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
-    let ledgers = holders.map(|account| facts.ledger_of(account).get());
+    let product = product_of_agreement(&order.act).map(|product| control_account(product, Role::Principal));
+    let ledgers = holders.chain(product).map(|account| facts.ledger_of(account).get());
     ledgers.fold(account_ledger, |known, next| if known == 0 { next } else { known })
+}
+
+/// Returns the loan product that an operation names.
+pub(super) fn product_of_agreement(action: &AgreementAction) -> Option<u128> {
+    action.microfinance().and_then(MicrofinanceAction::product_id)
 }
 
 /// Returns the loan that a receivable turns into if its debtor does not pay the part held by the bank.

@@ -23,6 +23,7 @@ use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{DUE, LoanOrder};
 use fen_book::loan::product::{Product, ProductId};
+use fen_book::microfinance::MicrofinanceAction;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LedgerCode, LimitChange,
     Transfer, TransferFlags, TransferId,
@@ -176,9 +177,12 @@ impl CommandContent<'_> {
         match self {
             Self::Records(number, _) => *number != kind::SET_LIMITS,
             Self::Orders(_) => true,
-            Self::Agreements(orders) => {
-                orders.iter().all(|order| matches!(order.act, AgreementAction::Receivable(_)))
-            }
+            Self::Agreements(orders) => orders.iter().all(|order| {
+                let has_id =
+                    |action: &MicrofinanceAction| action.new_loan_id().or(action.payment_id()).is_some();
+                matches!(order.act, AgreementAction::Receivable(_))
+                    || order.act.microfinance().is_some_and(has_id)
+            }),
             Self::Product(_) | Self::DepositProduct(_) | Self::Change(_) => false,
         }
     }

@@ -111,6 +111,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting(Behaviour::THIRD, call).await?;
+        self.require_microfinance(&operations, call).await?;
         let operations = self.resolve_holders(&directory, operations, call).await?;
         let content = CommandContent::Agreements(&operations);
         self.authorize_and_run(content, call, || self.apply_in_runs(&directory, &operations, call)).await
@@ -145,6 +146,7 @@ impl Gateway {
         let closing = self.closures_with_receivables(directory, &operations, call).await?;
         rejections.extend(closing.into_iter().map(|index| (index, Status::CustomerHasAReceivable)));
         rejections.extend(self.duplicate_decisions(directory, &operations, call).await?);
+        rejections.extend(self.microfinance_rejections(directory, &operations, call).await?);
         if !rejections.is_empty() {
             let results = Box::pin(self.apply_authorized_agreements(
                 directory,

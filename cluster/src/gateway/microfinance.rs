@@ -1,4 +1,5 @@
-//! The checks of takings loans and security that only a gateway can make, because they concern other shards.
+//! Takings loans and security at the gateway: the checks that concern other shards, and the description of an
+//! operation for its approver.
 
 use super::{Call, Gateway};
 use crate::directory::Directory;
@@ -7,8 +8,9 @@ use crate::shard::new_ids::{IdKind, Owner};
 use fen_book::agreement::command::AgreementOrder;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::microfinance::MicrofinanceStatus;
-use fen_book::{AccountId, Behaviour};
+use fen_book::microfinance::{CoverPolicy, MicrofinanceAction as Action, MicrofinanceStatus};
+use fen_book::{AccountId, Amount, Behaviour};
+use fen_terms::shown::{currency, unsigned_money};
 use std::collections::BTreeMap;
 
 impl Gateway {
@@ -55,4 +57,51 @@ impl Gateway {
         }
         Ok(rejections)
     }
+}
+
+/// Returns the subject of an operation and its state before and after.
+pub(super) fn describe_change(
+    action: &Action,
+    account: AccountId,
+    ledger: u32,
+) -> (String, &'static str, String) {
+    let money = |amount: &Amount| format!("{} {}", unsigned_money(ledger, amount.get()), currency(ledger));
+    let (before, after) = match action {
+        Action::Disburse { product_id, terms, .. } => {
+            let (amount, fee, share) = (money(&terms.amount), money(&terms.fee), terms.share);
+            let repaid = format!("repaid by {share} % of sales, the rest on {}", terms.final_on);
+            ("none", format!("{amount} of product {product_id} with a fee of {fee}, {repaid}"))
+        }
+        Action::Repay { amount, .. } => ("owed", format!("{} repaid", money(amount))),
+        Action::WriteOff { .. } => ("owed", "written off".to_owned()),
+        Action::AddGuarantee { guarantor, amount, .. } => {
+            ("owed", format!("guaranteed by account {guarantor} for {}", money(amount)))
+        }
+        Action::ReleaseGuarantee { guarantor, .. } => {
+            ("guaranteed", format!("account {guarantor} is released"))
+        }
+        Action::CallGuarantee { guarantor, .. } => {
+            ("overdue", format!("arrears are collected from the held savings of account {guarantor}"))
+        }
+        Action::PutCollateral { collateral_id, value, .. } => {
+            ("last valuation", format!("item {collateral_id} is valued at {}", money(value)))
+        }
+        Action::PledgeCollateral { owner, collateral_id, amount, .. } => {
+            ("owed", format!("secured by item {collateral_id} of account {owner} for {}", money(amount)))
+        }
+        Action::ReleaseCollateral { owner, collateral_id, .. } => {
+            ("secured", format!("item {collateral_id} of account {owner} is released"))
+        }
+        Action::SetGroup { members } => ("current group", format!("{} other members", members.len())),
+        Action::SecureByGroup { .. } => ("owed", "secured by the borrower's group".to_owned()),
+        Action::CallGroup { .. } => {
+            ("overdue", "arrears are collected from the group's other members".to_owned())
+        }
+        Action::SetCoverPolicy { product_id, policy: CoverPolicy { guarantee, collateral, group } } => {
+            let weights = format!("guarantees {guarantee} %, collateral {collateral} %, groups {group} %");
+            return (format!("cover policy of product {product_id}"), "current weights", weights);
+        }
+    };
+    let loan = action.loan_id().map(|id| format!("loan {id} of ")).unwrap_or_default();
+    (format!("{loan}account {account}"), before, after)
 }

@@ -11,6 +11,7 @@ use fen_book::agreement::lending::DecidedLoan;
 use fen_book::home::{Home, Slot, home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Book};
 use std::collections::BTreeMap;
@@ -76,7 +77,7 @@ impl IdKind {
     /// Returns the account of the object with this id, even if its customer has moved to another shard.
     pub(crate) fn account_in(self, book: &Book, id: u128) -> Option<AccountId> {
         match self {
-            Self::Loan => book.loans().whose(id, book.accounts()),
+            Self::Loan => book.borrower_of(id),
             Self::Receivable => book.receivables().debtor_of(id),
             Self::Decision => book.decisions().get(id).map(|decision| decision.account_id),
         }
@@ -137,10 +138,12 @@ pub(crate) fn created_by_loan_event(order: &LoanOrder) -> Option<OwnedId> {
     Some(OwnedId { kind: IdKind::Loan, id, owner: Owner::of(order.act.account()?) })
 }
 
-/// Returns the receivable or decision that an operation may create.
+/// Returns the receivable, takings loan or decision that an operation may create.
 pub(crate) fn created_by_agreement(order: &AgreementOrder) -> Option<OwnedId> {
     let receivable = confirmed_receivable(order).map(|id| (IdKind::Receivable, id));
-    let (kind, id) = receivable.or(recorded_decision(order).map(|id| (IdKind::Decision, id)))?;
+    let loan =
+        order.act.microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));
+    let (kind, id) = receivable.or(loan).or(recorded_decision(order).map(|id| (IdKind::Decision, id)))?;
     Some(OwnedId { kind, id, owner: Owner::of(order.account_id) })
 }
 

@@ -2,6 +2,7 @@
 //! receivables.
 
 use super::{VisibleState, account_label, format_amount};
+use crate::gateway::microfinance::describe_change;
 use fen_access::request::ProposalEffect;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::sweep::Sweep;
@@ -109,6 +110,10 @@ impl VisibleState {
                     None => format_amount(ledger, signed(*left)),
                 };
                 vec![effect(format!("hold {reference} on {name}"), hold, after)]
+            }
+            AgreementAction::Microfinance(action) => {
+                let (subject, before, after) = describe_change(action, order.account_id, ledger);
+                vec![effect(subject, before, after)]
             }
             AgreementAction::ReopenPeriod { from } => {
                 vec![effect(format!("value dates from {from}"), "closed", "reopened")]

@@ -9,6 +9,7 @@ pub(super) fn path(operation: WriteOperation) -> String {
         (OperationArea::Loans, "loans"),
         (OperationArea::Deposits, "deposits"),
         (OperationArea::Restrictions, "restrictions"),
+        (OperationArea::Microfinance, "microfinance"),
         (OperationArea::Periods, "periods"),
         (OperationArea::CreditDecisions, "decisions"),
         (OperationArea::Receivables, "receivables"),

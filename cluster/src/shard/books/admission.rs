@@ -88,7 +88,9 @@ impl SlotGuard<'_> {
 
     fn admits_agreement(&self, order: &AgreementOrder) -> bool {
         let AgreementAction::Receivable(claim) = &order.act else {
-            return self.slot_ownership.accepts_writes(order.account_id);
+            // The new shard's copy must not miss a change to a guarantor's account or to a cover policy.
+            let is_splitting = order.act.microfinance().is_some() && self.slot_ownership.leaving.is_some();
+            return !is_splitting && self.slot_ownership.accepts_writes(order.account_id);
         };
         // A command need not specify the claim's debtor.
         let debtor = self.ledger.shard.book().receivables().debtor_of(claim.receivable_id);

@@ -7,6 +7,7 @@ use crate::decisions;
 use crate::deposits::{FIELDS, terms};
 use crate::fields::parse_each;
 use crate::line::{Field, events};
+use crate::microfinance::{microfinance, write_microfinance};
 use crate::receivables::{receivable, write_receivable};
 use crate::terms::{Fields, booking_date, choices, day};
 use crate::write::{append, write_date};
@@ -217,6 +218,9 @@ fn operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, Fiel
             ceiling: fields.optional("ceiling", money)?.map(Amount::new),
             floor: fields.optional("floor", money)?.map(Amount::new),
         }),
+        _ if op.spec().area == OperationArea::Microfinance => {
+            AgreementAction::Microfinance(microfinance(op, fields)?)
+        }
         WriteOperation::EndSweep => AgreementAction::EndSweep,
         WriteOperation::ReactivateDeposit => AgreementAction::Reactivate,
         WriteOperation::SetCustomer => AgreementAction::SetCustomer(Box::new(customer(fields)?)),
@@ -380,6 +384,7 @@ pub(crate) fn write_agreement(out: &mut String, order: &AgreementOrder, day: Bus
                 }
             }
         }
+        AgreementAction::Microfinance(action) => write_microfinance(out, action),
         AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
         AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
         AgreementAction::CloseDeposit

@@ -13,6 +13,8 @@ pub enum DayEndItem {
     Receivable(u32),
     /// The remaining funds under an account's spending rule.
     Rule(u32),
+    /// The takings loans and the provision relief of a borrower's account.
+    Borrower(u32),
 }
 
 impl DayEndItem {
@@ -23,12 +25,19 @@ impl DayEndItem {
             Self::Deposit(index) => ("deposit", index),
             Self::Receivable(index) => ("receivable", index),
             Self::Rule(index) => ("rule", index),
+            Self::Borrower(index) => ("borrower", index),
         }
     }
 
     /// The inverse of [`DayEndItem::parts`].
     pub fn from_parts(kind: &str, index: u32) -> Option<Self> {
-        let items = [Self::Loan(index), Self::Deposit(index), Self::Receivable(index), Self::Rule(index)];
+        let items = [
+            Self::Loan(index),
+            Self::Deposit(index),
+            Self::Receivable(index),
+            Self::Rule(index),
+            Self::Borrower(index),
+        ];
         items.into_iter().find(|item| item.parts().0 == kind)
     }
 }

@@ -48,7 +48,7 @@ impl Runner<'_> {
     }
 
     /// Sends one operation and outputs its result under a label.
-    fn send_agreement(&mut self, label: &str, fields: Map<String, Value>) -> Result<(), String> {
+    pub(crate) fn send_agreement(&mut self, label: &str, fields: Map<String, Value>) -> Result<(), String> {
         let line = Value::Object(fields).to_string();
         let json = fen_json::parse(&line).map_err(|malformed| malformed.to_string())?;
         let ExecCommand::Agreements(_, operations) =

@@ -13,14 +13,16 @@ use std::sync::atomic::Ordering;
 
 /// The commands used by bank staff, which are translated. All others stay in English, because their output is
 /// mostly read by programs.
-pub(super) const STAFF_COMMANDS: [&str; 26] = [
+pub(super) const STAFF_COMMANDS: [&str; 29] = [
     "account",
     "approve",
     "batch",
+    "collateral",
     "customer",
     "day-end",
     "deposit",
     "gl",
+    "guarantee",
     "hold",
     "interest",
     "loan",
@@ -37,6 +39,7 @@ pub(super) const STAFF_COMMANDS: [&str; 26] = [
     "schedule",
     "search",
     "statement",
+    "takings",
     "trial-balance",
     "turnover",
     "void",

@@ -13,7 +13,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The modules of the staff commands, and those shared by all commands.
-const STAFF_MODULES: [&str; 28] = [
+const STAFF_MODULES: [&str; 29] = [
     "access/proposals",
     "account",
     "batch",
@@ -27,6 +27,7 @@ const STAFF_MODULES: [&str; 28] = [
     "ids",
     "interest",
     "loan",
+    "microfinance",
     "order",
     "paper",
     "portfolio",

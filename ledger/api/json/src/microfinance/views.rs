@@ -76,6 +76,7 @@ responses! {
     /// The security of a loan.
     struct LoanSecurityResponse of |security: &SecurityView| {
         loan_id: Id,
+        product_id: Id,
         account_id: Id,
         ledger: u32,
         principal: Minor,

@@ -13,6 +13,7 @@ use super::{ExportKind, ImportSummary, ReplayClock};
 use crate::error::ImportError;
 use crate::posting::exists_in_same_ledger;
 use crate::target::ImportTarget;
+use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::status::LoanStatus;
 use fen_book::non_money::Applied;
@@ -330,6 +331,11 @@ impl<'a> Replay<'a> {
                     LoanReply::DayEnd(_) => Vec::new(),
                 };
                 self.count_statuses(line, &statuses);
+                Ok(())
+            }
+            // Imported sales have no spare timestamps for repayments, so the result would differ silently.
+            Applied::Agreements(command) if AgreementCommand::has_microfinance(&command.encode()) => {
+                self.summary.reject(line, "takings_loans_and_security_are_not_imported");
                 Ok(())
             }
             Applied::Agreements(command) => {

@@ -14,6 +14,7 @@ use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweep;
 use crate::loan::order::LoanAction;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
+use crate::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_ACTION};
 use crate::purpose::register::PARTIES_MAX;
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
@@ -37,6 +38,8 @@ const KIND_EXTENDED_PRODUCT: u8 = 103;
 const KIND_LOANS: u8 = 104;
 /// A product with terms that were added in behaviour version 5.
 const KIND_PRODUCT_WITH_EXTENDED_TERMS: u8 = 105;
+/// Operations of which at least one concerns a takings loan or security. Each reserves more timestamps.
+const KIND_MICROFINANCE: u8 = 106;
 
 // The tags of the actions in the log.
 const OPEN_DEPOSIT: u8 = 1;
@@ -57,6 +60,7 @@ const REACTIVATE: u8 = 13;
 /// A value date change that also corrects posted interest.
 const VALUE_AND_CORRECT: u8 = 14;
 const RECEIVABLE: u8 = 30;
+const MICROFINANCE: u8 = 50;
 
 /// An adjustment of interest that is already posted, in minor units: positive if too little was posted,
 /// negative if too much.
@@ -134,6 +138,8 @@ pub enum AgreementAction {
     },
     /// An operation on a receivable owed by the account.
     Receivable(ReceivableOrder),
+    /// An operation on a takings loan or on security.
+    Microfinance(MicrofinanceAction),
     /// Records a credit decision about the account holder; see [`decision`](crate::decision).
     Decide(Box<CreditDecision>),
     /// Withdraws the holder's consent, so that no later decision can rely on it.
@@ -172,6 +178,11 @@ pub enum AgreementAction {
 }
 
 impl AgreementAction {
+    /// Returns the operation on a takings loan or on security, if the action is one.
+    pub const fn microfinance(&self) -> Option<&MicrofinanceAction> {
+        if let Self::Microfinance(action) = self { Some(action) } else { None }
+    }
+
     /// Returns the operation on a receivable, if the action is one.
     pub const fn receivable(&self) -> Option<&ReceivableOrder> {
         if let Self::Receivable(order) = self { Some(order) } else { None }
@@ -189,6 +200,7 @@ impl AgreementAction {
             | Self::Release { .. }
             | Self::ValueTransfer { .. }
             | Self::EndSweep
+            | Self::Microfinance(_)
             | Self::Reactivate
             | Self::Decide(_)
             | Self::WithdrawConsent { .. }
@@ -198,6 +210,12 @@ impl AgreementAction {
             | Self::Receivable(_) => None,
         }
     }
+}
+
+/// Returns the kind byte of a command with these operations.
+fn kind_of(operations: &[AgreementOrder]) -> u8 {
+    let has_microfinance = operations.iter().any(|operation| operation.act.microfinance().is_some());
+    if has_microfinance { KIND_MICROFINANCE } else { KIND_OPERATIONS }
 }
 
 impl AgreementCommand {
@@ -223,7 +241,7 @@ impl AgreementCommand {
                 }
             }
             Self::Orders(operations) => {
-                writer.u8(KIND_OPERATIONS);
+                writer.u8(kind_of(operations));
                 writer.u32(u32::try_from(operations.len()).unwrap_or(u32::MAX));
                 for operation in operations {
                     writer.agreement(operation);
@@ -247,9 +265,20 @@ impl AgreementCommand {
             KIND_OPERATIONS,
             KIND_EXTENDED_PRODUCT,
             KIND_LOANS,
+            KIND_MICROFINANCE,
             KIND_PRODUCT_WITH_EXTENDED_TERMS,
         ];
         body.first().is_some_and(|kind| kinds.contains(kind))
+    }
+
+    /// Returns whether an encoded command has an operation on a takings loan or on security.
+    pub fn has_microfinance(body: &[u8]) -> bool {
+        body.first() == Some(&KIND_MICROFINANCE)
+    }
+
+    /// Returns the number of timestamps that each operation of an encoded command reserves.
+    pub(crate) fn timestamps_per_operation(body: &[u8]) -> u64 {
+        if Self::has_microfinance(body) { TIMESTAMPS_PER_ACTION } else { TIMESTAMPS_PER_OPERATION }
     }
 
     /// Returns the status with which every book rejects a product that cannot be encoded in the log.
@@ -283,9 +312,10 @@ impl AgreementCommand {
                 product.terms = reader.extended_terms(product.terms)?;
                 Self::PutProduct(Box::new(product))
             }
-            (KIND_OPERATIONS, count) => {
+            (kind @ (KIND_OPERATIONS | KIND_MICROFINANCE), count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
-                Self::Orders((0..count).map(|_| reader.agreement()).collect::<Option<_>>()?)
+                let operations = (0..count).map(|_| reader.agreement()).collect::<Option<Vec<_>>>();
+                Self::Orders(operations.filter(|operations| kind_of(operations) == kind)?)
             }
             (KIND_LOANS, count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
@@ -342,6 +372,7 @@ impl AgreementCommand {
             | AgreementAction::SetCustomer(_)
             | AgreementAction::SetSweep(_)
             | AgreementAction::EndSweep
+            | AgreementAction::Microfinance(_)
             | AgreementAction::Reactivate
             | AgreementAction::ClosePeriod { .. }
             | AgreementAction::ReopenPeriod { .. }
@@ -358,7 +389,7 @@ impl AgreementCommand {
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         let timestamps_per_event =
-            if kind == KIND_LOANS { TIMESTAMPS_PER_LOAN } else { TIMESTAMPS_PER_OPERATION };
+            if kind == KIND_LOANS { TIMESTAMPS_PER_LOAN } else { Self::timestamps_per_operation(body) };
         (count, count.saturating_mul(usize::try_from(timestamps_per_event).unwrap_or(usize::MAX)))
     }
 }
@@ -416,6 +447,10 @@ impl Writer {
                 self.u8(SET_SWEEP);
                 self.sweep(sweep);
             }
+            AgreementAction::Microfinance(action) => {
+                self.u8(MICROFINANCE);
+                self.microfinance(action);
+            }
             AgreementAction::EndSweep => self.u8(END_SWEEP),
             AgreementAction::Reactivate => self.u8(REACTIVATE),
             AgreementAction::SetCustomer(record) => {
@@ -458,6 +493,7 @@ impl Reader<'_> {
                 }),
             },
             SET_SWEEP => AgreementAction::SetSweep(self.sweep()?),
+            MICROFINANCE => AgreementAction::Microfinance(self.microfinance()?),
             END_SWEEP => AgreementAction::EndSweep,
             REACTIVATE => AgreementAction::Reactivate,
             SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.customer_record()?)),

@@ -3,6 +3,7 @@
 
 use crate::deposit::product::{DepositProduct, TIERS_MAX};
 use crate::loan::status::LoanStatus;
+use crate::microfinance::MicrofinanceStatus;
 use crate::receivables::status::ReceivableStatus;
 use crate::status::CreateTransferStatus;
 use fen_deposits::DepositStatus;
@@ -114,6 +115,8 @@ named! {
         Created = 0, "created";
     }
     others {
+        /// The status of an operation on a takings loan or on security. Codes start at 50,000.
+        Microfinance(MicrofinanceStatus) = 50_000;
         /// The status of a loan disbursed on a decision, after the decision was recorded. Codes start at
         /// 40,000.
         Loan(LoanStatus) = 40_000;

@@ -1,6 +1,6 @@
 //! Applies agreement operations to the book in order and records each in history.
 
-use crate::agreement::command::{AgreementAction, AgreementCommand, TIMESTAMPS_PER_OPERATION};
+use crate::agreement::command::{AgreementAction, AgreementCommand};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
 use crate::outcome::Outcome;
@@ -29,13 +29,14 @@ impl Book {
             AgreementCommand::Orders(operations) => operations,
             AgreementCommand::Lend(loans) => return self.lend(loans, last, prefetch),
         };
+        let timestamps_per_operation = AgreementCommand::timestamps_per_operation(body);
         let count = u64::try_from(operations.len()).unwrap_or(u64::MAX);
         let mut timestamp =
-            Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_OPERATION)));
+            Timestamp::new(last.get().saturating_sub(count.saturating_mul(timestamps_per_operation)));
         let mut outcomes = Vec::with_capacity(operations.len());
         for operation in &operations {
             let previous_timestamp = timestamp;
-            timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_OPERATION));
+            timestamp = Timestamp::new(timestamp.get().saturating_add(timestamps_per_operation));
             let status = match &operation.act {
                 AgreementAction::OpenDeposit { product_id, renews } => {
                     self.open_deposit(operation, *product_id, *renews, previous_timestamp)
@@ -56,6 +57,9 @@ impl Book {
                     prefetch,
                 ),
                 AgreementAction::SetSweep(sweep) => self.set_sweep(operation.account_id, *sweep),
+                AgreementAction::Microfinance(action) => {
+                    self.apply_microfinance(operation, action, previous_timestamp, prefetch)
+                }
                 AgreementAction::EndSweep => self.end_sweep(operation.account_id),
                 AgreementAction::Reactivate => self.reactivate(operation.account_id),
                 AgreementAction::SetCustomer(record) => self.set_customer(operation.account_id, record),

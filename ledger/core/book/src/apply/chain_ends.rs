@@ -1,7 +1,7 @@
 //! Resolves entire chains of pending transfers atomically: all transfers are posted or voided, or none is.
 
 use crate::book::Book;
-use crate::command_batch::{TransferBatch, run};
+use crate::command_batch::TransferBatch;
 use crate::opening::ChainEnd;
 use crate::outcome::{ChainOutcome, EVENTS_MAX, Outcome};
 use crate::pendings::Pending;
@@ -19,7 +19,8 @@ impl Book {
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Vec<ChainOutcome> {
-        let timestamps_per_event = u64::try_from(EVENTS_MAX).unwrap_or(u64::MAX);
+        let timestamps_per_event =
+            u64::try_from(EVENTS_MAX).unwrap_or(u64::MAX).saturating_mul(self.timestamps_per_transfer());
         let mut previous_timestamp = last
             .get()
             .saturating_sub(timestamps_per_event.saturating_mul(u64::try_from(events.len()).unwrap_or(0)));
@@ -44,10 +45,10 @@ impl Book {
         }
         let transfers = self.resolving_transfers(event);
         let count = u64::try_from(transfers.len()).unwrap_or(u64::MAX);
-        let outcomes = run::<TransferBatch>(
-            self,
+        let timestamps = count.saturating_mul(self.timestamps_per_transfer());
+        let outcomes = self.run_transfers::<TransferBatch>(
             &transfers,
-            Timestamp::new(previous_timestamp.get().saturating_add(count)),
+            Timestamp::new(previous_timestamp.get().saturating_add(timestamps)),
             prefetch,
         );
         let failed = CreateTransferStatus::LinkedEventFailed;

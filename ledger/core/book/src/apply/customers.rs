@@ -61,7 +61,10 @@ impl Book {
                 return Some(Status::CustomerHasADeposit);
             }
             let lent = lent_to(account_id, account.ledger, (&self.accounts, &self.loans));
-            if lent != 0 || self.loans.register.has_unsettled(customer(account_id)) {
+            if lent != 0
+                || self.microfinance.is_owed_by(slot)
+                || self.loans.register.has_unsettled(customer(account_id))
+            {
                 return Some(Status::CustomerHasALoan);
             }
             let claims = self.receivables.claims_of(account.id);

@@ -22,7 +22,7 @@ impl Book {
             DayEndItem::Loan(slot) => return self.loans.register.record(slot).id,
             DayEndItem::Receivable(index) => return self.receivables.claim(index).id,
             DayEndItem::Deposit(index) => self.deposits.record(index).account,
-            DayEndItem::Rule(slot) => AccountSlot::new(slot),
+            DayEndItem::Rule(slot) | DayEndItem::Borrower(slot) => AccountSlot::new(slot),
         };
         self.accounts.get(slot).id.get()
     }
@@ -37,6 +37,7 @@ impl Book {
                 self.deposits.sweeps.remove(index);
             }
             DayEndItem::Receivable(index) => self.receivables.wake_on(index, None),
+            DayEndItem::Borrower(slot) => self.quarantine_borrower(AccountSlot::new(slot)),
             DayEndItem::Rule(slot) => {
                 self.purposes.change(AccountSlot::new(slot), |state| {
                     if let Some(rule) = &mut state.rule {

@@ -113,6 +113,8 @@ pub struct PledgeView {
 pub struct SecurityView {
     /// The loan.
     pub loan_id: LoanId,
+    /// The loan's product.
+    pub product_id: ProductId,
     /// The borrower's account.
     pub account_id: AccountId,
     /// The currency.

@@ -23,6 +23,7 @@ mod table;
 
 use crate::agreement::command::{AgreementAction, Correction};
 use crate::loan::order::LoanAction;
+use crate::microfinance::MicrofinanceAction;
 use crate::receivables::order::{ReceivableAction, ReceivableOrder};
 
 /// The part of a request that determines its shard.
@@ -55,6 +56,8 @@ pub enum OperationArea {
     CreditDecisions,
     /// Receivables.
     Receivables,
+    /// Takings loans, guarantees, collateral and groups.
+    Microfinance,
 }
 
 impl OperationArea {
@@ -63,9 +66,11 @@ impl OperationArea {
         match self {
             Self::Loans => &["id", "loan_id", "effective_on"],
             Self::Receivables => &["id"],
-            Self::Deposits | Self::Restrictions | Self::Periods | Self::CreditDecisions => {
-                &["account_id", "effective_on"]
-            }
+            Self::Microfinance
+            | Self::Deposits
+            | Self::Restrictions
+            | Self::Periods
+            | Self::CreditDecisions => &["account_id", "effective_on"],
         }
     }
 }
@@ -137,6 +142,13 @@ const OPENING_FIELDS: &[&str] = &[
 macro_rules! receivable {
     ($action:pat) => {
         AgreementAction::Receivable(ReceivableOrder { act: $action, .. })
+    };
+}
+
+/// A pattern for an [`AgreementAction`] that contains the given [`MicrofinanceAction`].
+macro_rules! microfinance {
+    ($action:ident $fields:tt) => {
+        AgreementAction::Microfinance(MicrofinanceAction::$action $fields)
     };
 }
 

@@ -61,7 +61,7 @@ impl View<'_> {
     ///
     /// # Errors
     /// Returns an error if the transfer reverses a cross-shard payment that does not match or was never made.
-    pub(super) fn spending(&self, request: TransferRequest<'_>) -> Result<Spending, Status> {
+    pub(crate) fn spending(&self, request: TransferRequest<'_>) -> Result<Spending, Status> {
         let transfer = request.transfer;
         if request.initiator == Originator::Bank || self.book.remote_claim_payments.contains(&transfer.id) {
             return Ok(Spending::Exempt(Timestamp::ZERO));

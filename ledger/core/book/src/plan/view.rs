@@ -8,9 +8,10 @@ use crate::accounts::index_to_slot;
 use crate::book::Book;
 use crate::customer::Customer;
 use crate::home::{Home, home};
+use crate::loan::money::Money;
 use crate::loan::register::customer;
 use crate::pendings::Pending;
-use crate::plan::{AccountPlan, TransferPlan};
+use crate::plan::{AccountPlan, Effect, TransferPlan};
 use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
@@ -29,6 +30,8 @@ pub(crate) struct Overlay {
     /// Account restrictions, including the spending of the planned events.
     restrictions: BTreeMap<AccountSlot, AccountRestrictions>,
     customers: BTreeMap<u128, Customer>,
+    /// The net amount that the planned events repay on each account's takings loans, and whether any is a refund.
+    takings: BTreeMap<AccountSlot, (Money, bool)>,
     last_account_timestamp: Timestamp,
     last_transfer_timestamp: Timestamp,
 }
@@ -83,6 +86,21 @@ impl Overlay {
             let number = customer(change.account);
             self.customers.entry(number).or_insert_with(|| existing.clone()).record_change(&change);
         }
+    }
+
+    /// Makes a repayment from a sale, or its refund if negative, visible to later events of the chain.
+    pub(crate) fn repay_takings(&mut self, book: &Book, slot: AccountSlot, amount: Money) {
+        let account = self.accounts.entry(slot).or_insert_with(|| *book.accounts.get(slot));
+        Effect::Post.on_debit(account, amount.or_zero().to_amount());
+        Effect::Post.on_credit(account, (-amount).or_zero().to_amount());
+        let (repaid, has_refund) = self.takings.entry(slot).or_default();
+        *repaid += amount;
+        *has_refund |= amount < Money::ZERO;
+    }
+
+    /// Returns the net repayment of an account's takings loans in the chain, and whether it has a refund.
+    pub(crate) fn planned_takings(&self, slot: AccountSlot) -> (Money, bool) {
+        self.takings.get(&slot).copied().unwrap_or_default()
     }
 
     /// Makes a planned transfer visible to later events of the chain.

@@ -130,7 +130,7 @@ pub struct Position {
 impl Book {
     /// Returns the current loan portfolio. Reads every loan's record and folds those without a compact state.
     pub fn portfolio(&self) -> Portfolio {
-        self.loans.portfolio(&self.accounts)
+        self.with_microfinance(self.loans.portfolio(&self.accounts))
     }
 
     /// Returns every model with its decisions and loans, in order of first use.

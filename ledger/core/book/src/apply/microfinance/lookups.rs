@@ -150,7 +150,7 @@ impl Book {
             debt,
             principal: if loan.state == LoanState::Active { debt } else { Money::ZERO },
             overdue,
-            provision: -self.loans.posted_state(slot).0[Role::Provision],
+            provision: -self.loans.posted_state(slot, &self.accounts).0[Role::Provision],
             is_written_off: loan.state == LoanState::WrittenOff,
             classification: (standing.days_past_due, standing.class, standing.stage, standing.is_non_accrual),
         })
@@ -221,6 +221,7 @@ impl Book {
         let (held, pledged) = self.cover(id, security);
         Some(SecurityView {
             loan_id: id,
+            product_id: loan.product_id,
             account_id: loan.account_id,
             ledger: loan.ledger,
             principal: loan.principal,

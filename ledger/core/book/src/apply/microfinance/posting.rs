@@ -16,7 +16,7 @@ use crate::transfer::{Transfer, TransferFlags};
 use fen_terms::Day;
 
 /// Totals below this value cannot overflow from any posting.
-const SAFE_TOTAL_MAX: u128 = 1 << 120;
+pub(super) const SAFE_TOTAL_MAX: u128 = 1 << 120;
 
 /// The details of a posting other than its change to the control accounts.
 #[derive(Clone, Copy)]

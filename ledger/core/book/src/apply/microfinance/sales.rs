@@ -12,7 +12,7 @@
 //! **Invariant.** Later members of a linked chain are planned against a balance that is never above the one
 //! that posting leaves, so a chain cannot spend the share of its own sale.
 
-use super::posting::PostingDetails;
+use super::posting::{PostingDetails, SAFE_TOTAL_MAX};
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::clearing::{Step, is_clearing, step_id};
@@ -83,7 +83,9 @@ impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for WithSales<B> {
             overlay.repay_takings(book, plan.debit, -refund.amount);
         }
         B::preview(overlay, book, plan);
-        let Some(account) = book.microfinance.account(plan.credit).filter(|_| is_posted(plan)) else {
+        let is_safe = || book.has_safe_totals(plan.credit) && plan.record.amount.get() < SAFE_TOTAL_MAX;
+        let Some(account) = book.microfinance.account(plan.credit).filter(|_| is_posted(plan) && is_safe())
+        else {
             return;
         };
         let (planned, may_reopen) = overlay.planned_takings(plan.credit);
