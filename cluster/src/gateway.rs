@@ -63,6 +63,7 @@ mod locate;
 mod location_cache;
 mod merged_statement;
 mod metrics_page;
+mod microfinance;
 mod outcome;
 mod pending_routes;
 mod process_metrics;

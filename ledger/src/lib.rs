@@ -102,6 +102,7 @@ mod log;
 pub mod lookup;
 mod maintenance;
 mod memory;
+pub mod microfinance;
 mod notification;
 mod outcomes;
 #[doc(hidden)]

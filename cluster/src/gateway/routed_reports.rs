@@ -61,13 +61,21 @@ impl Gateway {
             Report::LoanPreview(request) if locates_by_home(&directory) => {
                 return self.by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call).await;
             }
+            Report::TakingsLoans(ids) if locates_by_home(&directory) => {
+                return self.by_id(IdKind::Loan, ids, Report::TakingsLoans, call).await;
+            }
+            Report::LoanSecurity(ids) if locates_by_home(&directory) => {
+                return self.by_id(IdKind::Loan, ids, Report::LoanSecurity, call).await;
+            }
             Report::Decisions(ids) if locates_by_home(&directory) => {
                 return self.by_id(IdKind::Decision, ids, Report::Decisions, call).await;
             }
             Report::Receivables(ids) if locates_by_home(&directory) => {
                 return self.by_id(IdKind::Receivable, ids, Report::Receivables, call).await;
             }
-            Report::AccountLoans(account) => {
+            Report::AccountLoans(account)
+            | Report::AccountTakingsLoans(account)
+            | Report::AccountSecurity(account) => {
                 self.query_shards(self.home_shards(account.get())?, &query_of(report), call).await?
             }
             // Every shard has all products.
@@ -77,6 +85,8 @@ impl Gateway {
             | Report::Loans(_)
             | Report::LoanQuote(_)
             | Report::LoanPreview(_)
+            | Report::TakingsLoans(_)
+            | Report::LoanSecurity(_)
             | Report::Decisions(_)
             | Report::Receivables(_)
             | Report::Models(())

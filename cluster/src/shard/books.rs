@@ -382,7 +382,7 @@ impl ShardLedger {
 
     /// Assigns a timestamp to a command and applies it to the book.
     fn post(&mut self, proposed_time_ns: u64, command: &Command<'_>) -> io::Result<Reply> {
-        let timestamps = u64::try_from(command.stamp_count()).map_err(io::Error::other)?;
+        let timestamps = u64::try_from(self.shard.book().stamp_count(command)).map_err(io::Error::other)?;
         let clock = self.shard.book().clock().get();
         let proposed_time_ns = proposed_time_ns.min(TIMESTAMP_MAX.get());
         let time = if self.behaviour() >= time::SINCE {

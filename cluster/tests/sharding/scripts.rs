@@ -7,6 +7,7 @@
 use super::twins::{Request, Twins};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
+use fen_book::microfinance::view::{SecurityView, TakingsView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
@@ -74,6 +75,8 @@ impl Subject for Recorder<'_> {
         loan_query(query: fen_script::LoanQuery) -> fen_script::LoanQueryResult;
         spending_rules(account: AccountId) -> Option<AccountRestrictions>;
         receivable(id: u128) -> Option<ReceivableView>;
+        takings_loan(id: u128) -> Option<TakingsView>;
+        loan_security(id: u128) -> Option<SecurityView>;
         deposit(account: AccountId) -> Option<DepositView>;
         loan_discrepancies() -> Vec<String>;
     }

@@ -91,6 +91,7 @@ mod lines;
 mod loan;
 mod log;
 mod manual;
+mod microfinance;
 mod model;
 mod order;
 mod paper;
@@ -190,6 +191,9 @@ enum Command {
     Product(product::Arguments),
     Proof(proof::Arguments),
     Proposals(access::proposals::Arguments),
+    Takings(microfinance::takings::Arguments),
+    Guarantee(microfinance::guarantee::Arguments),
+    Collateral(microfinance::collateral::Arguments),
     Receivable(receivable::Arguments),
     Relay(relay::RelayArguments),
     Reserve(transfer::Reserve),
@@ -277,6 +281,9 @@ fn writes_private_files(command: &Command) -> bool {
             | Command::Pay(_)
             | Command::Post(_)
             | Command::Product(_)
+            | Command::Takings(_)
+            | Command::Guarantee(_)
+            | Command::Collateral(_)
             | Command::Receivable(_)
             | Command::Reserve(_)
             | Command::Reverse(_)
@@ -323,6 +330,9 @@ fn run(fen: &Fen) -> Result<Exit, Failure> {
         Command::Pay(arguments) => transfer::pay(arguments, fen.json),
         Command::Portfolio(arguments) => portfolio::run(arguments, fen.json),
         Command::Post(arguments) => transfer::post(arguments, fen.json),
+        Command::Takings(arguments) => microfinance::takings::run(arguments, fen.json),
+        Command::Guarantee(arguments) => microfinance::guarantee::run(arguments, fen.json),
+        Command::Collateral(arguments) => microfinance::collateral::run(arguments, fen.json),
         Command::Receivable(arguments) => receivable::run(arguments, fen.json),
         Command::Relay(_) => relay::run(),
         Command::Reserve(arguments) => transfer::reserve(arguments, fen.json),

@@ -132,6 +132,8 @@ fn run_reads(api: &Api<'_>) {
         ("50", "lookupTransfer"),
         ("100", "lookupLoan getLoanStatement"),
         ("17", "lookupLoan getReminderDocument"),
+        ("400", "lookupTakingsLoan lookupLoanSecurity"),
+        ("1", "getAccountTakingsLoans getAccountSecurity"),
         ("200", "lookupReceivable"),
         ("300", "lookupDecision"),
         (

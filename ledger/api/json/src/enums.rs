@@ -15,6 +15,7 @@ use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanState;
+use fen_book::microfinance::CollateralKind;
 use fen_book::{AccountFlags, CreateAccountStatus, CreateTransferStatus, SetLimitStatus, TransferFlags};
 use fen_deposits::{
     Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, EarlyWay, MaturedOn,
@@ -69,6 +70,7 @@ pub fn choices() -> Vec<Enumeration> {
         "ChangeRule" ChangeRule,
         "ChargeKind" ChargeKind,
         "ChargedOverdraft" ChargedOverdraft,
+        "CollateralKind" CollateralKind,
         "Compounding" Compounding,
         "CustomerState" CustomerState,
         "DebtKind" DebtKind,

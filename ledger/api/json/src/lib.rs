@@ -27,6 +27,7 @@ mod line;
 pub mod loan_queries;
 pub mod loan_reply;
 pub mod loans;
+pub mod microfinance;
 mod parse;
 mod pricing;
 pub mod product_reply;

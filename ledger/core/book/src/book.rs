@@ -16,6 +16,7 @@ use crate::decision::register::Decisions;
 use crate::deposit::register::Deposits;
 use crate::loan::control::Leg;
 use crate::loan::loans::Loans;
+use crate::microfinance::Microfinance;
 use crate::payment_files::Batches;
 use crate::pendings::Pendings;
 use crate::purpose::register::Purposes;
@@ -54,6 +55,8 @@ pub struct Book {
     pub(crate) posts_to_closed_payees: BTreeSet<TransferId>,
     /// Claims against accounts, and their holders.
     pub(crate) receivables: Receivables,
+    /// Takings loans, and the security of all loans.
+    pub(crate) microfinance: Microfinance,
     /// Payment files.
     pub(crate) batches: Batches,
     /// The callers of commands.
@@ -94,6 +97,7 @@ impl Book {
             has_client_posts: false,
             posts_to_closed_payees: BTreeSet::new(),
             receivables: Receivables::default(),
+            microfinance: Microfinance::default(),
             batches: Batches::default(),
             callers: Callers::default(),
             retirement: Retirement::default(),

@@ -45,6 +45,7 @@ pub mod home;
 pub mod journal;
 pub mod loan;
 mod look_ahead;
+pub mod microfinance;
 pub mod movement;
 pub mod non_money;
 pub mod opening;

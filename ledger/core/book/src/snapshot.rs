@@ -17,6 +17,7 @@ use crate::deposit::value_days::PackedTable;
 use crate::journal::{Chunk, OpeningBalance, PartPost};
 use crate::loan::loans::Loans;
 use crate::loan::{LoanCounts, LoanTables};
+use crate::microfinance::Microfinance;
 use crate::pages::{PAGE_BYTES, PagedTable, Record, page_bytes, per_page};
 use crate::payment_files::Batches;
 use crate::pendings::{Pending, Pendings};
@@ -151,6 +152,7 @@ impl Book {
         pages.extend(byte_pages(Table::Purposes, &self.purposes.to_bytes()));
         pages.extend(byte_pages(Table::Decisions, &self.decisions.to_bytes()));
         pages.extend(byte_pages(Table::Receivables, &self.receivables.to_bytes()));
+        pages.extend(byte_pages(Table::Microfinance, &self.microfinance.to_bytes()));
         if self.behaviour() > Behaviour::FIRST {
             let behaviour_bytes = [self.behaviour().as_bytes(), &self.callers.encode()].concat();
             pages.extend(byte_pages(Table::Behaviour, &behaviour_bytes));
@@ -205,6 +207,7 @@ pub struct Restore {
     batches: Vec<u8>,
     deposits: Vec<u8>,
     purposes: Vec<u8>,
+    microfinance: Vec<u8>,
     decisions: Vec<u8>,
     decision_records: DecisionTable,
     receivables: ReceivableTables,
@@ -306,6 +309,7 @@ impl Restore {
             Some(Table::Batches) => self.batches.extend_from_slice(bytes),
             Some(Table::Deposits) => self.deposits.extend_from_slice(bytes),
             Some(Table::Purposes) => self.purposes.extend_from_slice(bytes),
+            Some(Table::Microfinance) => self.microfinance.extend_from_slice(bytes),
             Some(Table::Decisions) => self.decisions.extend_from_slice(bytes),
             Some(Table::DecisionRecords) => self.decision_records.restore_page(bytes),
             Some(Table::Receivables) => self.receivables.bytes.extend_from_slice(bytes),
@@ -384,6 +388,7 @@ impl Restore {
             batches: Batches::from_bytes(&self.batches)?,
             callers: self.callers,
             purposes: Purposes::restore(&self.purposes)?,
+            microfinance: Microfinance::restore(&self.microfinance)?,
             decisions: Decisions::restore(&self.decisions, self.decision_records)?,
             remote_payees: BTreeMap::new(),
             remote_claim_payments: BTreeSet::new(),

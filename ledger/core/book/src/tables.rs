@@ -56,6 +56,8 @@ pub enum Table {
     Handovers = 43,
     /// The parties with recourse liability for parts.
     Backers = 44,
+    /// Takings loans and security, as bytes.
+    Microfinance = 50,
     /// The records that are not in memory, and the bounds of their indexes, as bytes.
     Retirement = 90,
     /// The leaves of the indexes of retired records.
@@ -63,7 +65,7 @@ pub enum Table {
 }
 
 impl Table {
-    const ALL: [(u16, Table); 28] = [
+    const ALL: [(u16, Table); 29] = [
         (1, Table::Accounts),
         (2, Table::Limits),
         (3, Table::Pendings),
@@ -90,13 +92,14 @@ impl Table {
         (42, Table::ClaimParts),
         (43, Table::Handovers),
         (44, Table::Backers),
+        (50, Table::Microfinance),
         (90, Table::Retirement),
         (91, Table::RetiredIds),
     ];
 
     /// The tables of the open chunk, the products and the payment files. Every checkpoint contains all of
     /// their pages and reuses none from an earlier checkpoint.
-    pub const OF_OPEN_CHUNK: [Table; 11] = [
+    pub const OF_OPEN_CHUNK: [Table; 12] = [
         Table::Records,
         Table::Touches,
         Table::PartPosts,
@@ -106,6 +109,7 @@ impl Table {
         Table::Deposits,
         Table::Purposes,
         Table::Decisions,
+        Table::Microfinance,
         Table::Receivables,
         Table::Retirement,
     ];

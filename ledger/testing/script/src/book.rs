@@ -3,6 +3,7 @@
 use crate::{LoanQuery, LoanQueryResult, Subject};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
+use fen_book::microfinance::view::{SecurityView, TakingsView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
@@ -27,7 +28,8 @@ impl BookSubject {
 
 impl Subject for BookSubject {
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let count = u64::try_from(command.stamp_count()).expect("the timestamp count fits in 64 bits");
+        let count =
+            u64::try_from(self.book.stamp_count(command)).expect("the timestamp count fits in 64 bits");
         self.clock = Timestamp::new(self.clock.get() + count);
         let reply = self.book.apply(command, self.clock, &Prefetch::nothing());
         // Readers see the current time, which this command has advanced.
@@ -79,10 +81,16 @@ impl Subject for BookSubject {
         assert_eq!(self.book.receivables().faults(), Vec::<String>::new());
         self.book.receivable(id)
     }
+    fn takings_loan(&mut self, id: u128) -> Option<TakingsView> {
+        self.book.takings_loan(id)
+    }
+    fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
+        self.book.loan_security(id)
+    }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.book.deposit(account)
     }
     fn loan_discrepancies(&mut self) -> Vec<String> {
-        self.book.loans().audit(self.book.accounts())
+        [self.book.loans().audit(self.book.accounts()), self.book.audit_microfinance()].concat()
     }
 }

@@ -53,6 +53,7 @@ pub mod golden;
 mod instructions;
 mod loan_queries;
 mod loans;
+mod microfinance;
 mod money;
 mod names;
 mod output;

@@ -5,6 +5,7 @@ use fen_book::loan::order::{LoanId, Reschedule};
 use fen_book::loan::quote::PayoffQuote;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
+use fen_book::microfinance::view::{SecurityView, TakingsView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
@@ -93,6 +94,14 @@ pub trait Subject {
     /// Returns a receivable as of the business date.
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         panic!("this ledger implementation does not support receivables (receivable {id})")
+    }
+    /// Returns a takings loan as of the business date.
+    fn takings_loan(&mut self, id: u128) -> Option<TakingsView> {
+        panic!("this ledger implementation does not support takings loans (loan {id})")
+    }
+    /// Returns a loan's security.
+    fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
+        panic!("this ledger implementation does not support security (loan {id})")
     }
     /// Returns an account's deposit as of the business date.
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::deposit::view::DepositView;
+use fen_book::microfinance::view::{SecurityView, TakingsView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
@@ -130,6 +131,12 @@ impl Subject for OnDisk {
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         self.ledger().look(move |book| book.receivable(id)).unwrap()
     }
+    fn takings_loan(&mut self, id: u128) -> Option<TakingsView> {
+        self.ledger().look(move |book| book.takings_loan(id)).unwrap()
+    }
+    fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
+        self.ledger().look(move |book| book.loan_security(id)).unwrap()
+    }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.ledger().look(move |book| book.deposit(account)).unwrap()
     }
@@ -184,6 +191,12 @@ impl Subject for InMemory {
     }
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         self.0.look(move |book| book.receivable(id)).unwrap()
+    }
+    fn takings_loan(&mut self, id: u128) -> Option<TakingsView> {
+        self.0.look(move |book| book.takings_loan(id)).unwrap()
+    }
+    fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
+        self.0.look(move |book| book.loan_security(id)).unwrap()
     }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.0.look(move |book| book.deposit(account)).unwrap()

@@ -3,8 +3,9 @@
 use fen_book::operations::{OperationArea, OperationSpec, RoutingKey, WriteOperation};
 
 /// The placeholders in [`TEMPLATE`], each with the area whose operations replace it.
-const SECTIONS: [(&str, OperationArea); 6] = [
+const SECTIONS: [(&str, OperationArea); 7] = [
     ("<loans>", OperationArea::Loans),
+    ("<microfinance>", OperationArea::Microfinance),
     ("<deposits>", OperationArea::Deposits),
     ("<restrictions>", OperationArea::Restrictions),
     ("<periods>", OperationArea::Periods),
@@ -81,6 +82,11 @@ Loans (fields in the line, or several events in "events"; every event has id, lo
   quote_loan: loan_id, on
   preview_reschedule: loan_id, effective_on, and the fields of reschedule
   day_end: through
+
+Takings loans, guarantees, collateral and groups:
+<microfinance>
+  lookup_takings_loans, lookup_loan_security: ids of loans
+  get_account_takings_loans, get_account_security: account_id
 
 Deposits:
   put_deposit_product: id, ledger, terms as in `fen interest`, dormant_after_months, charges {opening, monthly, payment, free_payments, overdraft_day,

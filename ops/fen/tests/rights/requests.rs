@@ -103,6 +103,25 @@ impl OperationRequest {
     }
 }
 
+/// Returns the request for an operation on a takings loan or on security: the table's example with the
+/// subject's account, product and amount. No loan has its id, so the request changes no balance.
+fn microfinance_request(operation: Operation, subject: Subject) -> OperationRequest {
+    let example = fen_book::operations::WriteOperation::from_name(operation.name()).unwrap().spec().example;
+    let mut request: serde_json::Value = serde_json::from_str(example).unwrap();
+    for (field, value) in request.as_object_mut().unwrap() {
+        *value = match field.as_str() {
+            "account_id" => subject.account(1).to_string().into(),
+            "product_id" => subject.product().to_string().into(),
+            "id" | "loan_id" => subject.id.to_string().into(),
+            "amount" => subject.amount.to_string().into(),
+            "fee" => "0".into(),
+            "final_on" => "2020-01-01".into(),
+            _other => continue,
+        };
+    }
+    line(request.to_string())
+}
+
 /// Returns the request for an operation on customer accounts, account agreements or payments.
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
 #[allow(clippy::wildcard_enum_match_arm, reason = "the caller matches exhaustively")]
@@ -387,6 +406,19 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
         | Op::BackUp
         | Op::CloseAccess
         | Op::RevokeCertificates => OperationRequest::default(),
+        Op::DisburseTakingsLoan
+        | Op::RepayTakingsLoan
+        | Op::AddGuarantee
+        | Op::CallGuarantee
+        | Op::ReleaseGuarantee
+        | Op::PutCollateral
+        | Op::PledgeCollateral
+        | Op::ReleaseCollateral
+        | Op::SetGroup
+        | Op::SecureByGroup
+        | Op::CallGroup
+        | Op::WriteOffTakingsLoan
+        | Op::SetCoverPolicy => microfinance_request(operation, subject),
         Op::CreateAccounts
         | Op::CreateTransfers
         | Op::EndReservations

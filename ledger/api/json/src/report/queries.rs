@@ -13,6 +13,7 @@ use crate::decisions::DecisionResponse;
 use crate::line::{Field, ids, single_field, values};
 use crate::loan_queries::{LoanPreviewResponse, LoanQuoteResponse, PreviewRequest, QuoteRequest};
 use crate::loan_reply::{LoanResponse, LoanSummary};
+use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
 use crate::receivables::ReceivableResponse;
 use crate::reply::{Document, to_json};
 use crate::responses::HasSchema;
@@ -266,6 +267,22 @@ reports! {
         each(&book.loans().of_account(*account, book.accounts()), |id| book.loans().view(*id, book.accounts()))
     };
 
+    /// Loans that are repaid from takings, as of the business date.
+    "lookup_takings_loans" "/v1/takings-loans/{id}" Loan
+    TakingsLoans(ids: Vec<LoanId>) -> TakingsLoanResponse, BY_ID, |book| each(ids, |id| book.takings_loan(*id));
+
+    /// The takings loans of an account, oldest first.
+    "get_account_takings_loans" "/v1/accounts/{id}/takings-loans" Loan
+    AccountTakingsLoans(account: AccountId) -> TakingsLoanResponse, HOME_SHARD, |book| all(&book.takings_loans_of(*account));
+
+    /// The guarantees, pledges and group of each loan, with its coverage.
+    "lookup_loan_security" "/v1/loan-security/{id}" Loan
+    LoanSecurity(ids: Vec<LoanId>) -> LoanSecurityResponse, BY_ID, |book| each(ids, |id| book.loan_security(*id));
+
+    /// The guarantees that an account has given, its collateral and its group.
+    "get_account_security" "/v1/accounts/{id}/security" Account
+    AccountSecurity(account: AccountId) -> AccountSecurityResponse, HOME_SHARD, |book| all(book.account_security(*account).as_slice());
+
     /// Credit decisions.
     "lookup_decisions" "/v1/decisions/{id}" Decision
     Decisions(ids: Vec<u128>) -> DecisionResponse, BY_ID, |book| each(ids, |id| book.decisions().get(*id));
@@ -496,6 +513,10 @@ mod tests {
                 },
             }),
             Report::AccountLoans(AccountId::new(9)),
+            Report::TakingsLoans(vec![3]),
+            Report::AccountTakingsLoans(AccountId::new(9)),
+            Report::LoanSecurity(vec![3]),
+            Report::AccountSecurity(AccountId::new(9)),
             Report::Decisions(vec![7]),
             Report::Models(()),
             Report::DepositProducts(()),

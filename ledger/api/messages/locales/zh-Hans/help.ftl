@@ -1432,6 +1432,185 @@ help-fen-proposals = 列出待审批的申请：等待第二人审批的操作
     .arg-endpoint = { -endpoint }
     .arg-certificates = { -certificates }
 
+help-fen-takings = 流水贷款：固定费用，按每笔销售的固定比例还款
+    .after-help =
+        示例：
+          fen takings disburse 1001 10000.00 --product 120 --fee 1400.00 --share 13 --final 2027-09-01 --id 400 --data ./books
+          fen takings show 400 --data ./books
+          fen takings repay 400 500.00 --data ./books
+
+        见 docs/takings-loans.md。
+        退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
+
+help-fen-takings-disburse = 向以销售收入还款的账户发放贷款
+    .arg-ACCOUNT = 借款人的账户
+    .arg-AMOUNT = 金额，如 10000.00
+    .arg-product = 贷款产品，提供限额、分类和拨备比例
+    .arg-fee = 固定费用
+    .arg-share = 每笔销售的还款比例（%）
+    .arg-final = 余额到期日
+    .arg-minimum = 每期最低还款额 [默认：无]
+    .arg-minimum-divisor = 最低还款额占应还总额的几分之一：18 即十八分之一
+    .arg-period-days = 每期天数
+    .arg-yearly-takings = 预期年销售额 [默认：恰好在到期日还清]
+    .arg-year-days = 年销售额分摊的天数：360 或 365
+    .arg-sale-code = 销售的转账代码 [默认：来自其他客户的每笔入账]
+    .arg-id = 贷款号 [默认：新编号，发放后显示]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-takings-repay = 用借款人的余额偿还部分或全部贷款
+    .arg-LOAN = { -loan }
+    .arg-AMOUNT = 金额，如 500.00
+    .arg-id = { -id }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-takings-write-off = 核销贷款；借款人仍须偿还，此后的销售分成计为收回
+    .arg-LOAN = { -loan }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-takings-show = 显示贷款的余额、逾期和实际年化成本
+    .arg-LOAN = { -loan }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-takings-list = 列出账户的流水贷款
+    .arg-ACCOUNT = 账户
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-guarantee = 保证人和联保小组：添加、要求代偿和解除
+    .after-help =
+        示例：
+          fen guarantee add 400 1002 2000.00 --data ./books
+          fen guarantee call 400 1002 --data ./books
+          fen guarantee set-group 1001 --members 1002,1003 --data ./books
+          fen guarantee add-group 400 --data ./books
+          fen guarantee show 400 --data ./books
+
+        见 docs/loan-security.md。
+        退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
+
+help-fen-guarantee-add = 添加保证人；冻结其存款，并随还款逐步解冻
+    .arg-LOAN = { -loan }
+    .arg-GUARANTOR = 保证人的账户
+    .arg-AMOUNT = 保证金额，如 2000.00
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-guarantee-call = 用保证人被冻结的存款偿还逾期金额
+    .arg-LOAN = { -loan }
+    .arg-GUARANTOR = 保证人的账户
+    .arg-id = { -id }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-guarantee-release = 解除保证及其冻结
+    .arg-LOAN = { -loan }
+    .arg-GUARANTOR = 保证人的账户
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-guarantee-set-group = 设定账户担任组长的联保小组的成员
+    .arg-ACCOUNT = 账户
+    .arg-members = 其他成员的账户，以逗号分隔 [默认：无，即解散小组]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-guarantee-add-group = 由借款人的联保小组对贷款承担连带责任
+    .arg-LOAN = { -loan }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-guarantee-call-group = 用其他成员的余额平均分摊逾期金额
+    .arg-LOAN = { -loan }
+    .arg-id = { -id }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-guarantee-show = 显示贷款的担保
+    .arg-LOAN = { -loan }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-guarantee-list = 列出账户提供的保证及其联保小组
+    .arg-ACCOUNT = 账户
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collateral = 押品：估值、为贷款设定抵押和解除抵押
+    .after-help =
+        示例：
+          fen collateral value 1001 7 8000.00 --kind vehicle --data ./books
+          fen collateral pledge 400 7 5000.00 --data ./books
+          fen collateral policy 120 --guarantee 100 --collateral 50 --data ./books
+          fen collateral list 1001 --data ./books
+
+        见 docs/loan-security.md。
+        退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
+
+help-fen-collateral-value = 在所有人账户下登记押品，或记录新的估值
+    .arg-ACCOUNT = 账户
+    .arg-ITEM = 押品编号，在账户内唯一
+    .arg-AMOUNT = 营业日期的价值，如 8000.00
+    .arg-kind = 押品种类：property、vehicle、equipment、inventory 或 other
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collateral-pledge = 以押品的部分价值为贷款设定抵押
+    .arg-LOAN = { -loan }
+    .arg-ITEM = 押品编号
+    .arg-owner = 押品所有人的账户 [默认：借款人的账户]
+    .arg-AMOUNT = 抵押金额，如 5000.00
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collateral-release = 解除抵押
+    .arg-LOAN = { -loan }
+    .arg-ITEM = 押品编号
+    .arg-owner = 押品所有人的账户 [默认：借款人的账户]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collateral-policy = 设定产品在计提拨备前扣除各类担保的比例
+    .arg-PRODUCT = 贷款产品
+    .arg-guarantee = 保证人冻结存款的权重
+    .arg-collateral = 已抵押押品的权重
+    .arg-group = 联保小组承担责任的本金的权重
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collateral-show = 显示贷款的担保
+    .arg-LOAN = { -loan }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collateral-list = 列出账户的押品及其估值和抵押
+    .arg-ACCOUNT = 账户
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
 help-fen-receivable = 应收账款：确认买方对供应商的欠款，转让、出售和跟踪
     .after-help =
         示例：

@@ -13,6 +13,7 @@ mod decisions;
 mod deposits;
 mod limits;
 mod loans;
+mod microfinance;
 mod purposes;
 mod quarantine;
 mod receivables;
@@ -34,7 +35,7 @@ impl Book {
     /// more than [`EVENTS_MAX`](crate::EVENTS_MAX) events. Both are checked when commands enter the log.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
         let timestamp_count =
-            u64::try_from(command.stamp_count()).expect("a command's timestamp count fits in 64 bits");
+            u64::try_from(self.stamp_count(command)).expect("a command's timestamp count fits in 64 bits");
         let now = Timestamp::new(
             timestamp
                 .get()
@@ -60,10 +61,10 @@ impl Book {
                 Reply::Accounts(run::<AccountBatch>(self, events, timestamp, prefetch))
             }
             Command::CreateTransfers(events) => {
-                Reply::Transfers(run::<TransferBatch>(self, events, timestamp, prefetch))
+                Reply::Transfers(self.run_transfers::<TransferBatch>(events, timestamp, prefetch))
             }
             Command::CreateTransfersWithBalances(events) => {
-                Reply::Receipts(run::<ReceiptBatch>(self, events, timestamp, prefetch))
+                Reply::Receipts(self.run_transfers::<ReceiptBatch>(events, timestamp, prefetch))
             }
             Command::OpenAccounts(events) => {
                 Reply::Openings(run::<OpeningBatch>(self, events, timestamp, prefetch))

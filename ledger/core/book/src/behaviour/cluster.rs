@@ -5,6 +5,8 @@ use super::Behaviour;
 rules! {
     pub,
 
+    /// Takings loans, guarantees, collateral and groups are supported.
+    supports_microfinance since SIXTH;
     /// A shard's authorisation counts every money movement, including posting a reservation, a linked chain
     /// as one, and the daily total; accounts without a limit and removing limits require permission to set
     /// limits.

@@ -275,6 +275,103 @@ AgreementAction {
         fields: &["from"],
         example: r#""from":"2026-01-01""#,
     }
+    /// Disburses a loan that is repaid by a share of each sale.
+    DisburseTakingsLoan "disburse_takings_loan" Lend AboveAmount {
+        action: microfinance!(Disburse { terms, .. }) => terms.amount.get(),
+        area: Microfinance, routing: Account,
+        fields: &[
+            "loan_id", "product_id", "amount", "fee", "share", "final_on", "minimum",
+            "minimum_divisor", "period_days", "yearly_takings", "year_days", "sale_code",
+        ],
+        example: concat!(
+            r#""account_id":1,"loan_id":400,"product_id":1,"amount":"50000","#,
+            r#""fee":"7000","share":"13","final_on":"2027-09-01""#,
+        ),
+    }
+    /// Repays a takings loan from the borrower's balance.
+    RepayTakingsLoan "repay_takings_loan" TakeRepayments AboveAmount {
+        action: microfinance!(Repay { amount, .. }) => amount.get(),
+        area: Microfinance, routing: Account,
+        fields: &["id", "loan_id", "amount"],
+        example: r#""account_id":1,"loan_id":400,"id":401,"amount":"100""#,
+    }
+    /// Adds a guarantor to a loan and places a hold on their savings.
+    AddGuarantee "add_guarantee" Lend Never {
+        action: microfinance!(AddGuarantee { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["loan_id", "guarantor_account_id", "amount"],
+        example: r#""account_id":1,"loan_id":400,"guarantor_account_id":2,"amount":"100""#,
+    }
+    /// Repays a loan's overdue amount from a guarantor's held savings.
+    CallGuarantee "call_guarantee" Lend Always {
+        action: microfinance!(CallGuarantee { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["id", "loan_id", "guarantor_account_id"],
+        example: r#""account_id":1,"loan_id":400,"id":402,"guarantor_account_id":2"#,
+    }
+    /// Ends a guarantee and its hold.
+    ReleaseGuarantee "release_guarantee" Lend Always {
+        action: microfinance!(ReleaseGuarantee { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["loan_id", "guarantor_account_id"],
+        example: r#""account_id":1,"loan_id":400,"guarantor_account_id":2"#,
+    }
+    /// Registers an item of collateral under its owner's account, or records a new valuation.
+    PutCollateral "put_collateral" Lend Never {
+        action: microfinance!(PutCollateral { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["collateral_id", "kind", "value"],
+        example: r#""account_id":1,"collateral_id":7,"kind":"vehicle","value":"80000""#,
+    }
+    /// Pledges a part of an item's value for a loan.
+    PledgeCollateral "pledge_collateral" Lend Never {
+        action: microfinance!(PledgeCollateral { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["loan_id", "collateral_id", "owner_account_id", "amount"],
+        example: r#""account_id":1,"loan_id":400,"collateral_id":7,"amount":"30000""#,
+    }
+    /// Ends a pledge of collateral.
+    ReleaseCollateral "release_collateral" Lend Always {
+        action: microfinance!(ReleaseCollateral { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["loan_id", "collateral_id", "owner_account_id"],
+        example: r#""account_id":1,"loan_id":400,"collateral_id":7"#,
+    }
+    /// Sets the members of the joint-liability group that an account leads.
+    SetGroup "set_group" Lend Never {
+        action: microfinance!(SetGroup { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["members"],
+        example: r#""account_id":1,"members":["2","3"]"#,
+    }
+    /// Makes the borrower's group liable for a loan.
+    SecureByGroup "secure_by_group" Lend Never {
+        action: microfinance!(SecureByGroup { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["loan_id"],
+        example: r#""account_id":1,"loan_id":400"#,
+    }
+    /// Repays a loan's overdue amount from the other members of its group.
+    CallGroup "call_group" Lend Always {
+        action: microfinance!(CallGroup { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["id", "loan_id"],
+        example: r#""account_id":1,"loan_id":400,"id":403"#,
+    }
+    /// Writes off a takings loan.
+    WriteOffTakingsLoan "write_off_takings_loan" Lend Always {
+        action: microfinance!(WriteOff { .. }) => 0,
+        area: Microfinance, routing: Account,
+        fields: &["loan_id"],
+        example: r#""account_id":1,"loan_id":400"#,
+    }
+    /// Sets how cover lowers the provisions of a loan product.
+    SetCoverPolicy "set_cover_policy" OwnProducts Always {
+        action: microfinance!(SetCoverPolicy { .. }) => 0,
+        area: Microfinance, routing: AllShards,
+        fields: &["product_id", "guarantee_weight", "collateral_weight", "group_weight"],
+        example: r#""product_id":1,"guarantee_weight":"100","collateral_weight":"50""#,
+    }
     /// Confirms that one account owes another an amount by a due date.
     ConfirmReceivable "confirm_receivable" Lend AboveAmount {
         action: receivable!(ReceivableAction::Confirm { amount, .. }) => amount.get(),

@@ -50,6 +50,8 @@ fn of_agreement(operation: &AgreementAction) -> &'static [Act] {
         AgreementAction::CloseDeposit => &[Act::CloseDeposit],
         AgreementAction::Reactivate => &[Act::Reactivate],
         AgreementAction::ValueTransfer { .. } => &[Act::ValueTransfer],
+        // The book's tests in `microfinance` combine these with payments, holds and reversals.
+        AgreementAction::Microfinance(_) => &[],
         AgreementAction::SetSweep(_) => &[Act::SetSweep],
         AgreementAction::EndSweep => &[Act::EndSweep],
         AgreementAction::SetRule(_) => &[Act::SetRule],

@@ -80,12 +80,14 @@ impl Book {
                 (&mut timestamp, last),
                 prefetch,
             ));
+            budget = budget.saturating_sub(self.roll_microfinance(day, budget, &mut timestamp));
             // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
                 self.loans.first_wake(),
                 self.deposits.first_wake(),
                 self.purposes.first_remainder_date(),
                 self.receivables.first_wake(),
+                self.microfinance.first_wake(),
             ];
             self.day_end_item = None;
             if next_wakes.into_iter().flatten().all(|next| next > day) {
@@ -130,6 +132,7 @@ impl Book {
             .chain(self.deposits.first_wake())
             .chain(self.purposes.first_remainder_date())
             .chain(self.receivables.first_wake())
+            .chain(self.microfinance.first_wake())
             .min();
         let is_accruing = self.deposits.has_any()
             || self.receivables.has_discounts()
@@ -203,6 +206,7 @@ impl Book {
             self.write_off_by_rule(*slot, day, timestamp, prefetch);
             let product_id = self.loans.register.agreement(*slot).product_id;
             let change = self.roll(*slot, day);
+            self.schedule_relief(self.loans.register.record(*slot).id, day);
             changes.entry(product_id).or_default().add(&change);
         }
         self.day_end_item = None;

@@ -126,6 +126,11 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Outcome<LoanStatus> {
+        if self.microfinance.by_id.contains_key(&operation.loan_id) {
+            let opens = matches!(operation.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
+            let status = if opens { LoanStatus::LoanExists } else { LoanStatus::LoanNotFound };
+            return Outcome { timestamp, status };
+        }
         self.loans.fill_defaults(operation, timestamp);
         self.resolve_due_amount(operation);
         let planner = Planner {
@@ -142,6 +147,7 @@ impl Book {
                     let product_id = plan.product_id;
                     let has_posted = self.tail.next_number() > records;
                     self.record_event(operation, plan, timestamp);
+                    self.update_security(operation.loan_id);
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
                         self.record_loan_event(operation, product_id, timestamp);
                     }
