@@ -92,6 +92,14 @@ impl Ledger {
         self.look(Book::portfolio)
     }
 
+    /// Returns the number of closed loans that have left memory. They are still found, and read from disk.
+    ///
+    /// # Errors
+    /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
+    pub fn retired_loans(&self) -> LedgerResult<u64> {
+        self.look(|book| u64::try_from(book.loans().retired_count()).unwrap_or(u64::MAX))
+    }
+
     /// Returns the business date and the last closed day.
     ///
     /// # Errors

@@ -182,23 +182,42 @@ const DAYS_PER_YEAR: f64 = 365.0;
 /// record plus its share of the framing.
 const WIRE_BYTES: f64 = 130.0;
 
+/// The resources that an account needs on each replica besides its record and its transfers, such as for loans.
+#[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
+pub struct AccountLoad {
+    /// Memory, which does not grow with time.
+    pub memory_bytes: f64,
+    /// CPU time per year.
+    pub cpu_seconds_per_year: f64,
+    /// Disk space per year of retention.
+    pub disk_bytes_per_year: f64,
+}
+
 /// Calculates the cost.
 pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
+    cost_with(capacity, prices, &AccountLoad::default())
+}
+
+/// Calculates the cost of accounts that each have an additional load.
+pub fn cost_with(capacity: &Capacity, prices: &Prices, load: &AccountLoad) -> Cost {
     let (usage, node) = (&prices.usage, &prices.node);
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
     let peak_per_second = mean_per_second * usage.peak_over_mean;
-    let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
+    let memory = usage.accounts * usage.replicas * (capacity.memory_per_account.mean + load.memory_bytes);
     let reserved_memory =
         usage.reserved_gibibytes * GIBIBYTE + capacity.memory_of_node.at(usage.shards_per_node);
     let usable_memory = (node.memory_gibibytes * GIBIBYTE - reserved_memory).max(0.0) * usage.fill;
     let nodes_for_memory = ratio(memory, usable_memory);
-    let cpu = usage.cpu_per_transfer(capacity);
-    let nodes_for_processor = ratio(peak_per_second * usage.replicas * cpu, node.processors * usage.fill);
+    let load_cpus = usage.accounts * load.cpu_seconds_per_year / (DAYS_PER_YEAR * SECONDS_PER_DAY);
+    let cpus = peak_per_second * usage.cpu_per_transfer(capacity) + load_cpus * usage.peak_over_mean;
+    let nodes_for_processor = ratio(cpus * usage.replicas, node.processors * usage.fill);
     // Each replica needs its own machine, and machines are indivisible.
     let nodes = nodes_for_memory.max(nodes_for_processor).ceil().max(usage.replicas);
     let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
     let retained_transfers = transfers_per_year * usage.retention_years;
-    let disk_gigabytes = retained_transfers * usage.disk_per_transfer(capacity) * usage.replicas / 1e9;
+    let load_bytes = usage.accounts * load.disk_bytes_per_year * usage.retention_years;
+    let disk_gigabytes =
+        (retained_transfers * usage.disk_per_transfer(capacity) + load_bytes) * usage.replicas / 1e9;
     let usable_disk = (node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9).max(0.0);
     let nodes_for_disk = ratio(disk_gigabytes, usable_disk);
     let extra_disk_gigabytes = (disk_gigabytes - nodes * usable_disk).max(0.0);

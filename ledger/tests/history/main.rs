@@ -5,6 +5,7 @@ mod as_of;
 mod feed;
 mod lookup;
 mod missing_segment;
+mod retirement;
 mod search;
 mod statement;
 mod turnover;

@@ -5,10 +5,11 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_loadgen::RunReport;
+use fen_loadgen::aging::AgingReport;
 use fen_loadgen::capacity::{Capacity, CostLine, Mean};
 use fen_loadgen::charts::short;
+use fen_loadgen::cost::{AccountLoad, cost_with, read_prices, read_report};
 use fen_loadgen::cost::{Assumption, BankScale, Cost, EXCLUDED_COSTS, Prices, assumptions, cost, scales};
-use fen_loadgen::cost::{read_prices, read_report};
 use fen_loadgen::measure::to_f64;
 use fen_loadgen::scale::ScaleReport;
 use fen_loadgen::sizing::{Sizing, sizing};
@@ -31,6 +32,8 @@ const REFERENCE_YUAN: f64 = 2.0;
   fen cost --run run.json --prices ops/examples/prices.toml --payments-per-day 30000000
   fen bench scale --workload cross-shard --method accounting --json > scale.json
   fen cost --run run.json --scale scale.json --cross-shard 80 --prices ops/examples/prices.toml
+  fen bench aging --years 5 --json > aging.json
+  fen cost --run run.json --aging aging.json --prices ops/examples/prices.toml
 
 Several reports give a capacity model: how much of a node each transfer, account and shard uses. ops/examples/prices.toml explains the price list.")]
 pub(crate) struct Arguments {
@@ -47,6 +50,12 @@ pub(crate) struct Arguments {
     /// A report printed by `fen bench scale --json`. It replaces the assumed CPU costs of cross-shard transfers and of a large cluster.
     #[arg(long, value_name = "FILE.json")]
     scale: Option<PathBuf>,
+    /// A report printed by `fen bench aging --json`. It adds the cost of a bank whose accounts have microloans.
+    #[arg(long, value_name = "FILE.json")]
+    aging: Option<PathBuf>,
+    /// With --aging: the number of open loans for every 100 accounts.
+    #[arg(long, value_name = "N", default_value_t = 100, requires = "aging")]
+    open_loans: u32,
     /// Also show the room that so many payments a day need.
     #[arg(long, value_name = "N", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
     payments_per_day: Vec<u64>,
@@ -55,9 +64,20 @@ pub(crate) struct Arguments {
 /// The daily payment volumes that are always shown.
 const PAYMENTS_PER_DAY: [u64; 3] = [1_000_000, 10_000_000, 100_000_000];
 
+/// The cost of the same bank with microloans.
+#[derive(Serialize)]
+struct LendingCost {
+    open_loans_per_account: f64,
+    per_account: AccountLoad,
+    cost: Cost,
+    reference_yuan: f64,
+}
+
 #[derive(Serialize)]
 struct CostJson<'a> {
     cost: &'a Cost,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    with_loans: Option<&'a LendingCost>,
     capacity: &'a Capacity,
     scales: &'a [BankScale],
     room: &'a [Sizing],
@@ -81,6 +101,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let capacity = Capacity::fitted(&reports).map_err(|error| failure(&error))?;
     let (cost, scales) = (cost(&capacity, &prices), scales(&capacity, &prices));
+    let with_loans = lending_cost(arguments, &capacity, &prices)?;
     let assumptions = assumptions(&capacity, &prices);
     let payments: BTreeSet<u64> =
         PAYMENTS_PER_DAY.into_iter().chain(arguments.payments_per_day.iter().copied()).collect();
@@ -90,6 +111,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if json {
         let output = CostJson {
             cost: &cost,
+            with_loans: with_loans.as_ref(),
             capacity: &capacity,
             scales: &scales,
             room: &plans,
@@ -103,6 +125,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         print_stdout(&(line + "\n"))?;
     } else {
         let mut page = format_summary(&prices, &cost, commit);
+        page.extend(with_loans.iter().map(|lending| format_lending(&prices, lending)));
         page.push_str(&format_model(&capacity));
         page.push_str(&format_scales(&scales));
         page.push_str(&format_capacity_plan(&plans));
@@ -110,6 +133,55 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         print_stdout(&page)?;
     }
     Ok(Exit::Done)
+}
+
+fn lending_cost(
+    arguments: &Arguments,
+    capacity: &Capacity,
+    prices: &Prices,
+) -> Result<Option<LendingCost>, Failure> {
+    let Some(path) = &arguments.aging else { return Ok(None) };
+    let open_loans_per_account = f64::from(arguments.open_loans) / 100.0;
+    let load =
+        AgingReport::read(path).and_then(|report| report.account_load(open_loans_per_account, &prices.usage));
+    let per_account = load.map_err(|error| failure(&error))?;
+    let cost = cost_with(capacity, prices, &per_account);
+    Ok(Some(LendingCost { open_loans_per_account, per_account, cost, reference_yuan: REFERENCE_YUAN }))
+}
+
+fn format_lending(prices: &Prices, lending: &LendingCost) -> String {
+    let (usage, load, cost) = (&prices.usage, &lending.per_account, &lending.cost);
+    let lines = [
+        format!("\nWith microloans: {} yuan per account and year", format_yuan(cost.yuan_per_account_year)),
+        format!(
+            "{} accounts with {} open loans, {} years of history, {:.0} % of transfers between shards",
+            short(usage.accounts),
+            short(usage.accounts * lending.open_loans_per_account),
+            usage.retention_years,
+            usage.cross_shard_share * 100.0
+        ),
+        format!(
+            "loans add {:.0} bytes of memory per account and replica, and {:.0} bytes of disk and {:.2} ms of CPU a year",
+            load.memory_bytes,
+            load.disk_bytes_per_year,
+            load.cpu_seconds_per_year * 1e3
+        ),
+        format!(
+            "{:.0} nodes {}, additional disk {}, network {}; memory requires {:.2} nodes and the peak hour {:.2}",
+            cost.nodes,
+            format_yuan(cost.nodes_yuan),
+            format_yuan(cost.disk_yuan),
+            format_yuan(cost.network_yuan),
+            cost.nodes_for_memory,
+            cost.nodes_for_processor
+        ),
+        format!(
+            "{:.1} % of the {REFERENCE_YUAN} yuan published for an entire core system, which also pays for what is \
+             listed under \"Not included\"; the tables below are without loans",
+            cost.yuan_per_account_year / REFERENCE_YUAN * 100.0
+        ),
+    ];
+    lines.join("\n  ") + "\n"
 }
 
 /// Formats an amount with enough decimals that a small share does not appear as zero.

@@ -8,7 +8,7 @@
 
 use crate::run::{
     HashedEntry, IndexRun, LIST_KEY, bits_for, hash, hashed, list_value, page_key, pages, read_list,
-    read_page, runs_to_merge,
+    read_page, runs_to_merge, sort_entries,
 };
 use crate::{BrokenIndex, FeedError, IndexKind, IndexSource};
 use fen_store::background::{WRITE_CHUNK_BYTES, write_with_pauses};
@@ -297,7 +297,7 @@ impl Lookup {
             };
             let entries = source.entries(unit).map_err(|error| source_error(&error))?;
             let mut entries: Vec<HashedEntry> = hashed(&entries, 0).collect();
-            entries.sort_unstable();
+            sort_entries(&mut entries);
             let run = IndexRun { first: unit, last: unit, bits: bits_for(entries.len()), source: name };
             indexed.write(&run, &entries)?;
             let mut runs = Vec::clone(&indexed.runs);
@@ -334,7 +334,7 @@ impl Lookup {
                     .bucket(run, bucket, &mut |(hash, offset)| entries.push((hash, run_offset + offset)))?;
             }
         }
-        entries.sort_unstable();
+        sort_entries(&mut entries);
         let run =
             IndexRun { first: first.first, last: last.last, bits: bits_for(entries.len()), source: name };
         indexed.write(&run, &entries)?;

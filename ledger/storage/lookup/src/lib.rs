@@ -15,7 +15,7 @@
 //! guarantees durability on return: after a crash, indexing resumes at the end of the run list.
 //!
 //! Limits: about 10 bytes on disk per position with a key, plus sled's overhead. An update holds the entries
-//! of one merged run in memory, at most 64 MiB. Out of scope: threads, and the meaning of positions.
+//! of one merged run in memory twice, at most 128 MiB. Out of scope: threads, and the meaning of positions.
 //!
 //! Tested in `tests.rs`: against a plain map, with every page of the files corrupted, and with a crash at any
 //! point.

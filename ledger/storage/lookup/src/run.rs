@@ -81,6 +81,32 @@ pub(crate) fn hashed(entries: &[IndexEntry], unit_offset: u32) -> impl Iterator<
     entries.iter().map(move |(key, position)| (hash(*key), unit_offset * UNIT_POSITIONS + position))
 }
 
+/// Sorts entries. Hashes are uniform, so one pass by their top bits leaves groups of a few entries each.
+pub(crate) fn sort_entries(entries: &mut Vec<HashedEntry>) {
+    let bits = (entries.len() / 4).max(2).ilog2().min(18);
+    let group_of = |entry: &HashedEntry| usize::try_from(entry.0 >> (32 - bits)).unwrap_or(0);
+    let mut ends = vec![0_usize; 1 << bits];
+    for entry in &*entries {
+        ends[group_of(entry)] += 1;
+    }
+    let mut total = 0;
+    for end in &mut ends {
+        total += std::mem::replace(end, total);
+    }
+    let mut sorted = vec![(0, 0); entries.len()];
+    for entry in &*entries {
+        let end = &mut ends[group_of(entry)];
+        sorted[*end] = *entry;
+        *end += 1;
+    }
+    let mut start = 0;
+    for end in ends {
+        sorted[start..end].sort_unstable();
+        start = end;
+    }
+    *entries = sorted;
+}
+
 /// Returns the key of a page of a run's bucket. Pages sort by run, bucket and page number.
 pub(crate) fn page_key(run: &IndexRun, bucket: u32, page: u32) -> [u8; 17] {
     let mut key = [1; 17];
@@ -175,4 +201,21 @@ pub(crate) fn runs_to_merge(runs: &[IndexRun]) -> Option<Range<usize>> {
     let same_size_count = runs.iter().rev().take_while(|run| run.units() == last.units()).count();
     let should_merge = same_size_count >= FAN_IN && last.units() < RUN_UNITS_MAX;
     should_merge.then(|| runs.len() - FAN_IN..runs.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_are_sorted_like_a_comparison_sort() {
+        for (count, keys) in [(0, 1), (1, 1), (9, 9), (3_000, 3), (3_000, 3_000)] {
+            let entry = |position: u32| (hash(u128::from(position % keys)), position);
+            let mut entries: Vec<HashedEntry> = (0..count).rev().map(entry).collect();
+            let mut expected = entries.clone();
+            expected.sort_unstable();
+            sort_entries(&mut entries);
+            assert_eq!(entries, expected);
+        }
+    }
 }

@@ -6,10 +6,10 @@
 //! into one, so a journal of `n` segments has about `7 log8 n` runs. The index only yields candidates. Each
 //! is compared with the record itself, so results are exact despite fingerprint collisions.
 //!
-//! Two mechanisms avoid disk reads: the minimum and maximum id of each run, which rule out time-ordered ids
-//! with one comparison, and a lazily loaded filter that costs one cache line per probe. Eight runs awaiting a
-//! merge also share a common filter if their ids overlap. Filters are the index's only memory cost: 12 bits
-//! per key, and twice that for those eight runs.
+//! Two mechanisms avoid disk reads: the ranges of each run's ids, which rule out time-ordered ids with a few
+//! comparisons, and a lazily loaded filter of 12 bits per key that costs one cache line per probe. Eight runs
+//! awaiting a merge also share a common filter if their ids overlap. Only the newest runs keep their filters in
+//! memory, up to [`FILTER_BYTES_MAX`]. In an older run, each id within its ranges costs one block read.
 //!
 //! **Invariants.** A run is derived from the segments in its name and can be rebuilt from them at any time. A
 //! run within the range of a longer one is left over from a merge. The key hash never changes.
@@ -21,6 +21,7 @@ mod filter;
 mod key;
 mod merge;
 mod run;
+mod spans;
 #[cfg(test)]
 mod tests;
 
@@ -31,7 +32,11 @@ pub(crate) use run::{Run, SegmentEntries, parse_run_name, run_name};
 use crate::segment::JournalError;
 use fen_book::{RecordNumber, TransferId};
 use filter::Filter;
+use spans::IdSpans;
 use std::sync::Arc;
+
+/// The memory for the filters of one journal: enough for 350 million ids.
+const FILTER_BYTES_MAX: u64 = 512 << 20;
 
 /// Searches every run, newest first, for records that may contain one of the ids in the given role. The
 /// callback receives the id's index in `ids` and a candidate record. An id may have several candidates, but
@@ -41,15 +46,33 @@ pub(crate) fn candidates(
     kind: KeyKind,
     ids: &[TransferId],
     below: RecordNumber,
+    on_candidate: impl FnMut(usize, RecordNumber),
+) -> Result<(), JournalError> {
+    candidates_within(FILTER_BYTES_MAX, runs, kind, ids, below, on_candidate)
+}
+
+fn candidates_within(
+    filter_bytes_max: u64,
+    runs: &[Arc<Run>],
+    kind: KeyKind,
+    ids: &[TransferId],
+    below: RecordNumber,
     mut on_candidate: impl FnMut(usize, RecordNumber),
 ) -> Result<(), JournalError> {
-    let Some((lowest, highest)) = key::range(ids) else { return Ok(()) };
+    let (spans, mut filter_bytes) = (IdSpans::of(ids), 0);
     let mut keys: Vec<Key> = Vec::new();
     let mut indices = Vec::new();
     // The shared filter that was probed last, and the indices that passed it.
     let (mut shared, mut passed): (Option<&Arc<Filter>>, Vec<usize>) = (None, Vec::new());
-    let is_relevant = |run: &&Arc<Run>| run.first() < below && run.intersects(kind, lowest, highest);
-    for run in runs.iter().rev().filter(is_relevant) {
+    for run in runs.iter().rev() {
+        filter_bytes += run.filter_bytes();
+        let has_filter = filter_bytes <= filter_bytes_max;
+        if !has_filter {
+            run.release_filter();
+        }
+        if run.first() >= below || !run.intersects(kind, &spans) {
+            continue;
+        }
         if keys.is_empty() {
             keys.extend(ids.iter().map(|id| Key::new(kind, *id)));
             passed.extend(0..keys.len());
@@ -68,7 +91,9 @@ pub(crate) fn candidates(
         if indices.is_empty() {
             continue;
         }
-        run.filter()?.retain_candidates(&keys, &mut indices);
+        if has_filter {
+            run.filter()?.retain_candidates(&keys, &mut indices);
+        }
         for index in &indices {
             run.candidates(keys[*index], |number| {
                 if number < below {

@@ -57,13 +57,3 @@ impl Key {
         self.fingerprint
     }
 }
-
-/// Returns the minimum and maximum of the ids, ignoring zero.
-pub(crate) fn range(ids: &[TransferId]) -> Option<(TransferId, TransferId)> {
-    let mut range: Option<(TransferId, TransferId)> = None;
-    for id in ids.iter().filter(|id| !id.is_zero()) {
-        let (low, high) = range.unwrap_or((*id, *id));
-        range = Some((low.min(*id), high.max(*id)));
-    }
-    range
-}

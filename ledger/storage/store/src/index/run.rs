@@ -4,7 +4,7 @@
 //! header      magic, format, first segment                            16 bytes
 //! blocks      256 entries each: fingerprints, record numbers counted from the run's first
 //! filter      the filter's lines
-//! directory   segments, entries, spans of ids, ends and first fingerprints of the blocks
+//! directory   segments, entries, spans of ids, ends and first fingerprints of the blocks, spans by class
 //! trailer     the directory's offset, first segment, format, magic    40 bytes
 //! ```
 //!
@@ -12,10 +12,11 @@
 
 use super::filter::{Filter, LINE_BYTES};
 use super::key::{Key, KeyKind};
+use super::spans::{IdSpans, Spans};
 use crate::disk::File;
 use crate::segment::{
-    Columns, Cursor, JournalError, Malformed, Section, SectionFile, Span, encode_columns, first_record,
-    narrow, put_varint, seal, wide,
+    Columns, Cursor, JournalError, Malformed, Section, SectionFile, encode_columns, first_record, narrow,
+    put_varint, seal, wide,
 };
 use fen_book::{CHUNK_RECORDS, RecordNumber, TransferId};
 use std::ops::{Range, RangeInclusive};
@@ -46,55 +47,6 @@ pub(crate) fn parse_run_name(name: &str) -> Option<RangeInclusive<u32>> {
 
 /// An entry: a fingerprint and a record number relative to the run's first record.
 pub(crate) type Entry = (u64, u64);
-
-/// The id ranges of a run, by role.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Spans {
-    of_ids: Option<Span<TransferId>>,
-    of_pending_ids: Option<Span<TransferId>>,
-}
-
-impl Spans {
-    fn widen(&mut self, kind: KeyKind, id: TransferId) {
-        let span = match kind {
-            KeyKind::Id => &mut self.of_ids,
-            KeyKind::PendingId => &mut self.of_pending_ids,
-        };
-        let current = span.get_or_insert(Span { min: id, max: id });
-        *current = Span { min: current.min.min(id), max: current.max.max(id) };
-    }
-
-    fn join(&mut self, other: &Self) {
-        for (kind, span) in [(KeyKind::Id, other.of_ids), (KeyKind::PendingId, other.of_pending_ids)] {
-            if let Some(span) = span {
-                self.widen(kind, span.min);
-                self.widen(kind, span.max);
-            }
-        }
-    }
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        for span in [self.of_ids, self.of_pending_ids] {
-            out.push(u8::from(span.is_some()));
-            if let Some(span) = span {
-                put_varint(span.min.get(), out);
-                put_varint(span.max.get(), out);
-            }
-        }
-    }
-
-    fn decode(cursor: &mut Cursor<'_>) -> Result<Self, Malformed> {
-        let mut spans = [None, None];
-        for span in &mut spans {
-            if cursor.byte()? != 0 {
-                let (min, max) = (cursor.wide_varint()?, cursor.wide_varint()?);
-                *span = Some(Span { min: TransferId::new(min), max: TransferId::new(max) });
-            }
-        }
-        let [of_ids, of_pending_ids] = spans;
-        Ok(Self { of_ids, of_pending_ids })
-    }
-}
 
 /// The metadata of a run that is known before its entries are written.
 #[derive(Clone, Debug)]
@@ -199,12 +151,13 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         let start = self.written;
         put_varint(u128::from(*self.metadata.segments.end()), &mut self.buffer);
         put_varint(u128::from(self.metadata.entries), &mut self.buffer);
-        self.metadata.spans.encode(&mut self.buffer);
+        self.metadata.spans.encode_overall(&mut self.buffer);
         for (block_ends, first_fingerprints) in
             self.block_ends.chunks(BLOCK_ENTRIES).zip(self.first_fingerprints.chunks(BLOCK_ENTRIES))
         {
             encode_columns(&[block_ends, first_fingerprints], &mut self.buffer);
         }
+        self.metadata.spans.encode_classes(&mut self.buffer);
         seal(Section::Directory, first, 0, &mut self.buffer);
         let length = u64::from(narrow(self.buffer.len()));
         let begin = self.buffer.len();
@@ -236,7 +189,7 @@ impl SegmentEntries {
     pub(crate) fn add(&mut self, position: u32, id: TransferId, pending_id: TransferId) {
         for (kind, id) in [(KeyKind::Id, id), (KeyKind::PendingId, pending_id)] {
             if !id.is_zero() {
-                self.spans.widen(kind, id);
+                self.spans.add(kind, id);
                 self.entries.push(Key::new(kind, id).fingerprint() << POSITION_BITS | u64::from(position));
             }
         }
@@ -265,7 +218,7 @@ const POSITION_BITS: u32 = 16;
 
 const _: () = assert!(CHUNK_RECORDS == 1 << POSITION_BITS, "a position in a chunk has 16 bits");
 
-/// An open run. Its directory is in memory, its filter is loaded on first use, and its entries stay on disk.
+/// An open run. Its directory is in memory, its filter is loaded on demand, and its entries stay on disk.
 pub(crate) struct Run {
     file: Arc<dyn File>,
     path: PathBuf,
@@ -274,9 +227,8 @@ pub(crate) struct Run {
     pub(super) block_ends: Vec<u64>,
     /// The byte range of the filter: a whole number of lines plus a checksum.
     pub(super) filter_range: Range<u64>,
-    filter: OnceLock<Filter>,
+    filter: Mutex<Option<Arc<Filter>>>,
     shared: OnceLock<Arc<Filter>>,
-    loading: Mutex<()>,
 }
 
 impl std::fmt::Debug for Run {
@@ -320,9 +272,8 @@ impl Run {
             first_fingerprints,
             block_ends,
             filter_range,
-            filter: OnceLock::new(),
+            filter: Mutex::default(),
             shared: OnceLock::new(),
-            loading: Mutex::new(()),
             file,
         })
     }
@@ -351,57 +302,56 @@ impl Run {
         narrow(self.block_ends.len())
     }
 
-    fn span(&self, kind: KeyKind) -> Option<&Span<TransferId>> {
-        match kind {
-            KeyKind::Id => self.metadata.spans.of_ids.as_ref(),
-            KeyKind::PendingId => self.metadata.spans.of_pending_ids.as_ref(),
-        }
-    }
-
-    /// Returns whether the run may contain an id in this range and role.
-    pub(crate) fn intersects(&self, kind: KeyKind, lowest: TransferId, highest: TransferId) -> bool {
-        self.span(kind).is_some_and(|span| span.min <= highest && span.max >= lowest)
+    /// Returns whether the run may contain, in this role, an id within these ranges.
+    pub(crate) fn intersects(&self, kind: KeyKind, ids: &IdSpans) -> bool {
+        self.metadata.spans.of_role(kind).intersects(ids)
     }
 
     /// Returns whether the id ranges of the two runs overlap in either role.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
-        let intersects =
-            |kind| self.span(kind).is_some_and(|span| other.intersects(kind, span.min, span.max));
-        intersects(KeyKind::Id) || intersects(KeyKind::PendingId)
+        self.metadata.spans.intersects(&other.metadata.spans)
     }
 
     /// Reads and verifies all blocks and the filter.
     pub(crate) fn verify(&self) -> Result<(), JournalError> {
         (0..self.block_count()).try_for_each(|number| self.block(number).map(drop))?;
-        self.filter().map(drop)
+        self.read_filter().map(drop)
     }
 
     /// Returns whether the key is within the run's id range for its role.
     #[inline]
     pub(crate) fn may_contain(&self, key: Key) -> bool {
-        self.span(key.kind()).is_some_and(|span| span.contains(key.id()))
+        self.metadata.spans.of_role(key.kind()).contains(key.id())
     }
 
     fn source(&self) -> SectionFile<'_> {
         SectionFile { file: &*self.file, path: &self.path, number: *self.metadata.segments.start() }
     }
 
-    /// Returns the filter, loading it on first use.
-    pub(crate) fn filter(&self) -> Result<&Filter, JournalError> {
-        if let Some(filter) = self.filter.get() {
-            return Ok(filter);
+    /// Returns the size of the filter in bytes.
+    pub(super) fn filter_bytes(&self) -> u64 {
+        self.filter_range.end - self.filter_range.start - 4
+    }
+
+    fn read_filter(&self) -> Result<Filter, JournalError> {
+        let bytes = usize::try_from(self.filter_bytes()).unwrap_or(0);
+        let source = self.source();
+        let read = |out: &mut [u8]| source.read_into(Section::Filter, self.filter_range.start, out);
+        Filter::filled(bytes / LINE_BYTES * LINE_BYTES, read)
+    }
+
+    /// Returns the filter, loading it unless it is in memory.
+    pub(super) fn filter(&self) -> Result<Arc<Filter>, JournalError> {
+        let mut cached = self.filter.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(filter) = &*cached {
+            return Ok(Arc::clone(filter));
         }
-        let _load_guard = self.loading.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.filter.get().is_none() {
-            let length = self.filter_range.end - self.filter_range.start - 4;
-            let bytes = usize::try_from(length).unwrap_or(0);
-            let source = self.source();
-            let read = |out: &mut [u8]| source.read_into(Section::Filter, self.filter_range.start, out);
-            let _ = self.filter.set(Filter::filled(bytes / LINE_BYTES * LINE_BYTES, read)?);
-        }
-        let error =
-            || self.source().corrupt(Section::Filter, self.filter_range.start, "it could not be cached");
-        self.filter.get().ok_or_else(error)
+        Ok(Arc::clone(cached.insert(Arc::new(self.read_filter()?))))
+    }
+
+    /// Frees the filter.
+    pub(super) fn release_filter(&self) {
+        *self.filter.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     /// Returns the filter shared with adjacent runs, if any. A key that fails it is in none of them.
@@ -519,7 +469,7 @@ fn parse_directory(
     let begin = cursor.malformed();
     let last = u32::try_from(cursor.varint()?).map_err(|_| begin)?;
     let entries = cursor.varint()?;
-    let spans = Spans::decode(cursor)?;
+    let overall = Spans::decode_overall(cursor)?;
     // A record has at most two entries.
     let records = u64::from(last.checked_sub(first).ok_or(begin)?).saturating_add(1) << 16;
     if entries > 2 * records {
@@ -533,6 +483,7 @@ fn parse_directory(
         block_ends.extend((0..rows).map(|row| columns.get(bytes, 0, row)));
         first_fingerprints.extend((0..rows).map(|row| columns.get(bytes, 1, row)));
     }
+    let spans = if cursor.is_at_end() { overall } else { Spans::decode_classes(cursor)? };
     Ok((RunMetadata { segments: first..=last, entries, spans }, block_ends, first_fingerprints))
 }
 

@@ -107,6 +107,40 @@ fn shared_filter_does_not_change_results() {
 }
 
 #[test]
+fn runs_beyond_the_filter_budget_give_the_same_candidates() {
+    let disk = MemoryDisk::new();
+    let runs: Vec<Arc<Run>> = (0..3).map(|segment| segment_run(&disk, segment)).collect();
+    let ids: Vec<TransferId> = (0..4).flat_map(|segment| (0..50).map(move |at| id(segment, at))).collect();
+    let expected = find(&runs, KeyKind::Id, &ids);
+    assert_eq!(expected.len(), 150);
+    let filters: Vec<_> = runs.iter().map(|run| Arc::downgrade(&run.filter().unwrap())).collect();
+    let mut found = Vec::new();
+    let collect = |index, number: RecordNumber| found.push((index, number.get()));
+    candidates_within(runs[2].filter_bytes(), &runs, KeyKind::Id, &ids, RecordNumber::MAX, collect).unwrap();
+    found.sort_unstable();
+    assert_eq!(found, expected);
+    assert_eq!(filters.iter().map(std::sync::Weak::strong_count).collect::<Vec<_>>(), [0, 0, 1]);
+}
+
+#[test]
+fn posting_by_the_bank_does_not_make_a_run_relevant_to_later_ids() {
+    let (disk, bank) = (MemoryDisk::new(), u128::MAX << 64);
+    let runs: Vec<Arc<Run>> = (0..8_u32)
+        .map(|segment| {
+            let (mut entries, number) = (SegmentEntries::of(segment), u128::from(segment));
+            entries.add(0, TransferId::new(1_000 + number), TransferId::ZERO);
+            entries.add(1, TransferId::new(bank + number), TransferId::ZERO);
+            write_run(&disk, &run_name(&(segment..=segment)), &entries.encode())
+        })
+        .collect();
+    let runs = [merged(&disk, &runs)];
+    let calls = disk.calls();
+    assert!(find(&runs, KeyKind::Id, &[1_008, 1 << 100, bank + 8].map(TransferId::new)).is_empty());
+    assert_eq!(disk.calls(), calls, "neither the filter nor a block is read");
+    assert_eq!(find(&runs, KeyKind::Id, &[1_007, bank].map(TransferId::new)), [(0, 7 << 16), (1, 1)]);
+}
+
+#[test]
 fn run_names_encode_the_segment_range() {
     assert_eq!(parse_run_name(&run_name(&(8..=15))), Some(8..=15));
     for invalid in ["8-15.run", "00000008-00000007.run", "00000008.run", "00000008-00000015.seg", ""] {

@@ -1,0 +1,240 @@
+//! Two shards that receive the same commands. One takes checkpoints and retires loans; the other never does.
+
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::decision::{CreditDecision, DecisionCause, DecisionOutcome, Score, ScoreScale};
+use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::event::ChargeKind;
+use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::product::{Product, SpecifiedTerms};
+use fen_book::slots::hash_of;
+use fen_book::snapshot::Table;
+use fen_book::{
+    Account, AccountId, Amount, Behaviour, BusinessDate, Code, Command, LedgerCode, Reply, Timestamp,
+    Transfer, TransferId,
+};
+use fen_ledger::shard::Shard;
+use fen_store::checkpoint::{PageId, PageStore};
+use fen_store::disk::{Disk, MemoryDisk};
+use fen_store::journal::Journal;
+use fen_store::wal::{LogIndex, SegmentNumber};
+use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate};
+use std::error::Error;
+use std::path::Path;
+use std::sync::Arc;
+use zerocopy::IntoBytes;
+
+pub(super) type Fallible<T> = Result<T, Box<dyn Error>>;
+
+const CNY: LedgerCode = LedgerCode::new(156);
+const PRODUCT: u128 = 7;
+pub(super) const BORROWERS: u128 = 40;
+/// 5 January 2026.
+const FIRST_DAY: i32 = 20_458;
+
+pub(super) fn borrower(number: u128) -> AccountId {
+    AccountId::new((number % BORROWERS + 10) << 64 | 1)
+}
+
+/// A shard on a disk. The journal is elsewhere and stays empty, because the tests post less than a chunk.
+pub(super) struct Replica {
+    pub(super) shard: Shard,
+    pub(super) store: PageStore,
+}
+
+impl Replica {
+    pub(super) fn open(disk: &MemoryDisk) -> Fallible<Self> {
+        let (disk, elsewhere): (Arc<dyn Disk>, Arc<dyn Disk>) =
+            (Arc::new(disk.clone()), Arc::new(MemoryDisk::new()));
+        let store = PageStore::open(disk, Path::new("checkpoint"))?;
+        let shard = Shard::restore(&store, Arc::new(Journal::open(elsewhere, Path::new("journal"))?))?;
+        Ok(Self { shard, store })
+    }
+
+    pub(super) fn apply(&mut self, command: &Command<'_>) -> Fallible<Reply> {
+        let index = LogIndex::new(self.shard.applied().get() + 1);
+        let timestamp = self.shard.book().clock().get() + u64::try_from(command.stamp_count())?.max(1);
+        Ok(self.shard.apply(index, command, Timestamp::new(timestamp))?)
+    }
+
+    /// Writes a checkpoint, during which `meanwhile` runs.
+    pub(super) fn checkpoint(&mut self, meanwhile: impl FnOnce(&mut Self)) -> Fallible<()> {
+        let (header, mut pages) = self.shard.freeze(SegmentNumber::FIRST);
+        meanwhile(self);
+        while let Some(more) = self.shard.with_storage(|shard| shard.take_frozen(3))? {
+            pages.extend(more);
+        }
+        let previous = self.store.hold();
+        let mut draft = self.store.draft()?;
+        for (id, _) in previous.pages() {
+            if Table::OF_OPEN_CHUNK.iter().any(|table| table.number() == id.table) {
+                draft.remove(id);
+            }
+        }
+        for page in pages {
+            draft.put(PageId { table: page.table.number(), page: page.page }, &page.bytes)?;
+        }
+        draft.finish(header.as_bytes())?;
+        self.shard.attach_checkpoint(self.store.hold());
+        Ok(())
+    }
+
+    pub(super) fn retire(&mut self) -> Fallible<()> {
+        while self.shard.retire_step()? {}
+        Ok(())
+    }
+}
+
+pub(super) struct Bank {
+    pub(super) disk: MemoryDisk,
+    pub(super) retiring: Replica,
+    pub(super) reference: Replica,
+    /// The disbursement of every loan, and every other operation that was sent.
+    pub(super) loans: Vec<LoanOrder>,
+    others: Vec<LoanOrder>,
+    today: i32,
+    draws: u128,
+}
+
+impl Bank {
+    pub(super) fn new(seed: u128, behaviour: Behaviour) -> Self {
+        let disk = MemoryDisk::new();
+        let (retiring, reference) =
+            (Replica::open(&disk).unwrap(), Replica::open(&MemoryDisk::new()).unwrap());
+        let (loans, others) = (Vec::new(), Vec::new());
+        let mut bank = Self { disk, retiring, reference, loans, others, today: FIRST_DAY, draws: seed << 64 };
+        bank.apply(&Command::Behave(&behaviour));
+        let (cash, code) = (AccountId::new(1), Code::new(1));
+        let account = |id| Account { id, ledger: CNY, code, ..Account::default() };
+        let accounts: Vec<Account> = (0..BORROWERS).map(borrower).chain([cash]).map(account).collect();
+        bank.apply(&Command::CreateAccounts(&accounts));
+        // The first borrower has nothing to pay interest from, and falls into arrears.
+        let deposit = |number| Transfer {
+            id: TransferId::new(number),
+            debit_account_id: cash,
+            credit_account_id: borrower(number),
+            amount: Amount::new(1 << 40),
+            ledger: CNY,
+            code,
+            ..Transfer::default()
+        };
+        bank.apply(&Command::CreateTransfers(&(1..BORROWERS).map(deposit).collect::<Vec<_>>()));
+        let terms = SpecifiedTerms {
+            period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
+            amortisation: Some(Amortisation::EqualPrincipal),
+            rate: Percent::parse("0.05").map(Rate::daily),
+            ..SpecifiedTerms::default()
+        };
+        let product = Product { id: PRODUCT, ledger: CNY, terms, collects: true, ..Product::default() };
+        bank.send(&LoanCommand::PutProduct(Box::new(product)));
+        bank
+    }
+
+    pub(super) fn below(&mut self, bound: usize) -> usize {
+        self.draws += 1;
+        usize::try_from(hash_of(self.draws)).unwrap() % bound
+    }
+
+    /// Returns an unused id. The ids are in no order.
+    fn new_id(&mut self) -> u128 {
+        self.draws += 1;
+        u128::from(hash_of(self.draws)) << 32 | (self.draws & 0xffff_ffff) | 1 << 70
+    }
+
+    /// Applies a command to both shards, whose replies must be equal.
+    pub(super) fn apply(&mut self, command: &Command<'_>) -> Reply {
+        let reply = self.reference.apply(command).unwrap();
+        assert_eq!(self.retiring.apply(command).unwrap(), reply);
+        reply
+    }
+
+    pub(super) fn send(&mut self, command: &LoanCommand) -> LoanReply {
+        let Reply::Loans(reply) = self.apply(&Command::Loans(&command.encode())) else {
+            panic!("wrong reply")
+        };
+        reply
+    }
+
+    /// Disburses loans after a decision on each. One in sixteen runs for years, and the others for a month or two.
+    pub(super) fn lend(&mut self, count: usize) {
+        let (mut decisions, mut orders) = (Vec::new(), Vec::new());
+        for _ in 0..count {
+            let (id, loan_id) = (self.new_id(), self.new_id());
+            let account_id = borrower(u128::try_from(self.below(1_000)).unwrap());
+            let periods = if self.below(16) == 0 { 60 } else { [1, 2][self.below(2)] };
+            let opening = Opening {
+                product_id: PRODUCT,
+                account_id,
+                amount: Amount::new(100_000),
+                terms: SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() },
+                facts: Facts { decision: loan_id, ..Facts::default() },
+            };
+            let (effective_on, act) =
+                (BusinessDate::new(self.today), LoanAction::Disburse(Box::new(opening)));
+            orders.push(LoanOrder { id, loan_id, effective_on, act });
+            decisions.push(decision(loan_id, account_id));
+        }
+        self.apply(&Command::Agreements(&AgreementCommand::Orders(decisions).encode()));
+        self.loans.extend_from_slice(&orders);
+        self.send(&LoanCommand::Orders(orders));
+    }
+
+    /// Returns operations on loans of any age: retries, reused ids, reversals and new events.
+    pub(super) fn random_operations(&mut self, count: usize) -> LoanCommand {
+        let mut orders = Vec::new();
+        for _ in 0..count {
+            let (first, other) = (self.below(self.loans.len()), self.below(self.others.len() + 1));
+            let first = self.loans[first].clone();
+            let other = self.others.get(other).unwrap_or(&first).clone();
+            let (id, effective_on) = (self.new_id(), BusinessDate::new(self.today));
+            let on = |loan_id, act| LoanOrder { id, loan_id, effective_on, act };
+            let (account_id, amount) = (AccountId::ZERO, Amount::new(700));
+            let order = match self.below(10) {
+                0 => first,
+                1 => other,
+                2 => on(first.loan_id, first.act),
+                3 => LoanOrder { loan_id: id, effective_on, ..first },
+                4 => on(0, LoanAction::Reverse { event_id: other.id }),
+                5 => on(first.loan_id, LoanAction::Repay { account_id, amount, in_advance: None }),
+                6 => on(first.loan_id, LoanAction::Chargeback { account_id, amount }),
+                7 => on(
+                    first.loan_id,
+                    LoanAction::Charge { kind: ChargeKind::Fee, amount, due_on: effective_on },
+                ),
+                8 => on(first.loan_id, LoanAction::Recover { account_id, amount }),
+                _ => on(first.loan_id, LoanAction::WriteOff),
+            };
+            orders.push(order);
+        }
+        self.others.extend_from_slice(&orders);
+        LoanCommand::Orders(orders)
+    }
+
+    pub(super) fn close_days(&mut self, days: i32) {
+        self.today += days;
+        let command = LoanCommand::DayEnd { through: BusinessDate::new(self.today - 1), loans_max: 0 };
+        while matches!(self.send(&command), LoanReply::DayEnd(reply) if !reply.is_done) {}
+    }
+}
+
+pub(super) fn decision(id: u128, account_id: AccountId) -> AgreementOrder {
+    let decision = CreditDecision {
+        id,
+        model: [1; 32],
+        policy: [2; 32],
+        features: [3; 32],
+        hash: [4; 32],
+        outcome: DecisionOutcome::Approve,
+        cause: DecisionCause::Score,
+        scale: ScoreScale::Points,
+        score: "440".parse::<Score>().unwrap(),
+        ledger: CNY,
+        amount: Amount::new(100_000),
+        limit: Amount::new(100_000),
+        annual_rate: None,
+        periods: None,
+        shared: Vec::new(),
+        sandbox: None,
+    };
+    let act = AgreementAction::Decide(Box::new(decision));
+    AgreementOrder { account_id, effective_on: BusinessDate::default(), act }
+}

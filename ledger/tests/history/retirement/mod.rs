@@ -1,0 +1,181 @@
+//! Retirement changes no result: a shard that retires is compared with one that does not, through random
+//! operations, restarts, a split, disk failures and corruption. `FEN_RETIREMENT_SEEDS` sets the number of seeds.
+
+mod bank;
+
+use bank::{BORROWERS, Bank, Fallible, Replica, borrower, decision};
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::home::{SLOTS, Slots};
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanOrder;
+use fen_book::snapshot::Table;
+use fen_book::{Behaviour, Command, Side};
+use fen_ledger::LedgerError;
+use fen_ledger::shard::Shard;
+use fen_store::checkpoint::PageId;
+use fen_store::disk::{Effect, InjectedFault};
+use std::path::Path;
+
+fn retired(replica: &Replica) -> usize {
+    replica.shard.book().loans().retired_count()
+}
+
+fn assert_same_books(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
+    let (book, expected) = (shard.book(), reference.book());
+    assert_eq!(shard.digest(), reference.digest());
+    assert_eq!(shard.audit_sums(), reference.audit_sums());
+    assert_eq!(book.portfolio(), expected.portfolio());
+    assert_eq!(book.model_performance(), expected.model_performance());
+    let (all, accounts) = (book.loans(), book.accounts());
+    assert_eq!(all.to_watch(accounts, 1_000), expected.loans().to_watch(accounts, 1_000));
+    for account in (0..BORROWERS).map(borrower) {
+        assert_eq!(all.of_account(account, accounts), expected.loans().of_account(account, accounts));
+    }
+    for order in loans.iter().step_by(7) {
+        assert_eq!(all.view(order.loan_id, accounts), expected.loans().view(order.loan_id, accounts));
+        assert_eq!(all.whose(order.loan_id, accounts), expected.loans().whose(order.loan_id, accounts));
+        assert_eq!(all.order(order.id, accounts), expected.loans().order(order.id, accounts));
+        assert_eq!(book.decisions().get(order.loan_id), expected.decisions().get(order.loan_id));
+    }
+}
+
+fn random_life(seed: u128) {
+    println!("seed {seed}");
+    let mut bank = Bank::new(seed, Behaviour::NEWEST);
+    for month in 0..12 {
+        bank.lend(if month < 6 { 400 } else { 20 });
+        let operations = bank.random_operations(60);
+        bank.send(&operations);
+        bank.close_days(30);
+        // Commands arrive while the checkpoint is written, and between the steps of retirement.
+        let body = bank.random_operations(30).encode();
+        let expected = bank.reference.apply(&Command::Loans(&body)).unwrap();
+        let apply =
+            |replica: &mut Replica| assert_eq!(replica.apply(&Command::Loans(&body)).unwrap(), expected);
+        bank.retiring.checkpoint(apply).unwrap();
+        if month % 3 == 2 {
+            bank.disk.crash(month);
+            bank.retiring = Replica::open(&bank.disk).unwrap();
+            apply(&mut bank.retiring);
+        }
+        while bank.retiring.shard.retire_step().unwrap() {
+            let operations = bank.random_operations(2);
+            bank.send(&operations);
+        }
+        let repeated = vec![decision(bank.loans[0].loan_id, borrower(u128::from(month)))];
+        bank.apply(&Command::Agreements(&AgreementCommand::Orders(repeated).encode()));
+        if month == 7 {
+            assert_same_books(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+        }
+    }
+    assert!(retired(&bank.retiring) > 1_200, "only {} loans were retired", retired(&bank.retiring));
+    assert_eq!(retired(&bank.reference), 0);
+    let (book, expected) = (bank.retiring.shard.book(), bank.reference.shard.book());
+    assert!(book.record_bytes() < expected.record_bytes() * 3 / 4);
+    assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
+    assert_same_books(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+    split(&mut bank, if seed.is_multiple_of(2) { Side::Parent } else { Side::Child });
+}
+
+fn split(bank: &mut Bank, side: Side) {
+    let (mut staying, mut moving) = (Slots::NONE, Slots::NONE);
+    (0..SLOTS / 2).for_each(|slot| staying.add(slot));
+    (SLOTS / 2..SLOTS).for_each(|slot| moving.add(slot));
+    let served = if side == Side::Parent { staying } else { moving };
+    for replica in [&mut bank.retiring, &mut bank.reference] {
+        replica.shard.split_loans(&moving, side);
+        replica.shard.serve(&served, &served);
+    }
+    for _ in 0..2 {
+        bank.close_days(100);
+        bank.retiring.checkpoint(|_| {}).unwrap();
+        bank.retiring.retire().unwrap();
+        let operations = bank.random_operations(60);
+        bank.send(&operations);
+    }
+    bank.retiring.checkpoint(|_| {}).unwrap();
+    bank.retiring = Replica::open(&bank.disk).unwrap();
+    bank.retiring.shard.serve(&served, &served);
+    assert_same_books(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+}
+
+#[test]
+fn retirement_changes_no_status_view_or_digest() {
+    let seeds = std::env::var("FEN_RETIREMENT_SEEDS").map_or(1, |seeds| seeds.parse().unwrap());
+    (0..seeds).for_each(random_life);
+}
+
+/// Returns a bank with a checkpoint in which most loans are old enough to be retired.
+fn aged_bank(behaviour: Behaviour) -> Bank {
+    let mut bank = Bank::new(9, behaviour);
+    bank.lend(700);
+    bank.close_days(160);
+    bank.retiring.checkpoint(|_| {}).unwrap();
+    bank
+}
+
+#[test]
+fn nothing_is_retired_while_an_earlier_release_may_read_the_checkpoint() {
+    let mut bank = aged_bank(Behaviour::new(5));
+    bank.retiring.retire().unwrap();
+    bank.retiring.checkpoint(|_| {}).unwrap();
+    assert_eq!(retired(&bank.retiring), 0);
+    assert!(bank.retiring.store.hold().pages().all(|(id, _)| id.table != Table::Retirement.number()));
+}
+
+#[test]
+fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
+    let mut bank = aged_bank(Behaviour::NEWEST);
+    let (image, body) = (bank.disk.image(), bank.random_operations(12).encode());
+    let (command, applied) = (Command::Loans(&body), bank.reference.shard.applied());
+    let expected = bank.reference.apply(&command).unwrap();
+    let digest = bank.reference.shard.digest();
+    let run = |replica: &mut Replica| -> Fallible<()> {
+        replica.retire()?;
+        if replica.shard.applied() == applied {
+            assert_eq!(replica.apply(&command)?, expected);
+        }
+        assert!(retired(replica) > 500);
+        replica.checkpoint(|_| {})
+    };
+    for after in 0_u64.. {
+        let disk = image.image();
+        let mut replica = Replica::open(&disk).unwrap();
+        let effect = if after.is_multiple_of(2) { Effect::Halt } else { Effect::Tear(after) };
+        disk.fail(InjectedFault { call: None, after, effect });
+        let outcome = run(&mut replica);
+        disk.crash(after);
+        let mut replica = Replica::open(&disk).unwrap();
+        run(&mut replica).unwrap();
+        assert_eq!(replica.shard.digest(), digest, "failure at call {after}");
+        if outcome.is_ok() {
+            assert!(after > 8, "retirement, the late events and the checkpoint all use the disk");
+            break;
+        }
+    }
+}
+
+#[test]
+fn corrupt_retired_page_stops_the_shard_and_is_reported_at_the_next_start() {
+    let mut bank = aged_bank(Behaviour::NEWEST);
+    bank.retiring.retire().unwrap();
+    bank.retiring.checkpoint(|_| {}).unwrap();
+    let generation = bank.retiring.store.hold();
+    let pages = Path::new("checkpoint/pages");
+    let decisions = PageId { table: Table::DecisionRecords.number(), page: 0 };
+    let leaves = generation.pages().map(|(id, _)| id).filter(|id| id.table == Table::RetiredIds.number());
+    let offsets: Vec<u64> =
+        leaves.chain([decisions]).map(|id| generation.location(id).unwrap().offset()).collect();
+    let flip = || offsets.iter().for_each(|offset| assert!(bank.disk.flip(pages, offset + 9, 3)));
+    flip();
+    let mut replica = Replica::open(&bank.disk).expect("a restart reads no retired page");
+    let retry = LoanCommand::Orders(vec![bank.loans[0].clone()]).encode();
+    let error = replica.apply(&Command::Loans(&retry)).unwrap_err();
+    assert!(matches!(error.downcast_ref::<LedgerError>(), Some(LedgerError::Stopped(_))), "{error}");
+    assert!(Replica::open(&bank.disk).is_err());
+    flip();
+    let mut replica = Replica::open(&bank.disk).unwrap();
+    assert!(!replica.store.corruption_marker().is_set());
+    let expected = bank.reference.apply(&Command::Loans(&retry)).unwrap();
+    assert_eq!(replica.apply(&Command::Loans(&retry)).unwrap(), expected);
+}

@@ -1,0 +1,144 @@
+//! `fen bench aging`: memory, throughput and restart time of a microloan bank, year after year.
+//!
+//! The bank disburses the same number of loans every day and collects their instalments at day-end, so its open
+//! portfolio is constant from the second year on while closed loans accumulate. The same years run twice on an
+//! embedded, durable ledger:
+//!
+//! 1. Without a restart, which would hide growth, to measure memory, throughput, CPU and disk.
+//! 2. With a restart at the end of each year, which is timed, and after which the portfolio is counted.
+//!
+//! **Invariant.** A report is verified only if every operation was accepted, both ledgers pass their audit and have
+//! the same portfolio, and the first loan is still known.
+
+mod bank;
+mod report;
+
+pub use report::{AgingReport, AgingYear};
+
+use crate::ProgressWatch;
+use crate::error::{LoadError, LoadResult};
+use crate::machine::Machine;
+use crate::measure::{disk_bytes, process_cpu, ratio, resident, to_f64};
+use crate::run_dir::RunDir;
+use bank::{Bank, DAYS_PER_YEAR};
+use fen_ledger::{Ledger, Options};
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+/// Memory is the mean of samples over this many days at the end of a year, which span several checkpoints.
+const SAMPLED_DAYS: u64 = 60;
+
+/// The parameters of a run.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AgingPlan {
+    /// The number of years.
+    pub years: u32,
+    /// The number of borrowers, which is also about the number of open loans.
+    pub loans: u64,
+    /// Whether ids are random instead of ascending.
+    pub has_random_ids: bool,
+    /// The directory in which to keep the ledgers, instead of a temporary one.
+    pub data: Option<PathBuf>,
+}
+
+impl Default for AgingPlan {
+    fn default() -> Self {
+        let loans = if cfg!(debug_assertions) { 2_000 } else { 200_000 };
+        Self { years: 5, loans, has_random_ids: false, data: None }
+    }
+}
+
+impl AgingPlan {
+    /// Opens a ledger that checkpoints about every two weeks of business, or at the default threshold if that is
+    /// sooner. Otherwise a small bank would go years without a checkpoint, and retire nothing.
+    fn open(&self, directory: &Path) -> LoadResult<Ledger> {
+        let defaults = Options::default();
+        let checkpoint_bytes = (self.loans * 200).clamp(256 << 10, defaults.checkpoint_bytes);
+        Ok(Ledger::open_with(directory, &Options { checkpoint_bytes, ..defaults })?)
+    }
+}
+
+/// Runs the benchmark.
+///
+/// # Errors
+/// Returns an error if a parameter is out of range or a ledger fails. Wrong contents are reported in the result.
+pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingReport> {
+    if !(1..=50).contains(&plan.years) || !(200..=100_000_000).contains(&plan.loans) {
+        return Err(LoadError::Parameter("--years must be 1 to 50, and --loans 200 to 100000000".to_owned()));
+    }
+    let directory = RunDir::open(plan.data.as_deref())?;
+    let mut report = AgingReport {
+        commit: crate::commit().to_owned(),
+        machine: Machine::detect(directory.path()),
+        borrowers: plan.loans,
+        ..AgingReport::default()
+    };
+    let days = u64::from(plan.years) * DAYS_PER_YEAR;
+    progress.step("days without a restart", days);
+    let (mut bank, path) = (Bank::new(plan), directory.path().join("continuous"));
+    let ledger = plan.open(&path)?;
+    bank.open_accounts(&ledger)?;
+    report.resident_bytes_without_loans = resident().current;
+    for year in 1..=plan.years {
+        report.years.push(AgingYear { year, ..measure_year(&mut bank, &ledger, &path, progress)? });
+    }
+    let portfolio = bank.verify(&ledger)?;
+    report.problems = bank.problems;
+    drop(ledger);
+
+    progress.step("days with a restart each year", days);
+    let (mut bank, path) = (Bank::new(plan), directory.path().join("restarted"));
+    let mut ledger = plan.open(&path)?;
+    bank.open_accounts(&ledger)?;
+    for year in &mut report.years {
+        for _ in 0..DAYS_PER_YEAR {
+            bank.run_day(&ledger)?;
+            progress.done(1);
+        }
+        drop(ledger);
+        let started = Instant::now();
+        ledger = plan.open(&path)?;
+        ledger.business_date()?;
+        year.restart_ms = started.elapsed().as_secs_f64() * 1e3;
+        for product in ledger.portfolio()?.products {
+            year.open_loans += product.open.loans;
+            year.closed_loans += product.closed + product.given_up.loans;
+        }
+    }
+    if bank.verify(&ledger)? != portfolio {
+        bank.problems.push("the portfolios with and without restarts differ".to_owned());
+    }
+    report.problems.extend(bank.problems);
+    report.verified = report.problems.is_empty();
+    if !report.verified {
+        report.years.clear();
+    }
+    Ok(report)
+}
+
+fn measure_year(
+    bank: &mut Bank,
+    ledger: &Ledger,
+    path: &Path,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<AgingYear> {
+    let (started, cpu, disbursed) = (Instant::now(), process_cpu(), bank.disbursed);
+    let (mut operations, mut resident_sum) = (0, 0);
+    for day in 0..DAYS_PER_YEAR {
+        operations += bank.run_day(ledger)?;
+        if day >= DAYS_PER_YEAR - SAMPLED_DAYS {
+            resident_sum += resident().current;
+        }
+        progress.done(1);
+    }
+    Ok(AgingYear {
+        disbursed_loans: bank.disbursed - disbursed,
+        resident_bytes: resident_sum / SAMPLED_DAYS,
+        per_second: ratio(to_f64(operations), started.elapsed().as_secs_f64()),
+        cpu_seconds: process_cpu().saturating_sub(cpu).as_secs_f64(),
+        retired_loans: ledger.retired_loans()?,
+        // The log is reused, so it does not grow with history.
+        disk_bytes: disk_bytes(path).saturating_sub(disk_bytes(&path.join("log"))),
+        ..AgingYear::default()
+    })
+}

@@ -1,0 +1,201 @@
+//! The workload of `fen bench aging`. Loans have 3, 6 or 12 monthly instalments, which day-end collects, and one in
+//! a hundred is written off after its first instalment. Every operation is a function of its loan's number.
+
+use super::AgingPlan;
+use crate::error::{LoadError, LoadResult};
+use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::portfolio::Portfolio;
+use fen_book::loan::product::{Product, SpecifiedTerms};
+use fen_book::loan::status::LoanStatus;
+use fen_book::slots::hash_of;
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferId,
+};
+use fen_ledger::{AllCreated, Ledger};
+use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate};
+
+pub(super) const DAYS_PER_YEAR: u64 = 365;
+
+const PERIODS: [u16; 3] = [3, 6, 12];
+/// The mean term of a loan. Disbursing this share of the portfolio each day keeps it constant.
+const MEAN_TERM_DAYS: u64 = 213;
+/// Every loan has ended this many days after its disbursement.
+const TERM_DAYS_MAX: u64 = 367;
+const WRITTEN_OFF_ONE_IN: u64 = 100;
+const WRITTEN_OFF_AFTER_DAYS: u64 = 45;
+/// 5 January 2026.
+const FIRST_DAY: i32 = 20_458;
+const BATCH: usize = 1_024;
+const PRODUCT: u128 = 101;
+const YUAN: LedgerCode = LedgerCode::new(156);
+const CODE: Code = Code::new(1);
+const CASH: AccountId = AccountId::new(1);
+
+/// The purpose of an id.
+#[derive(Clone, Copy)]
+enum IdRole {
+    Loan = 1,
+    Disbursement = 2,
+    WriteOff = 3,
+}
+
+pub(super) struct Bank {
+    borrowers: u64,
+    has_random_ids: bool,
+    /// The number of days that are closed.
+    day: u64,
+    pub(super) disbursed: u64,
+    written_off: u64,
+    /// The first few unexpected results.
+    pub(super) problems: Vec<String>,
+}
+
+fn date(day: u64) -> BusinessDate {
+    BusinessDate::new(FIRST_DAY.saturating_add(i32::try_from(day).unwrap_or(i32::MAX)))
+}
+
+impl Bank {
+    pub(super) fn new(plan: &AgingPlan) -> Self {
+        let (borrowers, has_random_ids) = (plan.loans, plan.has_random_ids);
+        Self { borrowers, has_random_ids, day: 0, disbursed: 0, written_off: 0, problems: Vec::new() }
+    }
+
+    fn account(&self, number: u64) -> AccountId {
+        AccountId::new(u128::from(number % self.borrowers + 1) << 64 | 1)
+    }
+
+    /// Returns the number of the first loan that is disbursed on a day.
+    fn first_loan_of(&self, day: u64) -> u64 {
+        day * self.borrowers / MEAN_TERM_DAYS
+    }
+
+    /// Returns an id that ascends with the day on which it is used, unless ids are random.
+    fn id(&self, role: IdRole, day: u64, number: u64) -> u128 {
+        let id = u128::from(day + 1) << 64 | (role as u128) << 56 | u128::from(number);
+        if self.has_random_ids { u128::from(hash_of(id)) << 88 | id } else { id }
+    }
+
+    fn expect(&mut self, is_met: bool, problem: impl FnOnce() -> String) {
+        if !is_met && self.problems.len() < 10 {
+            self.problems.push(problem());
+        }
+    }
+
+    /// Registers the product, and opens the borrowers' accounts with enough money for all interest.
+    pub(super) fn open_accounts(&mut self, ledger: &Ledger) -> LoadResult<()> {
+        let failed = |error: &dyn std::fmt::Display| LoadError::Accounts(error.to_string());
+        let cash = Account { id: CASH, ledger: YUAN, code: CODE, ..Account::default() };
+        ledger.create_accounts(&[cash])?.all_created().map_err(|error| failed(&error))?;
+        for first in (0..self.borrowers).step_by(BATCH) {
+            let (mut accounts, mut deposits) = (Vec::new(), Vec::new());
+            for number in (first..self.borrowers).take(BATCH) {
+                let id = self.account(number);
+                accounts.push(Account { id, flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS, ..cash });
+                deposits.push(Transfer {
+                    id: TransferId::new(u128::from(number) + 1),
+                    debit_account_id: CASH,
+                    credit_account_id: id,
+                    amount: Amount::new(1_000_000_000),
+                    ledger: YUAN,
+                    code: CODE,
+                    ..Transfer::default()
+                });
+            }
+            ledger.create_accounts(&accounts)?.all_created().map_err(|error| failed(&error))?;
+            ledger.create_transfers(&deposits)?.all_created().map_err(|error| failed(&error))?;
+        }
+        let terms = SpecifiedTerms {
+            period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
+            amortisation: Some(Amortisation::EqualPrincipal),
+            rate: Percent::new(4, 100).map(Rate::daily),
+            ..SpecifiedTerms::default()
+        };
+        let product = Product { id: PRODUCT, ledger: YUAN, terms, collects: true, ..Product::default() };
+        ledger.loans(&LoanCommand::PutProduct(Box::new(product)))?;
+        Ok(())
+    }
+
+    fn disbursement(&self, day: u64, number: u64) -> LoanOrder {
+        let random = hash_of(u128::from(number));
+        let opening = Opening {
+            product_id: PRODUCT,
+            account_id: self.account(number),
+            amount: Amount::new(100_000 + u128::from(random % 2_900_000)),
+            terms: SpecifiedTerms {
+                periods: Some(PERIODS[usize::try_from(number % 3).unwrap_or(0)]),
+                ..SpecifiedTerms::default()
+            },
+            ..Opening::default()
+        };
+        LoanOrder {
+            id: self.id(IdRole::Disbursement, day, number),
+            loan_id: self.id(IdRole::Loan, day, number),
+            effective_on: date(day),
+            act: LoanAction::Disburse(Box::new(opening)),
+        }
+    }
+
+    fn send(&mut self, ledger: &Ledger, orders: &[LoanOrder], expected: LoanStatus) -> LoadResult<()> {
+        for batch in orders.chunks(BATCH) {
+            let reply = ledger.loans(&LoanCommand::Orders(batch.to_vec()))?;
+            let outcomes = if let LoanReply::Orders(outcomes) = reply { outcomes } else { Vec::new() };
+            let other = outcomes.iter().map(|outcome| outcome.status).find(|status| *status != expected);
+            let is_met = outcomes.len() == batch.len() && other.is_none();
+            self.expect(is_met, || format!("a loan operation returned {other:?} instead of {expected:?}"));
+        }
+        Ok(())
+    }
+
+    /// Runs one business day. Returns the number of operations and of loans that day-end changed.
+    pub(super) fn run_day(&mut self, ledger: &Ledger) -> LoadResult<u64> {
+        let day = self.day;
+        let numbers = self.first_loan_of(day)..self.first_loan_of(day + 1);
+        let mut orders: Vec<LoanOrder> =
+            numbers.clone().map(|number| self.disbursement(day, number)).collect();
+        let mut operations = numbers.end - numbers.start;
+        self.disbursed = numbers.end;
+        if let Some(opened) = day.checked_sub(WRITTEN_OFF_AFTER_DAYS) {
+            let numbers = self.first_loan_of(opened)..self.first_loan_of(opened + 1);
+            for number in numbers.filter(|number| number % WRITTEN_OFF_ONE_IN == 7) {
+                let (id, loan_id) =
+                    (self.id(IdRole::WriteOff, day, number), self.id(IdRole::Loan, opened, number));
+                orders.push(LoanOrder { id, loan_id, effective_on: date(day), act: LoanAction::WriteOff });
+                self.written_off += 1;
+                operations += 1;
+            }
+        }
+        self.send(ledger, &orders, LoanStatus::Created)?;
+        self.day += 1;
+        while let LoanReply::DayEnd(reply) =
+            ledger.loans(&LoanCommand::DayEnd { through: date(day), loans_max: 0 })?
+        {
+            let status = reply.outcome.status;
+            self.expect(status == LoanStatus::Created, || format!("day-end returned {status:?}"));
+            operations += u64::from(reply.loans);
+            if reply.is_done {
+                break;
+            }
+        }
+        Ok(operations)
+    }
+
+    /// Checks the ledger against what was sent, and returns its portfolio.
+    pub(super) fn verify(&mut self, ledger: &Ledger) -> LoadResult<Portfolio> {
+        let first_day = (0..self.day).find(|day| self.first_loan_of(day + 1) > 0).unwrap_or(0);
+        let first = self.disbursement(first_day, 0);
+        let is_known = ledger.lookup_loans(&[first.loan_id])?.iter().all(Option::is_some);
+        self.expect(is_known, || "the first loan is not found".to_owned());
+        self.send(ledger, &[first], LoanStatus::Exists)?;
+        self.problems.extend(ledger.audit()?.faults.into_iter().take(10));
+        let portfolio = ledger.portfolio()?;
+        let recent = self.disbursed - self.first_loan_of(self.day.saturating_sub(TERM_DAYS_MAX));
+        let is_complete = portfolio.products.first().is_some_and(|product| {
+            product.open.loans + product.closed + product.given_up.loans == self.disbursed
+                && product.given_up.loans == self.written_off
+                && product.open.loans <= recent
+        });
+        self.expect(is_complete, || "the portfolio does not match the loans that were disbursed".to_owned());
+        Ok(portfolio)
+    }
+}

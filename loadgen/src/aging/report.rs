@@ -1,0 +1,148 @@
+//! The results of `fen bench aging`, and the cost of a bank's loans that follows from them.
+
+use crate::charts::short;
+use crate::cost::{AccountLoad, Usage, read_last_line};
+use crate::error::{LoadError, LoadResult};
+use crate::machine::Machine;
+use crate::measure::{ratio, to_f64};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::path::Path;
+
+/// The measurements of one year.
+#[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
+pub struct AgingYear {
+    /// The number of the year, from 1.
+    pub year: u32,
+    /// The loans that are open at its end.
+    pub open_loans: u64,
+    /// The loans that have been repaid or written off by then.
+    pub closed_loans: u64,
+    /// Those of them that are no longer in memory.
+    pub retired_loans: u64,
+    /// The loans disbursed during the year.
+    pub disbursed_loans: u64,
+    /// The process's mean resident memory over the year's last 60 days.
+    pub resident_bytes: u64,
+    /// Disbursements, write-offs and loans changed by day-end, per second.
+    pub per_second: f64,
+    /// The time from opening the ledger to its first reply, after a normal shutdown.
+    pub restart_ms: f64,
+    /// The CPU time of the year, including that of the load generator.
+    pub cpu_seconds: f64,
+    /// The size of the ledger without its log.
+    pub disk_bytes: u64,
+}
+
+/// The results of a run.
+#[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
+pub struct AgingReport {
+    /// Whether the ledgers hold exactly what was acknowledged. Otherwise `years` is empty.
+    pub verified: bool,
+    /// The discrepancies that were found.
+    pub problems: Vec<String>,
+    /// The commit that was measured.
+    pub commit: String,
+    /// The machine that it ran on.
+    pub machine: Machine,
+    /// The number of borrowers.
+    pub borrowers: u64,
+    /// Resident memory after their accounts were opened.
+    pub resident_bytes_without_loans: u64,
+    /// The years, in order.
+    pub years: Vec<AgingYear>,
+}
+
+impl AgingReport {
+    /// Reads a report printed by `fen bench aging --json`.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read or holds no such report.
+    pub fn read(path: &Path) -> LoadResult<Self> {
+        read_last_line(path, "fen bench aging --json")
+    }
+
+    /// Returns what `open_loans` open loans for each account add to its cost, according to the last year.
+    ///
+    /// # Errors
+    /// Returns an error if the report is not verified or ends before the portfolio is constant.
+    pub fn account_load(&self, open_loans: f64, usage: &Usage) -> LoadResult<AccountLoad> {
+        let ([_, .., before, last], true) = (&self.years[..], self.verified) else {
+            return Err(LoadError::Parameter(
+                "the aging report must be verified and cover 3 years or more".into(),
+            ));
+        };
+        let per_account = |total: f64| ratio(total, to_f64(last.open_loans)) * open_loans;
+        let disk_growth = to_f64(last.disk_bytes.saturating_sub(before.disk_bytes));
+        Ok(AccountLoad {
+            memory_bytes: per_account(to_f64(
+                last.resident_bytes.saturating_sub(self.resident_bytes_without_loans),
+            )),
+            // The run is embedded, so it has no consensus, encryption or gateway.
+            cpu_seconds_per_year: per_account(last.cpu_seconds) * usage.processor_overhead,
+            disk_bytes_per_year: per_account(disk_growth),
+        })
+    }
+}
+
+impl fmt::Display for AgingReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.verified {
+            return writeln!(f, "Verification failed:\n  {}", self.problems.join("\n  "));
+        }
+        writeln!(f, "A microloan bank of {} borrowers, commit {}\n", self.borrowers, self.commit)?;
+        writeln!(
+            f,
+            "year  open loans  closed loans    retired  memory MiB  disk MiB  operations/s  restart ms"
+        )?;
+        let mebibytes = |bytes: u64| to_f64(bytes) / 1_048_576.0;
+        for year in &self.years {
+            let AgingYear { year: number, open_loans, closed_loans, retired_loans, restart_ms, .. } = year;
+            let (memory, disk) = (mebibytes(year.resident_bytes), mebibytes(year.disk_bytes));
+            write!(
+                f,
+                "{number:>4}  {open_loans:>10}  {closed_loans:>12}  {retired_loans:>9}  {memory:>10.1}"
+            )?;
+            writeln!(f, "  {disk:>8.1}  {:>12}  {restart_ms:>10.0}", short(year.per_second))?;
+        }
+        if let [_, second, .., last] = &self.years[..] {
+            let change = |value: fn(&AgingYear) -> f64| (ratio(value(last), value(second)) - 1.0) * 100.0;
+            writeln!(
+                f,
+                "\nYear {} against year 2: memory {:+.1} %, throughput {:+.1} %, restart time {:+.1} %",
+                last.year,
+                change(|year| to_f64(year.resident_bytes)),
+                change(|year| year.per_second),
+                change(|year| year.restart_ms),
+            )?;
+        }
+        writeln!(f, "Verified: both ledgers hold exactly what was acknowledged.")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn account_load_follows_from_the_last_year() {
+        let year = |disk_bytes| AgingYear {
+            open_loans: 1_000,
+            resident_bytes: 1_500_000,
+            cpu_seconds: 4.0,
+            disk_bytes,
+            ..AgingYear::default()
+        };
+        let mut report = AgingReport {
+            verified: true,
+            resident_bytes_without_loans: 500_000,
+            years: vec![year(100_000), year(300_000), year(900_000)],
+            ..AgingReport::default()
+        };
+        let load = report.account_load(0.5, &Usage::default()).unwrap();
+        let figures = [load.memory_bytes, load.cpu_seconds_per_year * 1e3, load.disk_bytes_per_year];
+        assert_eq!(figures.map(|figure| format!("{figure:.0}")), ["500", "6", "300"]);
+        report.years.pop();
+        assert!(report.account_load(0.5, &Usage::default()).is_err());
+    }
+}
