@@ -45,16 +45,16 @@ afterwards. Exit status: 0 on success or if PostgreSQL is not installed (with a 
 verification, 3 if a side cannot be started."
 )]
 struct Arguments {
-    /// Only this.
+    /// Run only this benchmark.
     #[arg(long, value_enum)]
     only: Option<Benchmark>,
-    /// Rounds of each, Fen and PostgreSQL by turns.
+    /// The number of rounds, which alternate between the two systems.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
     rounds: u16,
     /// Transfers in batches, per round. With --tigerbeetle: the number in its first attempt, which is raised as needed.
     #[arg(long, default_value_t = 1_000_000)]
     transfers: u64,
-    /// Transfers one by one, a round.
+    /// Single transfers per round.
     #[arg(long, default_value_t = 50_000)]
     singles: u64,
     /// Accounts between which money moves.
@@ -63,13 +63,16 @@ struct Arguments {
     /// Borrowers in the day-end.
     #[arg(long, default_value_t = 1_000_000)]
     loans: u64,
-    /// Instead of PostgreSQL, this program of TigerBeetle, built elsewhere: single transfers and batches on one and three replicas,
-    /// by its own benchmark.
+    /// Compare with this TigerBeetle binary instead of PostgreSQL: batches and single transfers, on one and three replicas.
     #[arg(long, value_name = "PATH", conflicts_with_all = ["only", "singles", "accounts", "loans"])]
     tigerbeetle: Option<PathBuf>,
-    /// The program `fen`, for clusters [default: the one beside this program]
+    /// With --tigerbeetle: the program `fen` [default: the one beside this program]
     #[arg(long, value_name = "PATH", requires = "tigerbeetle")]
     fen: Option<PathBuf>,
+    /// With --tigerbeetle: the rows to measure. 1: three replicas; 2: one replica; 3: 1 M accounts; 4: random ids; 5: single
+    /// transfers [default: all]
+    #[arg(long, value_delimiter = ',', requires = "tigerbeetle", value_parser = clap::value_parser!(u8).range(1..=5))]
+    rows: Vec<u8>,
     /// With --tigerbeetle: the minimum duration of each run.
     #[arg(long, default_value_t = 30, requires = "tigerbeetle", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
@@ -128,11 +131,11 @@ impl Spread {
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    if cfg!(debug_assertions) {
-        eprintln!("fen-compare: this is a debug build, so the results are meaningless; use --release");
-    }
     if let Some(program) = &arguments.tigerbeetle {
         return exit_code(compare_with_tigerbeetle(&arguments, program));
+    }
+    if cfg!(debug_assertions) {
+        eprintln!("fen-compare: this is a debug build, so the results are meaningless; use --release");
     }
     let Some(programs) = server::bin_dir() else {
         eprintln!(
@@ -167,6 +170,7 @@ fn compare_with_tigerbeetle(arguments: &Arguments, program: &Path) -> CompareRes
     tigerbeetle::compare(&tigerbeetle::CompareOptions {
         program: &program,
         fen: &fen,
+        rows: &arguments.rows,
         rounds: arguments.rounds,
         transfers: arguments.transfers,
         seconds: arguments.seconds,

@@ -1,4 +1,4 @@
-//! Runs the same workloads on TigerBeetle, through its own `benchmark` command, and on Fen.
+//! Runs the same workloads on TigerBeetle and on Fen, each through its own benchmark command.
 //!
 //! There is one profile, which is the same on both sides: servers on loopback, even for one replica; random user
 //! data and codes; one connection and one request in flight per client; at least the requested duration; and CPU
@@ -12,13 +12,10 @@ use crate::Spread;
 use crate::disk;
 use crate::error::{CompareResult, Error};
 use comfy_table::{CellAlignment, Table, presets};
-use fen_loadgen::NoProgress;
-use fen_loadgen::deployment::RunHost;
 use fen_loadgen::machine::Machine;
 use fen_loadgen::measure::{Usage, to_f64, wait_for_background_work};
-use fen_loadgen::plan::Hosting;
+use fen_loadgen::report::RunReport;
 use fen_loadgen::run_dir::RunDir;
-use fen_loadgen::scenario::{self, Plan, Scenario};
 use fen_loadgen::workload::IdScheme;
 use serde::Serialize;
 use std::net::{Ipv4Addr, TcpListener};
@@ -115,8 +112,10 @@ struct TigerBeetleComparison {
 pub(crate) struct CompareOptions<'a> {
     /// The path of the TigerBeetle binary.
     pub(crate) program: &'a Path,
-    /// The path of the `fen` binary, used to start nodes.
+    /// The path of the `fen` binary.
     pub(crate) fen: &'a Path,
+    /// The workloads to run, by their one-based row in the table. Empty means all.
+    pub(crate) rows: &'a [u8],
     pub(crate) rounds: u16,
     /// The number of transfers in TigerBeetle's first attempt.
     pub(crate) transfers: u64,
@@ -131,7 +130,9 @@ pub(crate) struct CompareOptions<'a> {
 pub(crate) fn compare(options: &CompareOptions<'_>) -> CompareResult<()> {
     let version = stdout_of(Command::new(options.program).arg("version"))?;
     let mut results = Vec::new();
-    for work in WORKLOADS {
+    let selected =
+        (1..).zip(WORKLOADS).filter(|(row, _)| options.rows.is_empty() || options.rows.contains(row));
+    for (_, work) in selected {
         let (mut fen, mut tigerbeetle_runs) = (Vec::new(), Vec::new());
         let mut transfers = work.transfers(options);
         for round in 1..=options.rounds {
@@ -226,18 +227,24 @@ impl BenchWorkload {
     }
 
     fn measure_fen(&self, options: &CompareOptions<'_>) -> CompareResult<Measurement> {
-        let scenario = if self.batch == 1 { Scenario::Singles } else { Scenario::Transfers };
-        let plan = Plan {
-            replicas: self.replicas,
-            accounts: self.accounts,
-            hosting: Hosting::Servers,
-            clients: self.clients,
-            in_flight: 1,
-            ids: self.ids,
-            ..Plan::of(scenario)
-        };
-        let plan = plan.lasting(Duration::from_secs(options.seconds));
-        let report = scenario::run(&plan, RunHost { program: options.fen, external: None }, &NoProgress)?;
+        let mut command = Command::new(options.fen);
+        command.args(["bench", "transfers", "--server", "--under-way=1", "--json"]);
+        command.arg(format!("--replicas={}", self.replicas));
+        command.arg(format!("--accounts={}", self.accounts));
+        command.arg(format!("--batch={}", self.batch));
+        command.arg(format!("--clients={}", self.clients));
+        command.arg(format!("--duration={}", options.seconds));
+        command.arg(if self.ids == IdScheme::Random { "--ids=random" } else { "--ids=time" });
+        let output = command.stdin(Stdio::null()).output();
+        let output = output.map_err(|error| Error::Server(format!("{}: {error}", options.fen.display())))?;
+        // A run that fails verification still prints its report.
+        let report: RunReport = serde_json::from_slice(&output.stdout).map_err(|error| {
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            Error::Server(format!("fen bench printed no report ({error}): {}", stderr.trim()))
+        })?;
+        if report.build != "release" {
+            eprintln!("{} is not a release build, so its results are meaningless", options.fen.display());
+        }
         if !report.verified {
             return Err(Error::Verification(format!(
                 "Fen's ledger failed verification: {}",
