@@ -161,7 +161,7 @@ fn released_cluster_starts_and_responds_unchanged() {
         let endpoint = format!("127.0.0.1:{PORT}");
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
         // This cluster has no access control, and keeps the rules of its release until it is upgraded.
-        if release.ends_with("0.2.0") {
+        if release.ends_with("0.1.0") {
             loan_notes::check(&endpoint);
         }
     }

@@ -128,6 +128,8 @@ rules! {
     checks_product_limits_on_reschedule since SIXTH;
     /// A write-off takes the settlement amount of its day, and all of that amount can be recovered.
     writes_off_amount_owed since SIXTH;
+    /// Interest that was paid for future days reduces the loss of a charge-off, instead of being income.
+    charges_off_net_of_advance_interest since SIXTH;
     /// A due date that is rolled onto or before the previous one moves to the next free business day.
     separates_rolled_due_dates since SIXTH;
     /// Interest and principal can be waived, a loan can be settled by agreement, and a sale can have a price.

@@ -315,15 +315,7 @@ impl<'a> LoanLifecycle<'a> {
                 self.reamortise(on)?;
                 self.start_probation(on, days_past_due);
             }
-            EventKind::ChargeOff => {
-                effect.parts = self.outstanding();
-                self.charged_off = Some(ChargedOff {
-                    on,
-                    outstanding: effect.parts,
-                    paid: self.rows.iter().map(|row| row.paid).sum(),
-                    credited: self.rows.iter().map(|row| row.credited).sum(),
-                });
-            }
+            EventKind::ChargeOff => effect.parts = self.charge_off(on),
             EventKind::WriteOff => effect.parts = self.write_off(on),
             EventKind::Recover { amount } => self.recovered += amount,
             EventKind::Sell { owner } => self.sell(owner, None, on),
@@ -655,6 +647,23 @@ impl<'a> LoanLifecycle<'a> {
             Some(index) if !has_extra => index,
             Some(_) | None => self.extra_row(on),
         }
+    }
+
+    /// Charges off the loan, and returns the outstanding amounts.
+    fn charge_off(&mut self, on: Day) -> Parts {
+        let mut outstanding = self.outstanding();
+        let mut paid: Parts = self.rows.iter().map(|row| row.paid).sum();
+        if self.event_behaviour.charges_off_net_of_advance_interest() {
+            let unearned: Money =
+                self.unearned_interest_by_row(on).into_iter().map(|(_, amount)| amount).sum();
+            let applied = unearned.min(outstanding.principal).or_zero();
+            paid.interest -= applied;
+            paid.principal += applied;
+            outstanding.principal -= applied;
+        }
+        let credited = self.rows.iter().map(|row| row.credited).sum();
+        self.charged_off = Some(ChargedOff { on, outstanding, paid, credited });
+        self.outstanding()
     }
 
     fn write_off(&mut self, on: Day) -> Parts {

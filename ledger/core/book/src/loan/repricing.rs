@@ -3,9 +3,8 @@
 //! A product version states the new rate and its date. The day-end that closes that date, or the next one if
 //! the date is past, gives each affected loan an ordinary change of rate that is effective on that date.
 //!
-//! No progress is stored. A loan is due for a repricing if its last rate was set before that date and differs
-//! from the new one. A rate that staff set on or after the date therefore prevails, and for a floating rate it
-//! sets a new margin.
+//! No progress is stored. A loan is due for a repricing if its rate differs from the new one, unless staff set
+//! that rate on or after the date. For a floating rate, they thereby set a new margin.
 //!
 //! **Invariant.** A loan that is due for a repricing is in the day-end calendar.
 //!
@@ -112,15 +111,16 @@ impl<'a> RatePath<'a> {
     pub(crate) fn next_due(&self, events: &[Event]) -> Option<Day> {
         let last = last_rate(events.iter());
         let current = last.map_or(self.terms.rate.percent, |(_, rate)| rate);
-        let is_open = |from: Day| {
-            // A change that was corrected after the day-end applied it is applied again.
-            last.is_none_or(|(event, _)| {
-                event.effective_on < from || (event.effective_on == from && is_bank_id(event.id))
-            })
+        let (repriced_on, agreed_on) = match last {
+            Some((event, _)) if is_bank_id(event.id) => (Some(event.effective_on), None),
+            Some((event, _)) => (None, Some(event.effective_on)),
+            None => (None, None),
         };
-        let first_draw = events.iter().map(Event::takes_effect_on).min();
-        let mut dates = self.changes.iter().map(|(from, _)| first_draw.map_or(*from, |draw| draw.max(*from)));
-        dates.find(|from| is_open(*from) && self.rate_on(*from, events).is_some_and(|rate| rate != current))
+        // A change starts no earlier than the first draw, or than a repricing that it corrects.
+        let earliest = events.iter().map(Event::takes_effect_on).min().max(repriced_on).unwrap_or(Day::MIN);
+        let open = self.changes.iter().filter(|(from, _)| agreed_on < Some(*from));
+        let mut dates = open.map(|(from, _)| earliest.max(*from));
+        dates.find(|from| self.rate_on(*from, events).is_some_and(|rate| rate != current))
     }
 }
 

@@ -284,7 +284,7 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
         };
         let paid = (paid_on(&after.view) - paid_on(&before.view)).get();
         require!(released <= paid + ROUNDING, "{released} left suspense, but {paid} was paid");
-    } else if step.is_today(&["reschedule", "write_off", "waive", "waive_debt", "disburse"])
+    } else if step.is_today(&["reschedule", "write_off", "charge_off", "waive", "waive_debt", "disburse"])
         && before.view.overpaid.is_zero()
     {
         // Only a loan that accrues can gain: from proration, the settlement day, or rounding.
