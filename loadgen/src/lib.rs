@@ -13,6 +13,7 @@
 //! Not implemented, by design: client processes ([`clients`]) for the embedded ledger, which has no remote
 //! clients.
 
+pub mod aging;
 pub mod capacity;
 #[cfg(feature = "chaos")]
 pub mod chaos;

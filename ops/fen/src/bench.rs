@@ -4,6 +4,7 @@
 //! **Invariants.** Throughput is printed only if the ledger holds exactly what was acknowledged; otherwise
 //! the exit code is 1. Missing prerequisites are reported before anything runs.
 
+mod aging;
 mod overload;
 mod scale;
 
@@ -39,6 +40,7 @@ const OWN_CONNECTIONS_MAX: u32 = 256;
   fen bench restart --transfers 10000000 --json
   fen bench transfers --replicas 3 --shards 4 --crossing 10 --processes 2
   fen bench day-end --loans 1000000
+  fen bench aging --years 5 --loans 200000
   fen bench interest --accounts 1000000
   fen bench decisions --replicas 3
   fen bench batch --kind pain.001 --replicas 3
@@ -62,6 +64,7 @@ decisions    decide loans by a model of 1,200 features and 300 trees, and pay ea
 scale        the same load per shard on clusters of --nodes processes, one shard each; --accounts and --rate
              are per shard, and --duration is the length of each measurement
 overload     offer a leader three times its capacity, in commands of --batch transfers (100), for --duration (10)
+aging        years of a microloan bank with a constant open portfolio: memory, throughput and restart time per year
 compare      compare two reports
 
 With one replica the ledger runs in this process, unless --server is given; with more, each node is a process on this machine. Books are durable, in a temporary directory that is
@@ -92,6 +95,9 @@ pub(crate) struct Arguments {
     /// With `day-end`: all loans fall due on one day. That day and the one before it are measured.
     #[arg(long)]
     all_due: bool,
+    /// With `aging`: how many years [default: 5].
+    #[arg(long)]
+    years: Option<u32>,
     /// Measure for this long instead of for a number of transfers [default for scale: 24].
     #[arg(long, value_name = "SECONDS", conflicts_with_all = ["transfers", "seconds"], value_parser = clap::value_parser!(u64).range(1..=86_400))]
     duration: Option<u64>,
@@ -101,7 +107,7 @@ pub(crate) struct Arguments {
     /// How many accounts [default: 10000; interest 1000000].
     #[arg(long)]
     accounts: Option<u64>,
-    /// How many borrowers, each with an account and a loan [default: 1000000; shenzhen 116794, a hundredth of the city].
+    /// How many borrowers, each with an account and a loan [default: 1000000; shenzhen 116794, a hundredth of the city; aging 200000, or 2000 in a debug build].
     #[arg(long)]
     loans: Option<u64>,
     /// How many transfers are measured [default: 10000000; singles 200000, mixed 2000000, receivables 1000000, decisions 20000].
@@ -194,6 +200,7 @@ enum ScenarioName {
     Receivables,
     Decisions,
     Scale,
+    Aging,
     Overload,
     Compare,
 }
@@ -247,7 +254,7 @@ impl Arguments {
             ScenarioName::Shenzhen => Ok(Scenario::Shenzhen),
             ScenarioName::Receivables => Ok(Scenario::Receivables),
             ScenarioName::Decisions => Ok(Scenario::Decisions),
-            ScenarioName::Scale | ScenarioName::Overload | ScenarioName::Compare => {
+            ScenarioName::Scale | ScenarioName::Aging | ScenarioName::Overload | ScenarioName::Compare => {
                 Err(Failure::usage("not a single-run scenario"))
             }
         }
@@ -332,6 +339,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     if arguments.part == Some(RoleName::Client) {
         return clients::run_client(&client_of).map(|()| Exit::Done).map_err(|error| failure(&error));
+    }
+    if arguments.scenario == ScenarioName::Aging {
+        return aging::run(arguments, json);
+    }
+    if arguments.years.is_some() {
+        return Err(Failure::usage("--years applies only to `aging`"));
     }
     let program = std::env::current_exe()
         .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;

@@ -62,6 +62,11 @@ enum CapName {
 
 /// Returns an option that was given although `scale` would ignore it.
 pub(super) fn inapplicable_option(arguments: &Arguments) -> Option<&'static str> {
+    single_run_options(arguments).next()
+}
+
+/// Returns the options that were given and that describe a single run.
+pub(super) fn single_run_options(arguments: &Arguments) -> impl Iterator<Item = &'static str> {
     let options = [
         ("--replicas", arguments.replicas.is_some()),
         ("--shards", arguments.shards.is_some()),
@@ -82,7 +87,7 @@ pub(super) fn inapplicable_option(arguments: &Arguments) -> Option<&'static str>
         ("--tls", arguments.tls),
         ("--all-due", arguments.all_due),
     ];
-    options.into_iter().find_map(|(name, is_given)| is_given.then_some(name))
+    options.into_iter().filter_map(|(name, is_given)| is_given.then_some(name))
 }
 
 fn plan(arguments: &Arguments) -> ScalePlan {
