@@ -18,17 +18,15 @@ fn groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
     const CUSTOMERS: &[Permission] = &[Permission::ReadCustomers];
     // Statements also read individual transfers, such as late entries.
     const LEDGER: &[Permission] = &[Permission::ReadAggregates, Permission::ReadCustomers];
+    const ANYONE: &[Permission] = &[Permission::Anyone];
+    const FILES: &[Permission] = &[Permission::ReadFiles];
+    const ACCESS: &[Permission] = &[Permission::ReadAccess];
     const NODES: &[Permission] = &[Permission::RunNodes];
     const STAFF: &[Permission] = &[Permission::View];
     let MessageCatalog { frame, staff, operators, reports, collections, .. } = messages;
-    let start: Vec<MenuEntry> = vec![
-        ("/console/", frame.home, &[Permission::Anyone]),
-        ("/console/dashboard", reports.dashboard, TOTALS),
-    ];
-    let customers: Vec<MenuEntry> = vec![
-        ("/console/customers", staff.customers, CUSTOMERS),
-        ("/console/files", staff.files, &[Permission::ReadFiles]),
-    ];
+    let start = vec![("/console/", frame.home, ANYONE), ("/console/dashboard", reports.dashboard, TOTALS)];
+    let customers =
+        vec![("/console/customers", staff.customers, CUSTOMERS), ("/console/files", staff.files, FILES)];
     let lending = vec![
         ("/console/collections", collections.title, CUSTOMERS),
         ("/console/portfolio", staff.portfolio, TOTALS),
@@ -43,10 +41,8 @@ fn groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
         ("/console/vouchers", reports.vouchers, LEDGER),
         ("/console/day-end", staff.day_end, STAFF),
     ];
-    let controls: Vec<MenuEntry> = vec![
-        ("/console/proposals", staff.proposals, STAFF),
-        ("/console/audit", staff.audit, &[Permission::ReadAccess]),
-    ];
+    let controls =
+        vec![("/console/proposals", staff.proposals, STAFF), ("/console/audit", staff.audit, ACCESS)];
     let operations = vec![
         ("/console/cluster", operators.overview, NODES),
         ("/console/nodes", operators.nodes, NODES),

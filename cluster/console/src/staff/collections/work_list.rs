@@ -142,7 +142,7 @@ fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_du
             } },
             html! { (show::loan(case.loan_id.0)) br; small.quiet { (show::product_name(&case.product_id.0.to_string())) } },
             html! {
-                @if is_dues && let Some(due_on) = &case.next_due_on { (show::day(due_on.0)) " " }
+                @if let Some(due_on) = case.next_due_on.filter(|_| is_dues) { (show::day(due_on.0)) " " }
                 @if case.days_past_due > 0 { (show::arrears(case.days_past_due)) }
             },
             html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },

@@ -122,8 +122,10 @@ fn form(
     input: FormInput<'_>,
 ) -> Markup {
     let ((title, help), fields) = (texts(command), fields(command));
-    let kinds =
-        CollateralKind::ALL.map(|kind| (kind.name().to_owned(), collateral_kind(kind.name()).to_owned()));
+    let kinds: Vec<(String, String)> = CollateralKind::ALL
+        .iter()
+        .map(|kind| (kind.name().to_owned(), collateral_kind(kind.name()).to_owned()))
+        .collect();
     let given =
         |name: &str| subject.iter().find(|(field, _)| *field == name).map(|(_, value)| value.as_str());
     let is_destructive = matches!(command, Command::WriteOff | Command::CallGuarantee | Command::CallGroup);
@@ -221,7 +223,9 @@ fn send(
     let action = submission.action(command)?;
     let loan = action.loan_id().unwrap_or_default();
     let outcome = agree(books, account, None, AgreementAction::Microfinance(action))?;
-    if let Some(status) = MicrofinanceStatus::ALL.into_iter().find(|status| status.name() == outcome.status) {
+    if let Some(status) =
+        MicrofinanceStatus::ALL.iter().copied().find(|status| status.name() == outcome.status)
+    {
         return Err(explain(command, status).into());
     }
     let message = fill!(messages.servicing.completed, action = texts(command).0);

@@ -141,7 +141,7 @@ impl Submission {
             }
             Command::CallGuarantee => Action::CallGuarantee { id, loan_id: loan()?, guarantor: guarantor()? },
             Command::PutCollateral => {
-                let kind = CollateralKind::ALL.into_iter().find(|kind| kind.name() == self.text("kind"));
+                let kind = CollateralKind::ALL.iter().copied().find(|kind| kind.name() == self.text("kind"));
                 let kind =
                     kind.ok_or_else(|| FormError::of("kind", MessageCatalog::current().staff.choose))?;
                 Action::PutCollateral { collateral_id: item()?, kind, value: self.amount("value")? }
