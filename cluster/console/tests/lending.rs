@@ -5,6 +5,7 @@ use crate::browser::Browser;
 use crate::staff::{assert_shows, balance, bank, submit_and_follow};
 use fen_connection::Connection;
 use fen_console::{Embedded, Logins, routes};
+use fen_customers::CustomerStore;
 use fen_ledger::Ledger;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +25,8 @@ fn bank_with_arrears() -> Arc<Ledger> {
 }
 
 fn browser_with_files(ledger: Arc<Ledger>, directory: &Path) -> Browser {
-    let host = Embedded::open_to_all(ledger).with_files(directory);
+    let customers = Arc::new(CustomerStore::new(directory.join("customers"), 0));
+    let host = Embedded::open_to_all(ledger).with_files(directory).with_customers(customers);
     Browser::new(routes(Arc::new(host), Arc::new(Logins::default())))
 }
 
@@ -84,8 +86,8 @@ async fn work_list_filters_and_rejects_invalid_input() {
 
 #[tokio::test]
 async fn voucher_must_balance_and_is_posted_once() {
-    let ledger = bank_with_arrears();
-    let mut accountant = Browser::for_ledger(ledger.clone());
+    let (ledger, directory) = (bank_with_arrears(), tempfile::tempdir().unwrap());
+    let mut accountant = browser_with_files(ledger.clone(), directory.path());
     let (page, action) = (accountant.open("/console/vouchers").await, "/console/vouchers");
     let fields = |account, credit| {
         [

@@ -196,7 +196,7 @@ impl Bank<'_> {
             debits.iter().map(|(account, yuan)| line(*account, PostingSide::Debit, *yuan)).collect();
         lines.push(line(credited, PostingSide::Credit, debits.iter().map(|(_, yuan)| yuan).sum()));
         let entry = Voucher { id: self.new_id(), ledger: CNY, lines, narrative: narrative.to_owned() };
-        expect_outcome(voucher::post(self.books, &entry))
+        expect_outcome(voucher::post(self.books, Some(self.customers), &entry))
     }
 
     /// Creates the products, the bank's own accounts and its capital, and takes the first deposits.

@@ -79,7 +79,9 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     };
     let last = show::query_day(&query, "to")?.unwrap_or(today);
     let first = show::query_day(&query, "from")?.or(last.plus_months(-1)).unwrap_or(last);
-    let posted = run_action(&session, move |books| Ok(voucher::list(books, first, last)?)).await?;
+    let file = session.customers.clone();
+    let posted =
+        run_action(&session, move |books| Ok(voucher::list(books, file.as_deref(), first, last)?)).await?;
     let posted = posted.map_err(|error| Error::bad_request(error.message))?;
     let (accounts, is_loading) = load_accounts(&session).await;
     let (refresh, input) = (is_loading.then_some("soon"), FormInput::default());
@@ -221,10 +223,14 @@ pub(super) async fn post(posted: PostedForm) -> PageResult {
         ["account", "debit", "credit"].map(|field| posted.text(&format!("{field}{line}")).to_owned())
     };
     let entered: Vec<[String; 3]> = (1..=LINES).map(line).collect();
+    let file = session.customers.clone();
     let result = run_action(session, move |books| {
         let (ledger, lines) = parse_lines(books, &entered)?;
-        let outcome =
-            check_outcome(voucher::post(books, &Voucher { id: form_id, ledger, lines, narrative })?)?;
+        let outcome = check_outcome(voucher::post(
+            books,
+            file.as_deref(),
+            &Voucher { id: form_id, ledger, lines, narrative },
+        )?)?;
         Ok(confirmation_message(&outcome, strings.voucher_posted))
     })
     .await;
