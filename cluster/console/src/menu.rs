@@ -38,7 +38,7 @@ fn groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
         ("/console/income-statement", reports.income_statement, LEDGER),
         ("/console/trial-balance", staff.trial_balance, TOTALS),
         ("/console/journal", reports.journal, LEDGER),
-        ("/console/vouchers", reports.vouchers, LEDGER),
+        ("/console/vouchers", reports.vouchers, CUSTOMERS),
         ("/console/day-end", staff.day_end, STAFF),
     ];
     let controls =

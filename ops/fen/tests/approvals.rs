@@ -237,3 +237,38 @@ async fn account_shows_who_opened_it_and_who_paid() {
     let page = bank.page("bo", "/console/accounts/5001");
     assert!(page.contains("person/bo") && page.contains("person/anna"), "{page}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn console_settlements_and_vouchers_need_a_role_and_an_approval() {
+    let mut bank = bank().await;
+    bank.log_in("anna").await;
+    bank.log_in("li").await;
+    let post = |name: &str, path: &str, id: u32, fields: &str| {
+        bank.browse(
+            name,
+            "POST",
+            path,
+            &format!("form={}&id={id:032x}&{fields}", bank.users[name].form_token),
+        )
+    };
+    let (settle, agreed) = ("/console/loans/17/settle", "amount=900.00&reason=hardship");
+    assert!(!bank.page("anna", "/console/loans/17").contains(settle));
+    assert_eq!(post("anna", settle, 71, agreed).0, 403);
+    let guarantee = "account_id=1002&loan_id=17&guarantor_account_id=1001&amount=5.00";
+    assert_eq!(post("anna", "/console/microfinance/add_guarantee", 72, guarantee).0, 403);
+    assert_eq!(bank.browse("anna", "GET", "/console/collections", "").0, 200);
+
+    let (_, head, page) = post("li", settle, 73, agreed);
+    assert!(head.contains("/console/proposals#1"), "{head}{page}");
+    assert!(bank.page("li", "/console/loans/17").contains(settle), "the loan stays open until the approval");
+    assert!(bank.fen("he", &["approve", "1"]).contains("created"));
+    assert!(!bank.page("li", "/console/loans/17").contains(settle));
+
+    let voucher = "narrative=Goodwill&account1=1000&debit1=12.34&account2=1003&credit2=12.34";
+    assert_eq!(post("li", "/console/vouchers", 74, voucher).0, 403);
+    let (_, head, page) = post("anna", "/console/vouchers", 75, voucher);
+    assert!(head.contains("/console/proposals#2"), "{head}{page}");
+    assert!(!bank.page("anna", "/console/vouchers").contains("Goodwill"));
+    assert!(bank.fen("bo", &["approve", "2"]).contains("created"));
+    assert!(bank.page("anna", "/console/vouchers").contains("Goodwill"));
+}
