@@ -6,6 +6,9 @@
 //! contact. A node with idle groups therefore uses almost no CPU. All groups on a node send their heartbeats
 //! at the same instants, and groups without traffic delegate them to the node ([`IdleGroups`]).
 //!
+//! Learners hold no elections, so they need no ticks and get no coalesced heartbeats. Every node is a learner of the
+//! cluster directory, whose leader would otherwise exchange messages with all nodes at the heartbeat rate.
+//!
 //! **Invariants.** Ticks resume before the earliest time at which the library would start an election, so no
 //! election is later than with continuous ticks. The library makes that decision using its own timers. A
 //! leader that gets no response from a quorum periodically suspends its heartbeats.
@@ -64,7 +67,11 @@ impl HeartbeatClock {
         let mut awake_since = None;
         let mut election_timeout = lease;
         loop {
-            let is_leader = server.borrow_and_update().state == ServerState::Leader;
+            let (is_leader, is_voter) = {
+                let server = server.borrow_and_update();
+                let is_voter = server.membership_config.voter_ids().any(|voter| voter == server.id);
+                (server.state == ServerState::Leader, is_voter)
+            };
             let last_index = metrics.borrow_watched().last_log_index;
             if last_index != last_seen_index {
                 (last_seen_index, written_at) = (last_index, Instant::now());
@@ -82,7 +89,8 @@ impl HeartbeatClock {
             let since_contact = since_contact.filter(|since_contact| *since_contact < election_timeout);
             // Pause ticks while the group is blocked on the disk. Otherwise they would fill the queue until
             // the library cannot send a message to itself, which would deadlock it.
-            self.raft.runtime_config().tick(!is_disk_stalled && !is_leader && since_contact.is_none());
+            let may_campaign = is_voter && !is_leader && since_contact.is_none();
+            self.raft.runtime_config().tick(may_campaign && !is_disk_stalled);
             if is_leader && !is_disk_stalled {
                 if is_idle && let Some((idle, followers)) = self.idle_group() {
                     if !self.stay_idle(idle, followers, schedule).await {
@@ -136,7 +144,7 @@ impl HeartbeatClock {
         is_quiet || self.raft.trigger().heartbeat().await.is_ok()
     }
 
-    /// Returns the idle state for followers to confirm, and their links, if all followers have the complete
+    /// Returns the idle state for the other voters to confirm, and their links, if they all have the complete
     /// log and support idle mode.
     fn idle_group(&self) -> Option<(IdleGroup, Vec<(Follower, Link)>)> {
         let metrics = self.raft.metrics();
@@ -144,11 +152,12 @@ impl HeartbeatClock {
         let local_id = metrics.id;
         let committed =
             metrics.cluster_committed.filter(|committed| metrics.last_log_index == Some(committed.index))?;
+        let membership = &metrics.membership_config;
+        let is_follower = |node: u64| node != local_id && membership.voter_ids().any(|voter| voter == node);
         let is_caught_up =
-            |(node, matching): (&u64, &Option<LogId>)| *node == local_id || *matching == Some(committed);
+            |(node, matching): (&u64, &Option<LogId>)| !is_follower(*node) || *matching == Some(committed);
         let is_acked =
             time_since_quorum_ack(&metrics).is_some_and(|elapsed| elapsed < self.leader_contact.lease);
-        let membership = &metrics.membership_config;
         if !is_acked
             || !membership.voter_ids().any(|voter| voter == local_id)
             || !metrics.replication.iter().flatten().all(is_caught_up)
@@ -160,7 +169,7 @@ impl HeartbeatClock {
             ((node, peer.address.clone()), self.links.link(node, &peer.address, StreamKind::Control))
         };
         let followers: Vec<_> =
-            membership.nodes().filter(|(node, _)| **node != local_id).map(follower).collect();
+            membership.nodes().filter(|(node, _)| is_follower(**node)).map(follower).collect();
         let idle =
             IdleGroup { group: self.group, term: metrics.current_term, end: LogPosition::of(committed) };
         followers

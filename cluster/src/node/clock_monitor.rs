@@ -1,11 +1,16 @@
 //! Compares this node's clock with its peers' every second, and prevents the node from leading while its
-//! clock is skewed (`clocks.rs`).
+//! clock is skewed (`clocks.rs`). The same probes detect unresponsive peers.
+//!
+//! A node probes the nodes that share a shard with it and the directory's voters in every round, and the others in
+//! rotation, so its cost does not grow with the cluster. Only the directory's voters, which may have to run the
+//! balancer, probe all nodes.
 
 use super::clocks::{ClockSample, Clocks, SKEW_MAX_NS, nanoseconds};
 use super::router::Router;
 use fen_net::NodeId;
 use fen_raft::{ReplicationGroup, StateMachine};
 use futures_util::future::join_all;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -13,11 +18,30 @@ use tokio::time::Instant;
 const COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a peer to report its clock.
 const PEER_TIMEOUT: Duration = Duration::from_millis(400);
+/// The number of peers that are probed in rotation in each round.
+const ROTATING_PEERS: usize = 2;
 
-/// Compares this node's clock with that of every node in the cluster directory.
-async fn compare(clocks: &Clocks, router: &Router) {
-    let directory = router.directory();
-    let peers = directory.nodes.iter().filter(|(id, _)| **id != router.node().0);
+/// Returns the peers to probe in a round: those that `is_watched` selects, and the next few of the others.
+fn peers_of_round(peers: &[u64], round: usize, is_watched: impl Fn(u64) -> bool) -> BTreeSet<u64> {
+    let (watched, others): (Vec<u64>, Vec<u64>) = peers.iter().partition(|peer| is_watched(**peer));
+    let first = round.wrapping_mul(ROTATING_PEERS).checked_rem(others.len()).unwrap_or(0);
+    watched.iter().chain(others.iter().cycle().skip(first).take(ROTATING_PEERS)).copied().collect()
+}
+
+/// Compares this node's clock with those of this round's peers.
+async fn compare(clocks: &Clocks, router: &Router, round: usize) {
+    let (directory, local) = (router.directory(), router.node());
+    let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
+    let watches_all = watched.is_empty() || watched.contains(&local);
+    for proposer in router.proposers() {
+        let status = proposer.group().status();
+        watched.extend(status.voters.into_iter().chain(status.learners));
+    }
+    let peers: Vec<u64> = directory.nodes.keys().copied().filter(|id| *id != local.0).collect();
+    let selected = peers_of_round(&peers, round, |peer| {
+        watches_all || watched.contains(&NodeId(peer)) || clocks.has_missed_probe(peer)
+    });
+    let peers = directory.nodes.iter().filter(|(id, _)| selected.contains(id));
     let request = peers.map(|(id, entry)| async {
         let (sent_at, local_time) = (Instant::now(), clocks.system_time());
         let request = router.release_of(NodeId(*id), &entry.peer_address);
@@ -39,8 +63,11 @@ async fn compare(clocks: &Clocks, router: &Router) {
 pub(crate) async fn watch(router: Router) {
     let clocks = router.clocks().clone();
     let mut was_skewed = false;
+    // Nodes start at different positions of the rotation, so that they do not all probe the same peer at once.
+    let mut round = usize::try_from(router.node().0).unwrap_or(0);
     loop {
-        compare(&clocks, &router).await;
+        compare(&clocks, &router, round).await;
+        round = round.wrapping_add(1);
         let mut is_skewed = false;
         if let Some(group) = router.directory_group() {
             is_skewed |= step_down_if_skewed(&clocks, router.node(), &group).await;
@@ -96,4 +123,24 @@ async fn step_down_if_skewed<M: StateMachine>(
         }
     }
     is_skewed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn probes_per_round_are_bounded_and_reach_every_peer() {
+        for nodes in [0, 3, 4, 5, 24, 100] {
+            let peers: Vec<u64> = (1..=nodes).collect();
+            let mut reached = BTreeSet::new();
+            for round in 7..7 + peers.len().div_ceil(ROTATING_PEERS) {
+                let selected = peers_of_round(&peers, round, |peer| peer <= 3);
+                assert!(selected.len() <= 3 + ROTATING_PEERS);
+                assert!(peers.iter().take(3).all(|peer| selected.contains(peer)));
+                reached.extend(selected);
+            }
+            assert!(reached.iter().eq(&peers));
+        }
+    }
 }

@@ -150,6 +150,11 @@ impl Clocks {
         *missed = if has_responded { 0 } else { missed.saturating_add(1) };
     }
 
+    /// Returns whether a peer did not respond to its latest clock request.
+    pub(super) fn has_missed_probe(&self, node: u64) -> bool {
+        lock(&self.missed).get(&node).is_some_and(|missed| *missed > 0)
+    }
+
     /// Returns whether a peer has not responded for several seconds. A link that drops all packets breaks no
     /// connection, and is detected only here.
     pub(crate) fn is_unresponsive(&self, node: u64) -> bool {
