@@ -160,7 +160,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct ArchiveConfig {
-    /// A directory shared by all nodes. It is never created automatically.
+    /// A directory shared by all nodes, or an `s3://` URL. It is never created automatically.
     pub directory: PathBuf,
     /// The maximum interval between archive files while there is activity.
     #[serde(default = "every_seconds")]
@@ -353,7 +353,7 @@ impl Config {
             *path = dir.join(&*path);
         }
         if let Some(archive) = &mut config.archive {
-            archive.directory = dir.join(&archive.directory);
+            archive.directory = fen_objects::resolve(dir, &archive.directory);
         }
         if let Some(tokens) = &mut config.security.tokens {
             tokens.resolve_paths(dir);

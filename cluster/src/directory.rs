@@ -16,6 +16,7 @@ mod change_authorisation;
 pub(crate) mod command_content;
 mod daily_limits;
 mod description;
+mod followed_split;
 mod initialisation;
 mod machine;
 mod membership;
@@ -28,6 +29,8 @@ mod split_abort;
 
 pub use balancer::BalancerChange;
 pub use change::DirectoryChange;
+pub use followed_split::SplitCopy;
+pub(crate) use followed_split::{COPY_INDEX, SplitEvent};
 pub use machine::DirectoryMachine;
 pub(crate) use machine::{
     DirectoryBackup, IDLE, SUBDIRECTORY, idle_entry_batch, log_time_of, registry_entry_batch,
@@ -113,6 +116,9 @@ pub struct ShardSplit {
     /// Whether all replicas of the new shard are in place, so that it survives the loss of any one.
     #[serde(default)]
     pub is_whole: bool,
+    /// The last entry of the parent's log that the copy contains. Recorded from behaviour version 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) copied_at: Option<u64>,
     /// The outcome: the new shard serves its customers, or the split was aborted. Any remaining work is the
     /// parent's.
     #[serde(default)]

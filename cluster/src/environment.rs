@@ -56,8 +56,11 @@ pub struct Environment {
     pub release: Release,
 }
 
-fn shared(archive: &ArchiveConfig) -> Arc<dyn Disk> {
-    Arc::new(RealDisk::shared(&archive.directory))
+fn open_archive(archive: &ArchiveConfig) -> Result<Arc<dyn Disk>, NodeError> {
+    fen_objects::open_archive(&archive.directory).map_err(|error| NodeError::Config {
+        file: "configuration".to_owned(),
+        reason: format!("archive.directory: {}: {error}", archive.directory.display()),
+    })
 }
 
 impl Environment {
@@ -65,13 +68,13 @@ impl Environment {
     pub fn machine(config: &Config) -> Result<Self, NodeError> {
         let disk = RealDisk::open(&config.data).map_err(|error| NodeError::Data(error.to_string()))?;
         Ok(Self {
-            disk: Arc::new(disk),
+            disk: fen_objects::with_remote_history(Arc::new(disk)),
             wire: Arc::new(Tcp),
             executor: Executor::Threads,
             clock: Arc::new(SystemClock),
             listener: ClientListener::Network,
             indexes: Some(config.data.clone()),
-            archive: config.archive.as_ref().map(shared),
+            archive: config.archive.as_ref().map(open_archive).transpose()?,
             followed_archive: None,
             observer: None,
             release: Release::CURRENT,

@@ -31,6 +31,7 @@ use crate::node::{
 };
 use crate::shard::proposer::Proposer;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
+use crate::shard::snapshot::install::CopyStart;
 use crate::shard::{ShardMachine, read_meta, shard_dir};
 use fen_lookup::Lookup;
 use fen_net::{
@@ -447,10 +448,8 @@ impl Builder {
 
     /// Returns whether this node must now make the final copy that a new shard starts from.
     fn makes_final_copy(&self, shard: &ShardEntry, directory: &Directory) -> bool {
-        let shard_split =
-            directory.active_split().filter(|shard_split| shard_split.shard.group == shard.group);
-        shard_split.is_some_and(|shard_split| shard_split.let_go_at.is_some())
-            && shard.founders.first() == Some(&self.config.node)
+        let split = directory.active_split().filter(|split| split.shard.group == shard.group);
+        split.is_some_and(|split| split.copying_nodes().contains(&self.config.node))
     }
 
     /// Ensures that a new shard has its initial copy of the parent's ledger. Every replica fetches a
@@ -469,12 +468,13 @@ impl Builder {
             (store.generation() > 0, read_meta(store.header())?.position.is_some())
         };
         let (at_least, mark) = if self.makes_final_copy(shard, directory) {
-            let (Some(at), Some(entry)) = (shard_split.let_go_at, directory.node(self.config.node_id()))
-            else {
-                return Ok(false);
+            let peer = |node: &u64| {
+                let entry = directory.node(NodeId(*node))?;
+                Some((NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
-            let local_peer = Peer { address: entry.peer_address.clone() };
-            (at, SnapshotMark::initial(&[(self.config.node_id(), local_peer)].into()))
+            let voters: Option<Members> = shard_split.copying_nodes().iter().map(peer).collect();
+            let (Some(at), Some(voters)) = (shard_split.let_go_at, voters) else { return Ok(false) };
+            (at, SnapshotMark::initial(&voters))
         } else {
             (0, SnapshotMark::default())
         };
@@ -484,7 +484,8 @@ impl Builder {
             return Ok(true);
         }
         let groups = (GroupId(shard_split.parent), GroupId(shard.group));
-        match self.fetcher().copy(groups, shard_dir, at_least, mark).await {
+        let start = CopyStart { mark, followed: shard_split.copied_at };
+        match self.fetcher().copy(groups, shard_dir, at_least, start).await {
             Ok(from) => tracing::info!(shard = shard.group, %from, "copied the parent shard's ledger"),
             Err(error) => {
                 tracing::warn!(shard = shard.group, fault = %error, "cannot copy the parent shard's ledger yet");

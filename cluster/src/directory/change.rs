@@ -362,14 +362,6 @@ impl DirectoryChange {
             | Self::Site(_) => false,
         }
     }
-
-    /// Returns whether the change adds a shard, which a standby cannot replicate.
-    pub(crate) fn adds_shard(&self) -> bool {
-        if let Self::Asked { change, .. } = self {
-            return change.adds_shard();
-        }
-        matches!(self, Self::AddShard { .. })
-    }
 }
 
 #[cfg(test)]

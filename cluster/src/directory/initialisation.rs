@@ -70,7 +70,11 @@ impl Directory {
         }
         let mut restored = self.clone();
         let ids: Vec<u64> = nodes.keys().copied().collect();
-        for (index, shard) in (0..).zip(&mut restored.shards) {
+        if let Some(split) = &mut restored.shard_split {
+            split.restart_on.clear();
+        }
+        let new_shard = restored.shard_split.as_mut().map(|split| &mut split.shard);
+        for (index, shard) in (0..).zip(restored.shards.iter_mut().chain(new_shard)) {
             shard.founders = initial_nodes(&ids, self.replicas(), index);
             shard.is_copy = false;
             // The shard's snapshot may be older than the cluster directory's, so let the reconciler apply

@@ -306,6 +306,11 @@ impl DirectoryBackup {
         Ok(self)
     }
 
+    /// Aborts a split that cannot be continued on other nodes. Returns `false` if it is too late for that.
+    pub(crate) fn abort_unrecorded_split(&mut self) -> bool {
+        self.0.directory.abort_unrecorded_split()
+    }
+
     /// Marks the directory as a standby that continues from the log of the backed-up cluster.
     pub(crate) fn into_standby(mut self, standby: Standby) -> Self {
         self.0.directory.standby = Some(standby);

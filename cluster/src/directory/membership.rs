@@ -65,6 +65,7 @@ impl Directory {
         if let Some(shard_split) = &mut self.shard_split
             && shard_split.end.is_none()
             && !shard_split.is_whole
+            && shard_split.copied_at.is_none()
             && shard_split.shard.founders.first() == Some(&lost)
         {
             shard_split.end = Some(SplitOutcome::GivenUp);

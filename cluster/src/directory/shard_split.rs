@@ -5,6 +5,19 @@ use super::{Directory, SHARDS_MAX, ShardEntry, ShardSplit, SlotRange, SplitOutco
 use fen_book::home::SLOTS;
 use fen_net::INITIAL_BEHAVIOUR;
 
+impl ShardSplit {
+    /// Returns the nodes that make the final copy now. They are the new shard's first voters.
+    pub(crate) fn copying_nodes(&self) -> &[u64] {
+        let founders = &self.shard.founders[..];
+        match (self.let_go_at, self.copied_at) {
+            (Some(_), None) => founders.get(..1).unwrap_or_default(),
+            // A standby holds the parent at that entry, so the copies of all nodes are identical.
+            (Some(_), Some(_)) if !self.is_whole => founders,
+            (None, _) | (Some(_), Some(_)) => &[],
+        }
+    }
+}
+
 impl Directory {
     /// Returns the split that creates this shard, if the shard is not serving yet.
     pub(super) fn shard_split_of(&mut self, group: u32) -> Option<&mut ShardSplit> {
@@ -44,8 +57,8 @@ impl Directory {
             0 => self.shards.iter().rev().max_by_key(slots).map_or(0, |shard| shard.group),
             from => from,
         };
-        let slots: Vec<u16> = self.slots_in(parent).collect();
-        if slots.len() < 2 {
+        let slots = self.moving_slots(parent);
+        if slots.is_empty() {
             return Err(format!("shard {parent} does not exist or has too few slots to split"));
         }
         let shard = ShardEntry {
@@ -61,7 +74,6 @@ impl Directory {
             // Grants delivered earlier are counted for the parent.
             grants: 0,
         };
-        let slots = slots[slots.len().div_ceil(2)..].to_vec();
         self.shard_split = Some(ShardSplit {
             shard,
             parent,
@@ -69,11 +81,18 @@ impl Directory {
             is_releasing: false,
             let_go_at: None,
             is_whole: false,
+            copied_at: None,
             end: None,
             restart_on: Vec::new(),
         });
         self.hold_placement(group);
         Ok(())
+    }
+
+    /// Returns the slots that a split takes from a shard: the upper half.
+    pub(super) fn moving_slots(&self, parent: u32) -> Vec<u16> {
+        let mut slots: Vec<u16> = self.slots_in(parent).collect();
+        slots.split_off(slots.len().div_ceil(2))
     }
 
     /// Adds the new shard to the list of shards and assigns its slots.

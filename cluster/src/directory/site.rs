@@ -9,7 +9,7 @@
 //! within [`PROMOTION_REQUEST_TTL_MS`]. This is separate from proposals, because proposals are part of the
 //! grants, which are replicated from the primary.
 
-use super::Directory;
+use super::{Directory, SplitCopy};
 use fen_access::{Mode, Operation, Principal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -126,6 +126,13 @@ pub enum SiteChange {
         /// The entries that may have changed the state.
         entries: Vec<FollowedEntry>,
     },
+    /// The standby starts a shard as a copy of its parent, as the primary did.
+    CopyShard {
+        /// The shard and its origin in the primary's logs.
+        copy: SplitCopy,
+        /// An entry of the parent's log on this site at which it has reached that origin.
+        own_index: u64,
+    },
     /// A request to promote the standby.
     Promote {
         /// The requester, if identified.
@@ -177,6 +184,7 @@ impl Directory {
     pub(super) fn change_site(&mut self, change: SiteChange) -> Result<(), String> {
         match change {
             SiteChange::Followed { .. } => Err("only a standby can apply replicated entries".to_owned()),
+            SiteChange::CopyShard { copy, own_index } => self.copy_followed_shard(copy, own_index),
             SiteChange::Promote { by, at, accept_data_loss } => self.promote(by, at, accept_data_loss),
             SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at } => {
                 if let Some(Standby { site, cluster, reached: at, .. }) = self.standby.take() {

@@ -12,7 +12,17 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum SplitChange {
     /// Records that the parent may be told to release its customers from now on.
-    Release,
+    Release {
+        /// The parent, for readers of the log.
+        parent: u32,
+    },
+    /// Records the state that the new shard starts from, once the split can no longer be aborted.
+    Copied {
+        /// The parent, for readers of the log.
+        parent: u32,
+        /// The last entry of the parent's log that the copy contains.
+        at: u64,
+    },
     /// Aborts the split.
     Cancel,
     /// Aborts the split, and starts it again once the parent has resumed.
@@ -25,6 +35,9 @@ pub enum SplitChange {
 impl Directory {
     /// Changes the split that creates shard `group`.
     pub(super) fn change_split(&mut self, group: u32, change: SplitChange) -> Result<(), String> {
+        if self.standby.is_some() {
+            return Err("this site is a standby: it follows the splits of its primary".to_owned());
+        }
         let too_late = || format!("the split has taken effect: shard {group} can no longer be cancelled");
         if self.shards.iter().any(|shard| shard.group == group) {
             return Err(too_late());
@@ -35,8 +48,14 @@ impl Directory {
             return if is_over { Ok(()) } else { Err(format!("no split is creating shard {group}")) };
         };
         let restart_on = match change {
-            SplitChange::Release if split.end.is_some() => return Err("the split was aborted".to_owned()),
-            SplitChange::Release => {
+            SplitChange::Release { .. } if split.end.is_some() => {
+                return Err("the split was aborted".to_owned());
+            }
+            SplitChange::Copied { at, .. } => {
+                split.copied_at = Some(at);
+                return Ok(());
+            }
+            SplitChange::Release { .. } => {
                 split.is_releasing = true;
                 return Ok(());
             }
@@ -81,7 +100,7 @@ mod tests {
     fn split_is_either_cancelled_or_takes_effect() {
         let mut cancelled = splitting();
         cancelled.change_split(2, SplitChange::Cancel).unwrap();
-        assert!(cancelled.clone().change_split(2, SplitChange::Release).is_err());
+        assert!(cancelled.clone().change_split(2, SplitChange::Release { parent: 1 }).is_err());
         for late in [DirectoryChange::Whole { group: 2 }, DirectoryChange::Open { group: 2 }] {
             cancelled.apply_change(late).unwrap();
         }

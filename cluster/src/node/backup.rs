@@ -1,4 +1,4 @@
-//! Backs up a running cluster to a directory, and restores a new cluster from a backup.
+//! Backs up a running cluster to a directory or a bucket, and restores a new cluster from a backup.
 //!
 //! ```text
 //! 2026-12-17T14-30-05.250Z-<16 hex>.json   a backup's manifest: cluster and content hashes; written last
@@ -23,6 +23,8 @@ mod point_in_time;
 mod restore;
 mod scrub;
 mod span;
+mod splits;
+mod storage;
 #[cfg(test)]
 mod tests;
 
@@ -39,10 +41,10 @@ use fen_api::ClientError;
 use scrub::VerificationScope;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use storage::Storage;
 use thiserror::Error;
 
 /// The format version of the manifest.
@@ -118,12 +120,13 @@ fn hash_of(bytes: &[u8]) -> String {
 #[derive(Clone, Debug)]
 pub struct BackupDirectory {
     path: PathBuf,
+    storage: Storage,
     keys: Option<Arc<Keys>>,
 }
 
 impl From<&Path> for BackupDirectory {
     fn from(path: &Path) -> Self {
-        Self { path: path.to_owned(), keys: None }
+        Self { path: path.to_owned(), storage: Storage::at(path), keys: None }
     }
 }
 
@@ -148,17 +151,17 @@ impl BackupDirectory {
     /// Writes a file, encrypted if there is a key.
     fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
         match &self.keys {
-            None => write_atomically(path, bytes),
+            None => self.storage.write(path, bytes),
             Some(keys) => {
                 let sealed = keys.seal(&Self::name(path), bytes);
-                write_atomically(path, &sealed.map_err(BackupError::Rejected)?)
+                self.storage.write(path, &sealed.map_err(BackupError::Rejected)?)
             }
         }
     }
 
     /// Reads a file, decrypting it if necessary.
     fn read(&self, path: &Path) -> Result<Vec<u8>, BackupError> {
-        let bytes = fs::read(path).map_err(file_error(path))?;
+        let bytes = self.storage.read(path).map_err(file_error(path))?;
         if !keys::is_sealed(&bytes) {
             return Ok(bytes);
         }
@@ -175,13 +178,13 @@ impl BackupDirectory {
     fn has_file(&self, path: &Path, size: u64, is_valid: Option<&ContentCheck<'_>>) -> bool {
         let stored_size = size + self.keys.as_ref().map_or(0, |_| keys::SEAL_OVERHEAD_BYTES);
         let is_newest = || match &self.keys {
-            Some(keys) => fs::read(path).is_ok_and(|bytes| keys.is_newest(&bytes)),
+            Some(keys) => self.storage.read(path).is_ok_and(|bytes| keys.is_newest(&bytes)),
             None => true,
         };
         let verify = |is_valid: &dyn Fn(&[u8]) -> bool| {
             is_newest() && self.read(path).is_ok_and(|bytes| is_valid(&bytes))
         };
-        fs::metadata(path).is_ok_and(|file| file.len() == stored_size)
+        self.storage.size(path).is_ok_and(|size| size == stored_size)
             && is_valid.map_or_else(|| self.has_key_of(path), verify)
     }
 
@@ -189,10 +192,9 @@ impl BackupDirectory {
     /// could not be restored.
     fn has_key_of(&self, path: &Path) -> bool {
         let Some(keys) = &self.keys else { return true };
-        let mut header = Vec::new();
-        let read =
-            File::open(path).and_then(|file| file.take(keys::SEAL_OVERHEAD_BYTES).read_to_end(&mut header));
-        read.is_ok() && !keys.lacks_key_for(&header)
+        self.storage
+            .read_start(path, keys::SEAL_OVERHEAD_BYTES)
+            .is_ok_and(|header| !keys.lacks_key_for(&header))
     }
 
     /// Rejects adding unencrypted backups, or backups with a different key, to a directory of encrypted ones,
@@ -201,7 +203,7 @@ impl BackupDirectory {
         let Some(last) = self.backups()?.pop() else { return Ok(()) };
         let Ok(manifest) = self.read_manifest(&last) else { return Ok(()) };
         let path = self.contents(&manifest.directory);
-        if !fs::read(&path).is_ok_and(|bytes| keys::is_sealed(&bytes)) {
+        if !self.storage.read(&path).is_ok_and(|bytes| keys::is_sealed(&bytes)) {
             return Ok(());
         }
         let reason = match &self.keys {
@@ -265,26 +267,21 @@ impl BackupDirectory {
         // the order.
         let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%S%.3fZ");
         let name = format!("{now}-{}.json", &hash_of(&text)[..16]);
-        write_atomically(&self.path.join(&name), &text)?;
+        self.storage.write(&self.path.join(&name), &text)?;
         Ok(name)
     }
 
     /// Lists the existing backups, oldest first.
     fn backups(&self) -> Result<Vec<String>, BackupError> {
-        let mut names = Vec::new();
-        for entry in fs::read_dir(&self.path).map_err(file_error(&self.path))? {
-            let name = entry.map_err(file_error(&self.path))?.file_name().to_string_lossy().into_owned();
-            if Path::new(&name).extension().is_some_and(|extension| extension == "json") {
-                names.push(name);
-            }
-        }
+        let mut names = self.storage.names().map_err(file_error(&self.path))?;
+        names.retain(|name| Path::new(name).extension().is_some_and(|extension| extension == "json"));
         names.sort();
         Ok(names)
     }
 
     fn read_manifest(&self, name: &str) -> Result<Manifest, BackupError> {
         let path = self.path.join(name);
-        let text = fs::read(&path).map_err(file_error(&path))?;
+        let text = self.storage.read(&path).map_err(file_error(&path))?;
         let hash = name.strip_suffix(".json").and_then(|stem| stem.rsplit_once('-')).map(|(_, hash)| hash);
         if hash != Some(&hash_of(&text)[..16]) {
             return Err(BackupError::Corrupt(path.display().to_string()));
@@ -298,20 +295,6 @@ impl BackupDirectory {
         }
         Ok(manifest)
     }
-}
-
-/// Writes a file atomically and durably.
-fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
-    let directory = path.parent().unwrap_or(Path::new("."));
-    fs::create_dir_all(directory).map_err(file_error(directory))?;
-    let temporary_path = path.with_extension("draft");
-    let written = File::create(&temporary_path).and_then(|mut file| {
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&temporary_path, path)?;
-        File::open(directory)?.sync_all()
-    });
-    written.map_err(file_error(path))
 }
 
 /// Returns the Raft membership for the nodes with these configurations, which contain their peer addresses.

@@ -18,7 +18,9 @@
 //! Files form a hash chain that every reader verifies (`chain.rs`), and a node appends only to an archive
 //! that holds its own history (`continuity.rs`).
 //!
-//! Deliberately not implemented: encryption and automatic removal of old files. `fen cluster archive` reports
+//! `fen_objects` encrypts the files and stores them in a directory or a bucket.
+//!
+//! Deliberately not implemented: automatic removal of old files. `fen cluster archive` reports
 //! which files are older than every backup.
 
 mod archiver;

@@ -22,7 +22,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use fen_api::wire;
 use fen_ledger::shard::Repairer;
 use fen_net::NodeId;
-use fen_raft::{Executor, GroupId, Inbox, SnapshotMark, SnapshotPart, StateSnapshotContent};
+use fen_raft::{Executor, GroupId, Inbox, SnapshotPart, StateSnapshotContent};
 use fen_store::journal::{Journal, JournalError};
 use fen_store::segment::SegmentHash;
 use std::sync::Arc;
@@ -253,14 +253,14 @@ impl SnapshotFetcher<'_> {
         Ok(from)
     }
 
-    /// Copies a shard's ledger state into the directory of another shard, whose log starts at `mark`. Data
+    /// Copies a shard's ledger state into the directory of another shard, whose log starts at `start`. Data
     /// that an earlier copy already contains is not fetched again.
     pub(crate) async fn copy(
         &self,
         (source, to): (GroupId, GroupId),
         shard_dir: ShardDir,
         at_least: u64,
-        mark: SnapshotMark,
+        start: install::CopyStart,
     ) -> io::Result<NodeId> {
         let mut replicas = other_replicas(self.router, source);
         if self.router.proposer(source).is_some() {
@@ -276,7 +276,7 @@ impl SnapshotFetcher<'_> {
         let (journal, existing) = self.executor.run_blocking(existing).await.flatten()?;
         let (from, state_snapshot) =
             self.fetch((source, to), &replicas, at_least, Arc::new(existing)).await?;
-        self.install(to, state_snapshot, (shard_dir, journal), Some(mark)).await?;
+        self.install(to, state_snapshot, (shard_dir, journal), Some(start)).await?;
         Ok(from)
     }
 
@@ -340,17 +340,17 @@ impl SnapshotFetcher<'_> {
         incoming.finish()
     }
 
-    /// Installs a snapshot, overriding its mark if one is given.
+    /// Installs a snapshot, as the start of another shard if `copy` is given.
     async fn install(
         &self,
         group: GroupId,
         state_snapshot: Arc<dyn StateSnapshotContent>,
         (shard_dir, journal): (ShardDir, Arc<Journal>),
-        mark: Option<SnapshotMark>,
+        copy: Option<install::CopyStart>,
     ) -> io::Result<()> {
         let install = move || {
             let next = shard_dir.successor()?;
-            install::unpack(&*state_snapshot, &next, &journal, mark.as_ref())?;
+            install::unpack(&*state_snapshot, &next, &journal, copy.as_ref())?;
             next.activate(&shard_dir)
         };
         self.executor.run_blocking(install).await.flatten()?;

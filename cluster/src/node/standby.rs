@@ -10,6 +10,7 @@
 //! |---|---|
 //! | `follower` | on the standby's directory leader: appends archived entries to the standby's own logs, and performs the failover |
 //! | `source_log` | reads one group's archived log and cuts it at a point in time |
+//! | `splits` | decides how far the standby may advance while the primary splits a shard |
 //! | `promotion` | decides when a promoted standby may take over |
 //! | `progress` | reports a standby's progress to the primary |
 //! | `status` | reports the state of both sites |
@@ -25,6 +26,7 @@ mod position;
 mod progress;
 mod promotion;
 mod source_log;
+mod splits;
 pub(crate) mod state;
 pub(crate) mod status;
 

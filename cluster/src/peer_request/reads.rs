@@ -137,6 +137,9 @@ queries! {
     Quick Moved(query: wire::MovedQuery) = 96;
     /// Returns the business date as a little-endian `i32`, or an empty response if there is none yet.
     Quick BusinessDate = 74;
+    /// Returns the entry of its parent's log at which this shard was copied, as a little-endian `u64`. Since behaviour
+    /// version 6.
+    Quick CopiedAt;
     /// One page of this shard's part of a statement, with a shard-local cursor. Returns [`wire::Statement`].
     Long Statement(asked: wire::StatementRequest) = 77;
     /// Returns [`wire::LoanStatement`].

@@ -143,6 +143,7 @@ impl ShardReader<'_> {
                 self.read_encoded(move |shard| audit::audit_loans(shard.books(), request.first)).boxed()
             }
             ShardQuestion::BusinessDate => self.business_date().boxed(),
+            ShardQuestion::CopiedAt => self.copied_at().boxed(),
             ShardQuestion::Statement(request) => self.statement(request).boxed(),
             ShardQuestion::LoanStatement(request) => self.loan_statement(request).boxed(),
             ShardQuestion::AskedBy(ids) => self.submitted_by(ids).boxed(),
@@ -219,6 +220,11 @@ impl ShardReader<'_> {
     async fn authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let response = self.read_state(move |shard| shard.books().preview_access(&preview.command)).await?;
         response.map_err(|error| ServeError::Rejected(error.to_string()))
+    }
+
+    async fn copied_at(&self) -> Result<Bytes, ServeError> {
+        let at = self.proposer.group().read(|machine| machine.copied_at()).await?;
+        Ok(Bytes::copy_from_slice(&at.to_le_bytes()))
     }
 
     async fn business_date(&self) -> Result<Bytes, ServeError> {

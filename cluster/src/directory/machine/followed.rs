@@ -4,8 +4,8 @@
 //! each entry is applied once. Nodes and replicas are not replicated.
 
 use super::{DirectoryMachine, newer_release_error};
-use crate::directory::DirectoryChange;
 use crate::directory::site::{FollowedEntry, SiteChange};
+use crate::directory::{DirectoryChange, SplitEvent};
 use data_encoding::HEXLOWER;
 use fen_raft::{EntryBatch, MachineResponse};
 use std::io;
@@ -28,7 +28,11 @@ impl DirectoryMachine {
                 continue;
             }
             let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
-            if change.is_followed() && !change.adds_shard() {
+            if let Some(event) = SplitEvent::of(&change) {
+                if self.directory.has_balancer() {
+                    self.directory.follow_split(event);
+                }
+            } else if change.is_followed() {
                 // A change that the primary rejected is rejected here too.
                 let _rejected = self.change(change);
             }

@@ -1,8 +1,7 @@
 //! Fetches a snapshot of all shards into the backup directory, skipping the files that are already there.
 
 use super::{
-    BackupDirectory, BackupError, Manifest, Progress, ProgressCallback, ShardPart, VERSION,
-    VerificationScope, file_error,
+    BackupDirectory, BackupError, Manifest, Progress, ProgressCallback, ShardPart, VERSION, VerificationScope,
 };
 use crate::shard::snapshot::{Contents, PagePart, SegmentPart, pack_page_id};
 use bytes::Bytes;
@@ -13,7 +12,6 @@ use fen_store::segment::{SegmentHash, file_name};
 use futures_util::future::try_join_all;
 use sha2::{Digest, Sha256};
 use std::collections::HashSet;
-use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
@@ -82,7 +80,7 @@ pub async fn take_checked(
     on_progress: &ProgressCallback<'_>,
 ) -> Result<BackupOutcome, BackupError> {
     let backup_directory: BackupDirectory = backup_directory.into();
-    fs::create_dir_all(&backup_directory.path).map_err(file_error(&backup_directory.path))?;
+    backup_directory.storage.prepare(backup_directory.keys.is_some())?;
     backup_directory.reject_mixed_encryption()?;
     let mut snapshots = 0;
     let (manifest, outcome) = loop {

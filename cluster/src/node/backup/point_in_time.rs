@@ -7,10 +7,12 @@
 //!
 //! **Invariants.** Before writing anything, recovery checks that no log has a gap up to the target time, and
 //! that the backup and all files belong to one history. It is rejected, with a remedy, if a backup or log
-//! comes from a release without log times, or if a shard was added after the backup.
+//! comes from a release without log times, or if a shard was added after the backup and before
+//! behaviour version 6.
 
+use super::splits::splits_in;
 use super::{BackupDirectory, BackupError, Manifest, file_error};
-use crate::directory::DirectoryBackup;
+use crate::directory::{COPY_INDEX, DirectoryBackup, SplitCopy};
 use crate::log_time::{self, Cut};
 use crate::node::log_archive::{self, ArchivePosition, Catalogue, Chain, log_time_of};
 use crate::shard::shard_dir::ShardDir;
@@ -23,7 +25,7 @@ use fen_raft::{
     Checkpoint, CommittedEntry, EntryBatch, Executor, GroupId, LatencyModel, LogPosition, Recipient,
     SnapshotMark, StateMachine,
 };
-use fen_store::disk::{Disk, RealDisk};
+use fen_store::disk::Disk;
 use fen_store::disk_space::DiskSpace;
 use fen_store::log_archive::{ArchiveError, LogOwner, LogRange};
 use std::collections::BTreeMap;
@@ -37,7 +39,7 @@ use std::{fs, io};
 pub struct RestorePoint {
     /// The target time, in nanoseconds since 1970.
     pub nanoseconds: u64,
-    /// The directory configured as `[archive] directory` on the nodes.
+    /// The directory or URL configured as `[archive] directory` on the nodes.
     pub archive: PathBuf,
 }
 
@@ -125,9 +127,10 @@ pub(super) fn starts(
 
 /// Opens the archive directory. A missing directory is treated as not mounted, rather than as an empty
 /// archive.
-pub(super) fn archive_disk(path: &Path) -> Result<RealDisk, BackupError> {
-    fs::read_dir(path).map(drop).map_err(file_error(path))?;
-    Ok(RealDisk::shared(path))
+pub(super) fn archive_disk(path: &Path) -> Result<Arc<dyn Disk>, BackupError> {
+    let disk = fen_objects::open_archive(path).map_err(file_error(path))?;
+    disk.list(Path::new("")).map_err(file_error(path))?;
+    Ok(disk)
 }
 
 /// Returns the latest backup taken before the target time.
@@ -173,6 +176,8 @@ pub(super) struct ArchivedLogs {
     disk: Arc<dyn Disk>,
     cluster: u128,
     parts: BTreeMap<u32, GroupLogRange>,
+    /// The shards that splits created up to the target time, each after its parent.
+    copies: Vec<SplitCopy>,
 }
 
 /// The archived log of one group after a backup, up to the first gap.
@@ -220,7 +225,7 @@ impl ArchivedLogs {
         manifest: &Manifest,
         target: &RestorePoint,
     ) -> Result<Self, BackupError> {
-        let starts = starts(backup_dir, manifest)?.ok_or_else(|| {
+        let mut starts = starts(backup_dir, manifest)?.ok_or_else(|| {
             reject(
                 "this backup cannot be rolled forward: omit --until, or take a new backup after `fen \
                  cluster upgrade`",
@@ -235,8 +240,9 @@ impl ArchivedLogs {
         }
         let cluster =
             u128::from_str_radix(&manifest.cluster, 16).map_err(|error| reject(error.to_string()))?;
-        let disk: Arc<dyn Disk> = Arc::new(archive_disk(&target.archive)?);
-        let logs = Self { disk, cluster, parts: BTreeMap::new() };
+        let disk = archive_disk(&target.archive)?;
+        let mut logs = Self { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
+        logs.add_new_shards(&mut starts, until)?;
         let mut contiguous = BTreeMap::new();
         for (group, start) in &starts {
             contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.owner(*group), *start)?);
@@ -261,6 +267,38 @@ impl ArchivedLogs {
             parts.insert(group, part);
         }
         Ok(Self { parts, ..logs })
+    }
+
+    /// Adds the shards that splits created between the backup and the target time.
+    fn add_new_shards(&mut self, starts: &mut LogStarts, until: u64) -> Result<(), BackupError> {
+        let Some(start) = starts.get(&0).copied() else { return Ok(()) };
+        for file in ArchivedLog::find(&*self.disk, self.owner(0), start)?.files {
+            for split in splits_in(&*self.disk, self.cluster, &file)? {
+                let is_included = split.index > start.index && split.time <= until;
+                if let Some(copy) =
+                    split.copy().filter(|copy| is_included && !starts.contains_key(&copy.group))
+                {
+                    starts.insert(copy.group, LogStart { index: COPY_INDEX, latest: split.time });
+                    self.copies.push(copy);
+                }
+            }
+            if file.time > until {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the logs that lead to a shard's state, each with its last entry to apply. The first is that of a shard
+    /// in the backup, and the last is the shard's own.
+    pub(super) fn lineage(&self, group: u32) -> Vec<(u32, u64)> {
+        let mut lineage = vec![(group, u64::MAX)];
+        for copy in self.copies.iter().rev() {
+            if copy.group == lineage[0].0 {
+                lineage.insert(0, (copy.parent, copy.at));
+            }
+        }
+        lineage
     }
 
     fn owner(&self, group: u32) -> LogOwner {
@@ -330,16 +368,22 @@ impl ArchivedLogs {
 
     /// Returns the cluster directory as of the target time.
     pub(super) fn directory(&self, stored: DirectoryBackup) -> Result<DirectoryBackup, BackupError> {
-        let shards: Vec<u32> = stored.directory().shards.iter().map(|shard| shard.group).collect();
         let log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
-        let stored = stored
+        let mut stored = stored
             .replay(&log)
             .map_err(|error| reject(format!("cannot replay the cluster directory's log: {error}")))?;
-        let replayed = stored.directory();
-        if replayed.active_split().is_some() || !replayed.shards.iter().map(|shard| shard.group).eq(shards) {
+        let has_parent_log = |copy: &SplitCopy| {
+            self.parts
+                .get(&copy.parent)
+                .is_some_and(|part| (part.start.index..=part.through).contains(&copy.at))
+        };
+        if !stored.abort_unrecorded_split()
+            || !stored.directory().groups().all(|shard| self.parts.contains_key(&shard.group))
+            || !self.copies.iter().all(has_parent_log)
+        {
             return Err(reject(
-                "a shard was added between the backup and the target time: restore to a time before \
-                 it was added, or use a backup taken afterwards",
+                "a shard was added between the backup and the target time, before `fen cluster upgrade`: restore to a \
+                 time before it was added, or use a backup taken afterwards",
             ));
         }
         Ok(stored)
@@ -347,20 +391,23 @@ impl ArchivedLogs {
 
     /// Returns the number of log bytes to replay for a group.
     pub(super) fn bytes(&self, group: u32) -> u64 {
-        self.parts.get(&group).map_or(0, |part| part.files.iter().map(|file| file.bytes).sum())
+        let parts = self.lineage(group).into_iter().filter_map(|(group, _)| self.parts.get(&group));
+        parts.flat_map(|part| &part.files).map(|file| file.bytes).sum()
     }
 
     fn apply_to(
         &self,
         machine: &mut ShardMachine,
-        group: u32,
+        (group, through): (u32, u64),
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
         let replay_error =
             |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
         let sizes = self.parts.get(&group).into_iter().flat_map(|part| &part.files).map(|file| file.bytes);
         for (entry_batches, bytes) in self.entry_batches(group).zip(sizes) {
-            for (position, entry_batch) in entry_batches? {
+            for (position, entry_batch) in
+                entry_batches?.into_iter().filter(|(position, _)| position.index <= through)
+            {
                 machine.apply(position, &entry_batch, Recipient::Discard).map_err(replay_error)?;
             }
             on_progress(bytes);
@@ -368,11 +415,11 @@ impl ArchivedLogs {
         Ok(())
     }
 
-    /// Replays a shard's log onto the ledger in its directory, skipping the listed commands, and checkpoints
+    /// Replays a shard's log up to an entry onto the ledger in a directory, skipping the listed commands, and checkpoints
     /// the result there under a new mark.
     pub(super) fn apply(
         &self,
-        group: u32,
+        (group, through): (u32, u64),
         shard_dir: &ShardDir,
         (mark, skipped): (SnapshotMark, Vec<FailedCommand>),
         on_progress: &mut dyn FnMut(u64),
@@ -394,7 +441,7 @@ impl ArchivedLogs {
                 &disk_space,
             );
             let mut machine = machine.map_err(replay_error)?.with_failures(failures.clone());
-            let applied = self.apply_to(&mut machine, group, on_progress);
+            let applied = self.apply_to(&mut machine, (group, through), on_progress);
             // The cluster listed this failure after the target time, or never got that far.
             match failures.failed().filter(FailedCommand::can_be_skipped) {
                 Some(failed) if !skipped.contains(&failed) => skipped.push(failed),

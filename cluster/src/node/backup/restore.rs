@@ -93,6 +93,8 @@ fn standby(
     manifest: &Manifest,
     (site, archive): (&str, &Path),
 ) -> Result<Standby, BackupError> {
+    fen_objects::check_mount(archive).map_err(BackupError::Rejected)?;
+    fen_objects::open_archive(archive).map_err(file_error(archive))?;
     let starts = point_in_time::starts(backup_dir, manifest)?.ok_or_else(|| {
         let reason = "this backup cannot be rolled forward: take a new one after `fen cluster upgrade`";
         BackupError::Rejected(reason.to_owned())
@@ -135,7 +137,7 @@ fn restore_all(
         return Err(BackupError::Rejected("no configuration matches the specified node".to_owned()));
     }
     let skipped = |group| (group, stored.directory().skipped_in(group));
-    let skipped_commands = manifest.shards.iter().map(|part| skipped(part.group)).collect();
+    let skipped_commands = stored.directory().groups().map(|shard| skipped(shard.group)).collect();
     let directory = stored.bootstrap(nodes).map_err(BackupError::Rejected)?;
     let positions = standby.as_ref().map(|standby| standby.places.clone()).unwrap_or_default();
     let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
@@ -143,22 +145,21 @@ fn restore_all(
     let mut job =
         RestoreJob { backup_dir, configs, logs, skipped_commands, positions, on_progress, progress };
     let mut contents = Vec::new();
-    for part in &manifest.shards {
-        let bytes = Bytes::from(backup_dir.read_contents(&part.contents)?);
-        let decoded = Contents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.contents.clone()))?;
-        let holders =
-            directory.directory().shard(GroupId(part.group)).map_or(&[][..], |shard| &shard.holders);
+    for shard in directory.directory().groups() {
+        let (group, holders) = (shard.group, &shard.holders);
+        let decoded =
+            ancestor_contents(backup_dir, &manifest, logs.map_or(group, |logs| logs.lineage(group)[0].0))?;
         let copies = selected.iter().filter(|config| holders.contains(&config.node)).count() as u64;
         let segments: u64 = decoded.segments.iter().map(|segment| segment.size).sum();
-        let log = logs.map_or(0, |logs| logs.bytes(part.group));
+        let log = logs.map_or(0, |logs| logs.bytes(group));
         job.progress.bytes += copies * (segments + log + (decoded.pages.len() * PAGE_BYTES) as u64);
-        contents.push((part.group, decoded));
+        contents.push((group, decoded));
     }
     for config in &selected {
         job.restore_node(config, &directory, &contents)?;
         if let Some(target) = target {
             // The node may run in another working directory.
-            let archive = std::path::absolute(&target.archive).map_err(file_error(&target.archive))?;
+            let archive = fen_objects::absolute(&target.archive).map_err(file_error(&target.archive))?;
             let source = ArchiveSource { archive, cluster: manifest.cluster.clone() };
             source.write_to_node(&config.data).map_err(file_error(&config.data))?;
         }
@@ -169,6 +170,19 @@ fn restore_all(
         shards: contents.len(),
         nodes: selected.iter().map(|config| config.node).collect(),
     })
+}
+
+/// Returns the snapshot in the backup from which a shard's ledger derives.
+fn ancestor_contents(
+    backup_dir: &BackupDirectory,
+    manifest: &Manifest,
+    group: u32,
+) -> Result<Contents, BackupError> {
+    let part = manifest.shards.iter().find(|part| part.group == group);
+    let part =
+        part.ok_or_else(|| BackupError::Rejected(format!("the backup does not contain shard {group}")))?;
+    let bytes = Bytes::from(backup_dir.read_contents(&part.contents)?);
+    Contents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.contents.clone()))
 }
 
 /// Validates that the configurations form one new cluster and returns its nodes.
@@ -320,8 +334,12 @@ impl RestoreJob<'_> {
         drop(draft);
         drop((store, journal));
         if let Some(logs) = self.logs {
-            let skipped = self.skipped_commands.get(&group).cloned().unwrap_or_default();
-            logs.apply(group, &next, (bootstrap_mark, skipped), &mut |bytes| self.report_progress(bytes))?;
+            for log in logs.lineage(group) {
+                let skipped = self.skipped_commands.get(&log.0).cloned().unwrap_or_default();
+                logs.apply(log, &next, (bootstrap_mark.clone(), skipped), &mut |bytes| {
+                    self.report_progress(bytes)
+                })?;
+            }
         }
         next.activate(&previous).map_err(io_error)
     }

@@ -4,11 +4,10 @@
 //! again on every run until it is repaired or no backup needs it, so the nightly job keeps failing until
 //! then.
 
-use super::{BackupDirectory, BackupError, ShardPart, hash_of, write_atomically};
+use super::{BackupDirectory, BackupError, ShardPart, hash_of};
 use crate::shard::snapshot::Contents;
 use fen_store::segment::{self, SegmentHash};
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The file that lists the files last found corrupt, one per line.
@@ -50,21 +49,22 @@ impl BackupDirectory {
     /// for the files due in this run.
     pub(super) fn corrupt_files(&self, scope: VerificationScope) -> Result<Vec<PathBuf>, BackupError> {
         let list = self.path.join(CORRUPT_LIST_FILE);
-        let previously_corrupt = fs::read_to_string(&list).unwrap_or_default();
+        let previously_corrupt =
+            String::from_utf8(self.storage.read(&list).unwrap_or_default()).unwrap_or_default();
         let previously_corrupt: BTreeSet<&str> = previously_corrupt.lines().collect();
         let (referenced_files, mut corrupt_files) = self.referenced_files()?;
         let is_due =
             |path: &PathBuf| scope.includes(path) || previously_corrupt.contains(Self::name(path).as_str());
-        corrupt_files.extend(
-            referenced_files
-                .into_iter()
-                .filter(|path| !path.exists() || is_due(path) && !self.matches_hash(path)),
-        );
+        for path in referenced_files {
+            if !self.storage.exists(&path)? || is_due(&path) && !self.matches_hash(&path) {
+                corrupt_files.push(path);
+            }
+        }
         let names: Vec<String> = corrupt_files.iter().map(|path| Self::name(path)).collect();
         if !names.is_empty() {
-            write_atomically(&list, names.join("\n").as_bytes())?;
+            self.storage.write(&list, names.join("\n").as_bytes())?;
         } else if !previously_corrupt.is_empty() {
-            fs::remove_file(&list).map_err(super::file_error(&list))?;
+            self.storage.remove(&list).map_err(super::file_error(&list))?;
         }
         Ok(corrupt_files)
     }
@@ -106,7 +106,7 @@ impl BackupDirectory {
             // A file that is encrypted with a key that was not supplied cannot be checked.
             (_, Err(BackupError::Rejected(_))) => {
                 let Some(keys) = &self.keys else { return false };
-                return std::fs::read(path).is_ok_and(|sealed| keys.lacks_key_for(&sealed));
+                return self.storage.read(path).is_ok_and(|sealed| keys.lacks_key_for(&sealed));
             }
             (_, Err(_)) => return false,
         };

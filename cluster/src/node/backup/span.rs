@@ -1,12 +1,17 @@
 //! Determines the points in time that a backup directory and a log archive can restore, and which archive
 //! files no backup needs.
 
-use super::point_in_time::{ArchivedLog, LogStart, RestorePoint, archive_disk, starts, verify_file};
+use super::point_in_time::{
+    ArchivedLog, LogStart, LogStarts, RestorePoint, archive_disk, starts, verify_file,
+};
+use super::splits::{LoggedSplit, splits_in};
 use super::{BackupDirectory, BackupError};
+use crate::directory::{COPY_INDEX, SplitEvent};
 use crate::node::log_archive::{ArchivePosition, Catalogue, Chain, has_diverged};
 use fen_raft::GroupId;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{LogOwner, LogRange};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -37,9 +42,46 @@ struct Verifier {
     /// The files that are known to continue the file before them, by group.
     linked: BTreeSet<(u32, LogRange)>,
     errors: BTreeSet<String>,
+    /// The steps of splits in the files of the directory's log.
+    splits: BTreeMap<LogRange, Vec<LoggedSplit>>,
 }
 
 impl Verifier {
+    /// Returns the starts of the shards that splits created after a backup, and the log time of the first split that a
+    /// restore cannot reproduce.
+    fn new_shards(
+        &mut self,
+        disk: &dyn Disk,
+        cluster: u128,
+        starts: &LogStarts,
+    ) -> Result<(LogStarts, u64), BackupError> {
+        let (mut added, mut requested_at) = (LogStarts::new(), 0);
+        let Some(start) = starts.get(&0) else { return Ok((added, u64::MAX)) };
+        for file in ArchivedLog::find(disk, LogOwner { cluster, group: 0 }, *start)?.files {
+            let splits = match self.splits.entry(file) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(unknown) => match splits_in(disk, cluster, &file) {
+                    Ok(splits) => unknown.insert(splits),
+                    // The verification of the directory's log reports this file.
+                    Err(_) => break,
+                },
+            };
+            for split in splits.iter().filter(|split| split.index > start.index) {
+                if let Some(copy) = split.copy() {
+                    added.entry(copy.group).or_insert(LogStart { index: COPY_INDEX, latest: split.time });
+                } else if split.event == SplitEvent::Requested {
+                    requested_at = split.time;
+                } else if let SplitEvent::Open(group) = split.event
+                    && !added.contains_key(&group)
+                    && !starts.contains_key(&group)
+                {
+                    return Ok((added, requested_at));
+                }
+            }
+        }
+        Ok((added, u64::MAX))
+    }
+
     /// The log time before which one group can be restored from a backup.
     fn restorable_until(
         &mut self,
@@ -97,13 +139,13 @@ pub fn span(
     let mut needed: BTreeMap<u32, u64> = BTreeMap::new();
     for manifest in manifests.iter().filter(|manifest| manifest.cluster == cluster) {
         let Some(starts) = starts(&backup_dir, manifest)? else { continue };
-        let (mut from, mut until) = (0, u64::MAX);
-        for (group, start) in &starts {
+        let (added, mut until) = verifier.new_shards(&*disk, id, &starts)?;
+        let from = starts.values().map(|start| start.latest).max().unwrap_or(0);
+        for (group, start) in starts.iter().chain(&added) {
             let first = needed.entry(*group).or_insert(start.index);
             *first = (*first).min(start.index);
-            from = from.max(start.latest);
             until = until.min(verifier.restorable_until(
-                &disk,
+                &*disk,
                 LogOwner { cluster: id, group: *group },
                 *start,
             )?);
@@ -118,8 +160,11 @@ pub fn span(
     }
     for group in needed.keys() {
         let owner = LogOwner { cluster: id, group: *group };
-        if has_diverged(&disk, owner, ArchivePosition::read(&disk, owner)?.map_or(0, |reached| reached.next))?
-        {
+        if has_diverged(
+            &*disk,
+            owner,
+            ArchivePosition::read(&*disk, owner)?.map_or(0, |reached| reached.next),
+        )? {
             span.diverged.push(*group);
         }
     }
@@ -127,7 +172,7 @@ pub fn span(
     span.is_removed = prune && span.diverged.is_empty() && verifier.errors.is_empty();
     for (group, first) in needed {
         let owner = LogOwner { cluster: id, group };
-        let mut catalogue = Catalogue::open(&disk, owner)?;
+        let mut catalogue = Catalogue::open(&*disk, owner)?;
         for file in catalogue.ranges() {
             let old = u64::from(file.last < first);
             (span.files, span.bytes) = (span.files + 1, span.bytes + file.bytes);
@@ -135,7 +180,7 @@ pub fn span(
         }
         span.corrupt.append(&mut catalogue.corrupt);
         if span.is_removed {
-            catalogue.remove_before(&disk, owner, first, u64::from(std::process::id()) << 32)?;
+            catalogue.remove_before(&*disk, owner, first, u64::from(std::process::id()) << 32)?;
         }
     }
     span.corrupt.extend(verifier.errors);

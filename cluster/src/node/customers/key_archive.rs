@@ -7,14 +7,14 @@
 //! ```
 //! **Invariants.** Unlike the archived logs, these files have no history: an erasure rewrites the file without
 //! the key. File names are fixed, so a copy that only adds and replaces files loses the key as well. A leader that
-//! lacks a live key leaves it in the file.
+//! lacks a live key leaves it in the file. The files are encrypted if the archive is.
 
 use super::KEYS_DIR;
 use super::key_ring::{KeyRef, ROW_BYTES, StoredKey};
 use crate::node::log_archive;
 use fen_book::home::Slot;
 use fen_raft::GroupId;
-use fen_store::disk::{Disk, RealDisk};
+use fen_store::disk::Disk;
 use fen_store::log_archive::put;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,13 +71,13 @@ fn decode_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
 pub(super) fn read_from_source(keys_dir: &Path, wanted: &BTreeSet<KeyRef>) -> Vec<StoredKey> {
     let Some(source) = ArchiveSource::read(keys_dir) else { return Vec::new() };
     let Ok(cluster) = u128::from_str_radix(&source.cluster, 16) else { return Vec::new() };
-    let (disk, root) =
-        (RealDisk::shared(&source.archive), Path::new(&format!("{cluster:032x}")).join(KEYS_DIR));
+    let Ok(disk) = fen_objects::open_archive(&source.archive) else { return Vec::new() };
+    let root = Path::new(&format!("{cluster:032x}")).join(KEYS_DIR);
     let files: BTreeSet<u16> = wanted.iter().map(|key| file_of(key.record.slot())).collect();
     let mut found = Vec::new();
-    for shard in log_archive::list(&disk, &root).unwrap_or_default() {
+    for shard in log_archive::list(&*disk, &root).unwrap_or_default() {
         for file in &files {
-            let bytes = log_archive::read_file(&disk, &root.join(&shard).join(file.to_string()));
+            let bytes = log_archive::read_file(&*disk, &root.join(&shard).join(file.to_string()));
             let bytes = bytes.ok().flatten().unwrap_or_default();
             found.extend(decode_rows(&bytes).filter(|key| wanted.contains(&key.reference())));
         }
@@ -108,6 +108,17 @@ impl ArchivedKeys {
         for name in self.disk.list(&self.dir)? {
             if name.starts_with("draft") {
                 self.disk.remove(&self.dir.join(name))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes every file again, so that all are encrypted with the node's current archive key.
+    pub(super) fn rewrite(&self) -> io::Result<()> {
+        for name in self.disk.list(&self.dir)? {
+            let path = self.dir.join(name);
+            if let Some(bytes) = log_archive::read_file(&*self.disk, &path).map_err(io::Error::other)? {
+                put(&*self.disk, &path, &bytes, self.node).map_err(io::Error::other)?;
             }
         }
         Ok(())

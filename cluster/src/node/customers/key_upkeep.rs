@@ -133,10 +133,14 @@ impl Upkeep {
             Ok(keys)
         });
         let (keys, cluster, node) = (listing.await?, context.cluster.clone(), context.node.0);
+        let is_first_check = self.archive_checked.is_none();
         let writing = run_blocking(move || {
             let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
             if checks_all {
                 archive.remove_drafts()?;
+            }
+            if is_first_check && fen_objects::archive_keys()?.is_some() {
+                archive.rewrite()?;
             }
             let is_needed = |key: &StoredKey| {
                 directory.shard_of(key.record.slot()) == Some(group) && !key.is_obsolete(&records)

@@ -44,6 +44,8 @@ const OVERDUE_WINDOWS: u64 = 3;
 const GAP_TIMEOUT_WINDOWS: u64 = 10;
 /// No log is retained for the archive when the free fraction of the disk is below one in this many.
 const FREE_SPACE_DIVISOR: u64 = 20;
+/// The interval between probes of a storage that has failed one.
+const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The timeout for the entry that closes an idle window.
 const IDLE_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -89,6 +91,8 @@ struct GroupArchiveState {
     first_unarchived: Option<(u64, Instant)>,
     /// The time since which every round has failed.
     failing_since: Option<Instant>,
+    /// For the directory group: the time and result of the last probe of the storage.
+    probed: Option<(Instant, Result<(), String>)>,
     status: ArchiveStatus,
 }
 
@@ -168,7 +172,11 @@ impl Archiver {
             // does not need.
             release_log(group);
         }
-        let error = self.run_round(&mut state, group).await.err().unwrap_or_default();
+        let mut result = self.run_round(&mut state, group).await;
+        if result.is_ok() && group.id() == GroupId::DIRECTORY {
+            result = self.probe(&mut state).await;
+        }
+        let error = result.err().unwrap_or_default();
         if error != state.status.error {
             if error.is_empty() {
                 tracing::info!(group = group.id().0, "log archiving has resumed");
@@ -192,6 +200,24 @@ impl Archiver {
             is_diverged: state.is_diverged,
         };
         (group.id().0, state)
+    }
+
+    /// Reports a storage that lacks a guarantee as failing. The files are still written: an unreliable copy is better than none.
+    async fn probe(&self, state: &mut GroupArchiveState) -> Result<(), String> {
+        if let Some((at, result)) = &state.probed
+            && (result.is_ok() || at.elapsed() < PROBE_INTERVAL)
+        {
+            return result.clone();
+        }
+        let (disk, location, writer) = (self.disk.clone(), self.directory.clone(), self.router.node().0);
+        let directory = group_dir(self.owner(GroupId::DIRECTORY));
+        let probe = move || {
+            Ok(fen_objects::check_mount(&location)
+                .and_then(|()| fen_objects::probe(&*disk, &directory, writer)))
+        };
+        let result = self.run_blocking(probe).await?;
+        state.probed = Some((Instant::now(), result.clone()));
+        result
     }
 
     /// Returns whether the node's disk is too full to retain any log for the archive.

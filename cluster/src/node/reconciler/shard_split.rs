@@ -5,7 +5,7 @@
 //! 1. every replica receives a copy of the parent's ledger (`node.rs`)
 //! 2. the parent releases the moving customers, and the directory records the position
 //! 3. the first founder makes the authoritative copy; the others receive the changes and become voters
-//! 4. the child takes over, and the parent closes
+//! 4. the directory records the entry at which the copy was made; the child takes over, and the parent closes
 //! 5. the directory moves the slots, and the parent resumes
 //! ```
 //! Customers who move are blocked from the second line on, for as long as it takes to copy the changes since
@@ -16,7 +16,7 @@ use super::Round;
 use crate::directory::{DirectoryChange, ShardSplit, SplitChange, SplitOutcome};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::PeerRequest;
+use crate::peer_request::{PeerRequest, ShardQuestion};
 use crate::shard::books::split_command::{SplitCommand, kind};
 use bytes::Bytes;
 use fen_net::NodeId;
@@ -63,7 +63,7 @@ impl Round<'_> {
             }
             // An abort must know whether customers may be blocked, so the intent is recorded first.
             if self.directory.has_balancer() && !shard_split.is_releasing {
-                self.change(&DirectoryChange::Split { group, change: SplitChange::Release }).await;
+                self.change(&DirectoryChange::Split { group, change: SplitChange::Release { parent } }).await;
                 return Ok(format!("all its nodes have a copy of shard {parent}"));
             }
             self.submit_split_command(parent_id, kind::RELEASE, group, shard_split).await?;
@@ -82,10 +82,22 @@ impl Round<'_> {
             self.change(&DirectoryChange::Whole { group }).await;
             return Ok("its replicas are complete".to_owned());
         }
+        if self.directory.has_balancer() && shard_split.copied_at.is_none() {
+            return self.record_copy(group, parent).await;
+        }
         self.submit_split_command(child_id, kind::TAKE_OVER, parent, shard_split).await?;
         self.submit_split_command(parent_id, kind::CLOSE, group, shard_split).await?;
         self.change(&DirectoryChange::Open { group }).await;
         Ok(format!("it has taken over from shard {parent}"))
+    }
+
+    /// Records the origin of the new shard, from which a standby or a restore reproduces it.
+    async fn record_copy(&mut self, group: u32, parent: u32) -> Result<String, ServeError> {
+        let response = self.call(GroupId(group), &PeerRequest::Read(ShardQuestion::CopiedAt)).await?;
+        let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
+        let at = at.map_err(|_| ServeError::Unavailable("cannot read the new shard's origin".to_owned()))?;
+        self.change(&DirectoryChange::Split { group, change: SplitChange::Copied { parent, at } }).await;
+        Ok(format!("it starts from entry {at} of shard {parent}"))
     }
 
     /// If the split must restart, returns the node that has stalled it and the nodes of the next attempt.

@@ -48,13 +48,17 @@ pub(super) fn write(
     value: &impl Serialize,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    let mut bytes = serde_json::to_vec(value).expect("plain data always serialises");
-    bytes.push(b'\n');
-    files::put(disk, path, &bytes, writer)
+    files::put(disk, path, &encode(value), writer)
 }
 
-/// Writes a fence to a cluster's archive and returns it. If another site has already fenced the cluster,
-/// returns that site's fence.
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    let mut bytes = serde_json::to_vec(value).expect("plain data always serialises");
+    bytes.push(b'\n');
+    bytes
+}
+
+/// Writes a fence to a cluster's archive and returns it. The write is conditional: if another site has already fenced the
+/// cluster, returns that site's fence.
 pub(super) fn put(
     disk: &dyn Disk,
     cluster: u128,
@@ -62,9 +66,20 @@ pub(super) fn put(
     writer: u64,
 ) -> Result<SiteFence, ArchiveError> {
     let path = cluster_dir(cluster).join(FENCE);
-    match read::<SiteFence>(disk, &path)?.filter(|existing| !existing.site.is_empty()) {
-        Some(existing) => Ok(existing),
-        None => write(disk, &path, fence, writer).map(|()| fence.clone()),
+    let created = fen_objects::create_exclusive(disk, &path, &encode(fence));
+    if created.is_ok() {
+        return Ok(fence.clone());
+    }
+    match read::<SiteFence>(disk, &path) {
+        Ok(Some(existing)) if !existing.site.is_empty() => Ok(existing),
+        Ok(None) => created
+            .map(|()| fence.clone())
+            .map_err(|source| ArchiveError::Io { file: path.display().to_string(), source }),
+        // An empty file is left by a writer that crashed.
+        Err(error) if !log_archive::read_file(disk, &path)?.is_some_and(|bytes| bytes.is_empty()) => {
+            Err(error)
+        }
+        Ok(Some(_)) | Err(_) => write(disk, &path, fence, writer).map(|()| fence.clone()),
     }
 }
 

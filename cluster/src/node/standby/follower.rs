@@ -8,13 +8,18 @@
 //! **Taking over.** The standby writes a fence into the primary's archive, unless it already knows that data would be lost. It keeps applying
 //! the archive until `promotion.rs` allows the takeover. Then the shards accept writes, and last the directory records the takeover.
 
+mod shard_copy;
+
 use super::fence;
 use super::position::Progress;
 use super::progress;
 use super::promotion::{Evidence, PromotionDecision};
 use super::source_log::SourceLog;
+use super::splits::SplitOutlook;
 use super::state::SiteState;
-use crate::directory::{Directory, DirectoryChange, FollowedEntry, IDLE, SiteChange, SiteFence, Standby};
+use crate::directory::{
+    Directory, DirectoryChange, FollowedEntry, IDLE, SiteChange, SiteFence, SplitCopy, Standby,
+};
 use crate::entry_batch::followed;
 use crate::error::ServeError;
 use crate::node::log_archive;
@@ -24,7 +29,7 @@ use crate::shard::machine::followed::propose::FollowedEntries;
 use data_encoding::HEXLOWER;
 use fen_api::cluster_status::name;
 use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};
-use fen_store::disk::{Disk, RealDisk};
+use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveError, LogOwner};
 use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
@@ -74,6 +79,13 @@ pub(crate) struct Follower {
     promotion_blocked: Option<String>,
     /// When progress was last reported to the primary.
     reported_at: Instant,
+    /// The copy that a split of the primary requires next, according to the last read.
+    next_copy: Option<SplitCopy>,
+    /// The new shard of the split whose outcome the standby is waiting for, and the log time before which all logs are
+    /// complete.
+    awaited_split: Option<(u32, u64)>,
+    /// The new shard of a split that the primary will never finish.
+    abandoned_split: Option<u32>,
 }
 
 /// The entries of all groups up to one point in time.
@@ -96,6 +108,9 @@ impl Follower {
             obstacle: None,
             promotion_blocked: None,
             reported_at: Instant::now(),
+            next_copy: None,
+            awaited_split: None,
+            abandoned_split: None,
         }
     }
 
@@ -138,14 +153,23 @@ impl Follower {
     }
 
     /// The followed cluster's archive and id.
-    fn source(&self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), String> {
+    fn source(&mut self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), String> {
         let cluster = u128::from_str_radix(&standby.cluster, 16).map_err(|error| error.to_string())?;
-        Ok((self.archive.clone().unwrap_or_else(|| Arc::new(RealDisk::shared(&standby.archive))), cluster))
+        if let Some(disk) = &self.archive {
+            return Ok((disk.clone(), cluster));
+        }
+        let opened = fen_objects::open_archive(&standby.archive);
+        let opened = opened.map_err(|error| format!("{}: {error}", standby.archive.display()));
+        self.obstacle = opened.as_ref().err().cloned();
+        Ok((self.archive.insert(opened?).clone(), cluster))
     }
 
     /// Runs one round, or returns an error message.
-    async fn run_round(&mut self, standby: &Standby, directory: &Directory) -> Result<(), String> {
+    async fn run_round(&mut self, standby: &Standby, directory: &Arc<Directory>) -> Result<(), String> {
         let (disk, cluster) = self.source(standby)?;
+        if let Some(split) = directory.active_split().filter(|split| !split.is_whole) {
+            return self.finish_copy(split.shard.group).await;
+        }
         let (is_promoted, term) = (standby.promoted_at.is_some(), directory.term + 1);
         // A previous leader has already started the final step of the failover.
         if is_promoted && self.shard_positions(directory).await?.values().any(|(position, _)| *position == 0)
@@ -154,27 +178,47 @@ impl Follower {
             let stopped_at = self.stopped_at(&disk, cluster).await;
             return self.take_over(standby, directory, stopped_at).await;
         }
-        if self.logs.is_empty() {
+        if !self.logs.keys().eq(standby.places.keys()) {
             let log = |(group, position): (&u32, &u64)| {
                 (*group, SourceLog::after(LogOwner { cluster, group: *group }, *position, standby.reached))
             };
             self.logs = standby.places.iter().map(log).collect();
         }
-        let read = self.read_round(&disk, standby).await;
+        let read = self.read_round(&disk, standby, directory).await;
+        if let Some(copy) = self.next_copy.take()
+            && self.logs.get(&copy.parent).is_some_and(|parent| {
+                parent.last_released() > copy.at || standby.places.get(&copy.parent) == Some(&copy.at)
+            })
+        {
+            self.logs.clear();
+            let parts = read.ok().flatten().map(|round| round.parts).unwrap_or_default();
+            return self.start_copy(copy, parts.get(&copy.parent).map_or(&[][..], Vec::as_slice)).await;
+        }
         // The fence is irreversible, so it waits while the takeover is known to lose data.
         if is_promoted && (self.obstacle.is_none() || standby.accepts_data_loss) {
             self.fence_other_site(&disk, cluster, standby, term).await?;
         }
         let entered = if let Ok(Some(round)) = &read {
-            self.apply_round(round, standby, directory).await?;
+            self.apply_round(round, standby).await?;
             self.advanced_at = Instant::now();
             true
         } else {
             false
         };
-        if !is_promoted {
-            return read.map(drop);
+        if is_promoted || self.awaited_split.is_some() {
+            self.consider_takeover((disk, cluster), standby, directory, entered).await?;
         }
+        read.map(drop)
+    }
+
+    /// Takes over if the promotion allows it. `entered` says whether this round has applied entries.
+    async fn consider_takeover(
+        &mut self,
+        (disk, cluster): (Arc<dyn Disk>, u128),
+        standby: &Standby,
+        directory: &Directory,
+        entered: bool,
+    ) -> Result<(), String> {
         let stopped_at = self.stopped_at(&disk, cluster).await;
         let interval = self.run_blocking(move || log_archive::interval(&*disk, cluster)).await.ok().flatten();
         let evidence = Evidence {
@@ -188,17 +232,27 @@ impl Follower {
             since_progress: self.advanced_at.elapsed(),
         };
         let decision = evidence.decide(standby.accepts_data_loss);
+        let is_primary_gone = evidence.expects_nothing_more(standby.accepts_data_loss);
         self.promotion_blocked = None;
+        if let Some((group, complete_until)) = self.awaited_split
+            && (is_primary_gone || stopped_at.is_some_and(|stopped_at| stopped_at < complete_until))
+        {
+            tracing::warn!(shard = group, "the other site has stopped during a split: abandoning it");
+            self.abandoned_split = Some(group);
+            return Ok(());
+        }
         match decision {
+            _ if standby.promoted_at.is_none() => {}
             // After new entries `standby` is out of date; the next round decides again.
-            PromotionDecision::TakeOver if !entered => {
-                self.fence_other_site(&self.source(standby)?.0, cluster, standby, term).await?;
+            PromotionDecision::TakeOver if !entered && self.awaited_split.is_none() => {
+                let (disk, _) = self.source(standby)?;
+                self.fence_other_site(&disk, cluster, standby, directory.term + 1).await?;
                 return self.take_over(standby, directory, stopped_at).await;
             }
             PromotionDecision::Blocked(reason) => self.promotion_blocked = Some(reason),
             PromotionDecision::TakeOver | PromotionDecision::Wait => {}
         }
-        read.map(drop)
+        Ok(())
     }
 
     /// The primary's confirmation of the fence, if it has arrived.
@@ -270,7 +324,7 @@ impl Follower {
 
     /// Returns each shard's position in the replicated log and the end of its feed.
     async fn shard_positions(&self, directory: &Directory) -> Result<BTreeMap<u32, (u64, String)>, String> {
-        let requests = directory.shards.iter().map(async |shard| {
+        let requests = directory.groups().map(async |shard| {
             Ok::<_, String>((shard.group, self.append(shard.group, FollowedEntries::default()).await?))
         });
         Ok(try_join_all(requests).await?.into_iter().collect())
@@ -287,24 +341,26 @@ impl Follower {
 
     /// Reads the new entries of all logs up to a common point in time, or returns `None` if that point has
     /// not advanced.
-    async fn read_round(&mut self, disk: &Arc<dyn Disk>, standby: &Standby) -> Result<Option<Round>, String> {
-        let (mut logs, disk) = (std::mem::take(&mut self.logs), disk.clone());
-        let reached = standby.reached;
+    async fn read_round(
+        &mut self,
+        disk: &Arc<dyn Disk>,
+        standby: &Standby,
+        directory: &Arc<Directory>,
+    ) -> Result<Option<Round>, String> {
+        let (mut logs, disk, directory) = (std::mem::take(&mut self.logs), disk.clone(), directory.clone());
+        let (reached, abandoned) = (standby.reached, self.abandoned_split);
+        (self.next_copy, self.awaited_split) = (None, None);
         let read = move || {
             for log in logs.values_mut() {
                 log.read_new(&*disk)?;
             }
-            let complete_until = logs.values().map(SourceLog::complete_until).min().unwrap_or(0);
-            let mut until = complete_until.saturating_sub(1).min(reached.saturating_add(ROUND_SPAN_NS_MAX));
-            let adds_shard = |entry: &CommittedEntry| {
-                let change =
-                    entry.entry_batch().map(|entry_batch| DirectoryChange::decode(&entry_batch.body));
-                change.is_some_and(|change| change.is_ok_and(|change| change.adds_shard()))
+            let splits = SplitOutlook::of(&directory, &logs, abandoned);
+            let complete = |(group, log): (&u32, &SourceLog)| {
+                log.complete_until().max(splits.idle_until.get(group).map_or(0, |time| time + 1))
             };
-            let split = logs.get(&0).and_then(|log| log.first_time(adds_shard));
-            let is_split = split.is_some();
-            let is_at_split = split.is_some_and(|at| until >= at);
-            until = split.map_or(until, |at| until.min(at - 1));
+            let complete_until = logs.iter().map(complete).min().unwrap_or(0);
+            let until = complete_until.saturating_sub(1).min(reached.saturating_add(ROUND_SPAN_NS_MAX));
+            let until = until.min(splits.limit.unwrap_or(u64::MAX));
             let parts = if until > reached {
                 logs.iter_mut().map(|(group, log)| (*group, log.take(until))).collect()
             } else {
@@ -312,12 +368,13 @@ impl Follower {
             };
             // List the directories only if no entries arrived.
             let has_any = !parts.is_empty() || logs.values().any(|log| log.exists_in(&*disk));
-            Ok((logs, until, parts, (is_split, is_at_split), has_any))
+            Ok((logs, (until, complete_until), parts, splits, has_any))
         };
         let read = self.run_blocking(read).await;
         self.obstacle = read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
-        let (logs, until, parts, (is_split, is_at_split), has_any) = read?;
-        self.logs = logs;
+        let (logs, (until, complete_until), parts, splits, has_any) = read?;
+        (self.logs, self.next_copy) = (logs, splits.copy);
+        self.awaited_split = splits.awaited.map(|group| (group, complete_until));
         let newest = self.logs.values().map(SourceLog::newest).max().unwrap_or(0);
         if newest > self.newest.0 {
             self.newest = (newest, Instant::now());
@@ -332,8 +389,14 @@ impl Follower {
             self.obstacle = Some(error.clone());
             return Err(error);
         }
-        let split = "the other site has added a shard: reinitialise the standby from a backup taken after that \
-             (fen cluster follow)";
+        let split = splits.obstacle.map(|reason| (reason, splits.limit.is_some_and(|limit| until >= limit)));
+        self.check_obstacles(split, parts.is_empty())?;
+        Ok((!parts.is_empty()).then_some(Round { until, parts }))
+    }
+
+    /// Records why the archive cannot be applied to its end, and returns an error if that has stopped the standby.
+    /// `split` describes a split that cannot be followed, and whether the standby has reached it.
+    fn check_obstacles(&mut self, split: Option<(String, bool)>, is_stopped: bool) -> Result<(), String> {
         let blocked =
             self.logs.iter().find_map(|(group, log)| Some(format!("{}: {}", name(*group), log.blocked()?)));
         let gap = self.logs.iter().find_map(|(group, log)| {
@@ -343,14 +406,14 @@ impl Follower {
                 name(*group)
             ))
         });
-        self.obstacle = is_split.then(|| split.to_owned()).or_else(|| blocked.clone()).or(gap);
-        if let Some(error) = is_at_split.then(|| split.to_owned()).or(blocked).filter(|_| parts.is_empty()) {
+        self.obstacle = split.clone().map(|(reason, _)| reason).or_else(|| blocked.clone()).or(gap);
+        let reached_split = split.and_then(|(reason, is_reached)| is_reached.then_some(reason));
+        if let Some(error) = reached_split.or(blocked).filter(|_| is_stopped) {
             return Err(error);
         }
+        let is_stalled = is_stopped && self.advanced_at.elapsed() > GAP_TIMEOUT;
         let missing = self.logs.iter().find_map(|(group, log)| Some((*group, log.missing()?)));
-        if let Some((group, entry)) =
-            missing.filter(|_| parts.is_empty() && self.advanced_at.elapsed() > GAP_TIMEOUT)
-        {
+        if let Some((group, entry)) = missing.filter(|_| is_stalled) {
             return Err(format!(
                 "entry {entry} of {} is missing from the archive, but later entries are present. \
                  Unless its copy is delayed, the other site's archive has a gap: reinitialise the \
@@ -358,17 +421,17 @@ impl Follower {
                 name(group)
             ));
         }
-        Ok((!parts.is_empty()).then_some(Round { until, parts }))
+        match self.awaited_split.filter(|_| is_stalled) {
+            Some((group, _)) => Err(format!(
+                "waiting for the other site to create shard {group}: complete its split, or run fen cluster cancel-split there"
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Applies a round: each shard's part first, then the cluster directory's.
-    async fn apply_round(
-        &self,
-        round: &Round,
-        standby: &Standby,
-        directory: &Directory,
-    ) -> Result<(), String> {
-        let shards = directory.shards.iter().map(|shard| shard.group);
+    async fn apply_round(&self, round: &Round, standby: &Standby) -> Result<(), String> {
+        let shards = standby.places.keys().copied().filter(|group| *group != 0);
         let appends = shards.map(async |group| {
             let part = round.parts.get(&group).map_or(&[][..], Vec::as_slice);
             let expected = self.logs.get(&group).map_or(0, SourceLog::last_released);
@@ -447,8 +510,10 @@ impl Follower {
             }
         }
         let end = || FollowedEntries { entries: Vec::new(), is_end: true };
-        try_join_all(directory.shards.iter().map(|shard| self.append(shard.group, end()))).await?;
-        let feeds = shard_positions.iter().map(|(group, (_, feed))| format!("{group}:{feed}"));
+        try_join_all(directory.groups().map(|shard| self.append(shard.group, end()))).await?;
+        // The primary's feed may not know a shard that is still being created.
+        let open = shard_positions.iter().filter(|(group, _)| directory.slot_count(GroupId(**group)) > 0);
+        let feeds = open.map(|(group, (_, feed))| format!("{group}:{feed}"));
         let feed = feeds.collect::<Vec<_>>().join(",");
         let fence_error = match stopped_at {
             Some(_) => String::new(),

@@ -62,6 +62,11 @@ impl Evidence<'_> {
         }
     }
 
+    /// Whether the standby must make do with what the archive holds now.
+    pub(super) fn expects_nothing_more(&self, accepts_data_loss: bool) -> bool {
+        self.since_fence > self.silence() && (accepts_data_loss || self.since_activity > self.silence())
+    }
+
     /// After this long without a write to its archive, the primary is presumed down.
     fn silence(&self) -> Duration {
         self.archive_interval.unwrap_or(ARCHIVE_INTERVAL_DEFAULT).saturating_add(SILENCE_MARGIN)

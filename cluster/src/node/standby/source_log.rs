@@ -180,9 +180,12 @@ impl SourceLog {
         Ok(furthest.map(|(first, last)| LogRange { first, last, time: 0, bytes: 0 }))
     }
 
-    /// Returns the log time of the first buffered entry that matches the predicate.
-    pub(super) fn first_time(&self, predicate: impl Fn(&CommittedEntry) -> bool) -> Option<u64> {
-        self.buffered.iter().find(|entry| predicate(entry)).map(|entry| self.time_of(entry))
+    /// Returns the entries that have not been released, each with the earliest cut that includes it.
+    pub(super) fn buffered(&self) -> impl Iterator<Item = (u64, &CommittedEntry)> {
+        self.buffered.iter().scan(self.latest, |latest, entry| {
+            *latest = self.time_of(entry).max(*latest);
+            Some((*latest, entry))
+        })
     }
 
     /// Releases the entries up to the log time `until`.

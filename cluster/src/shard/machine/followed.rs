@@ -19,14 +19,31 @@ use std::ops::Range;
 /// The byte range in the [`TIME_PAGE`] that holds the index of the last followed entry, or 0 for none.
 const FOLLOWED_INDEX_RANGE: Range<usize> = 16..24;
 
-/// Reads a checkpoint's latest log time (0 if unknown) and its position in the followed log.
-pub(super) fn read_times(checkpoint: &Generation) -> io::Result<(u64, Option<u64>)> {
+/// The byte range in the [`TIME_PAGE`] that holds the entry of the parent's log at which the shard was copied.
+const COPIED_AT_RANGE: Range<usize> = 24..32;
+
+fn number_in(page: &[u8], range: Range<usize>) -> u64 {
+    page[range].first_chunk().map_or(0, |number| u64::from_le_bytes(*number))
+}
+
+/// Reads a checkpoint's latest log time (0 if unknown), its position in the followed log, and the entry at which it was
+/// copied.
+pub(super) fn read_times(checkpoint: &Generation) -> io::Result<(u64, Option<u64>, u64)> {
     let mut page = vec![0; PAGE_BYTES];
     if !checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other)? {
-        return Ok((0, None));
+        return Ok((0, None, 0));
     }
-    let index = page[FOLLOWED_INDEX_RANGE].first_chunk().map_or(0, |index| u64::from_le_bytes(*index));
-    Ok((log_time_in(&page), Some(index).filter(|index| *index != 0)))
+    Ok((log_time_in(&page), followed_in(&page), number_in(&page, COPIED_AT_RANGE)))
+}
+
+/// Returns the last followed entry in a checkpoint's [`TIME_PAGE`].
+pub(crate) fn followed_in(page: &[u8]) -> Option<u64> {
+    Some(number_in(page, FOLLOWED_INDEX_RANGE)).filter(|index| *index != 0)
+}
+
+/// Records in a checkpoint's [`TIME_PAGE`] the entry of the parent's log at which the shard was copied.
+pub(crate) fn set_copied_at(page: &mut [u8], index: u64) {
+    page[COPIED_AT_RANGE].copy_from_slice(&index.to_le_bytes());
 }
 
 /// Sets or clears the last followed entry in a checkpoint's [`TIME_PAGE`].
@@ -35,6 +52,11 @@ pub(crate) fn set_followed(page: &mut [u8], followed: Option<u64>) {
 }
 
 impl ShardMachine {
+    /// Returns the entry of its parent's log at which a split copied this shard, or 0 if that is unknown.
+    pub(crate) fn copied_at(&self) -> u64 {
+        self.copied_at
+    }
+
     /// Stops following, so that the shard serves clients itself from now on.
     pub(crate) fn stop_following(&mut self) {
         self.followed = None;

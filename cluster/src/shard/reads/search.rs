@@ -109,9 +109,8 @@ impl ShardReader<'_> {
         let links = to.map(|to| (self.proposer.archive_paths(Path::new(&to)), to));
         let moved = self.history(move |past| {
             if let Some((Some((current_path, new_path)), to)) = &links
-                && let Err(error) = relocate_archive(current_path, new_path, Path::new(to))
+                && let Err(error) = redirect_archive(current_path, new_path, Path::new(to))
             {
-                let error = format!("{to}: {error}: the directory must exist and be writable by the node");
                 return Ok(wire::MemberArchived { fault: error, ..wire::MemberArchived::default() });
             }
             let begin = searching::booked_in(past, Period::Booked { first: date, last: date })?;
@@ -132,6 +131,21 @@ impl ShardReader<'_> {
         });
         Ok(encoded(&moved.await?))
     }
+}
+
+/// Makes a shard's archive continue at `new_path`, which is below the directory or URL `base`.
+fn redirect_archive(current_path: &Path, new_path: &Path, base: &Path) -> Result<(), String> {
+    let to = base.display();
+    if fen_objects::is_url(base) {
+        return fen_objects::set_history_url(current_path, new_path)
+            .map_err(|error| format!("{to}: {error}"));
+    }
+    if fen_objects::has_history_url(current_path) {
+        return Err("the old history of this replica is in a bucket: omit --to".to_owned());
+    }
+    fen_objects::check_mount(base)?;
+    relocate_archive(current_path, new_path, base)
+        .map_err(|error| format!("{to}: {error}: the directory must exist and be writable by the node"))
 }
 
 /// Replaces an archive directory with a symbolic link to another location. Its contents are copied over and

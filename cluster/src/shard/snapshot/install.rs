@@ -1,6 +1,7 @@
 //! Installs a snapshot of another replica's shard (`snapshot.rs`) in place of the local ledger.
 
 use crate::shard;
+use crate::shard::machine::followed::{followed_in, set_copied_at, set_followed};
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::{Contents, HEAD_BYTES, PagePart, SegmentPart, contents_length_of};
 use bytes::Bytes;
@@ -48,14 +49,37 @@ pub(crate) fn read_contents(bytes: Bytes) -> io::Result<Contents> {
     Contents::decode(bytes).ok_or_else(|| invalid_snapshot("malformed contents list"))
 }
 
+/// The start of a new shard's log, whose state is a copy of another shard's.
+pub(crate) struct CopyStart {
+    pub(crate) mark: SnapshotMark,
+    /// On a standby: the entry of the followed log at which the parent must be.
+    pub(crate) followed: Option<u64>,
+}
+
+impl CopyStart {
+    /// Turns the parent's page of log positions into the new shard's.
+    fn rewrite(&self, page: &mut [u8], parent_header: &[u8]) -> io::Result<()> {
+        let Some(start) = self.mark.position else { return Ok(()) };
+        if followed_in(page) != self.followed {
+            return Err(io::Error::other(
+                "the parent shard is not at the entry at which the primary copied it",
+            ));
+        }
+        let own = shard::read_meta(parent_header)?.position.map_or(0, |position| position.index);
+        set_copied_at(page, self.followed.unwrap_or(own));
+        set_followed(page, self.followed.map(|_| start.index));
+        Ok(())
+    }
+}
+
 /// Durably writes a snapshot's checkpoint into an empty shard directory, and adds the missing segments to the
-/// journal. If a mark is given, the ledger belongs to another group from then on. Parts that do not match
+/// journal. With `copy`, the ledger belongs to another group from then on. Parts that do not match
 /// their hash are rejected.
 pub(crate) fn unpack(
     content: &dyn StateSnapshotContent,
     target_dir: &ShardDir,
     journal: &Journal,
-    mark: Option<&SnapshotMark>,
+    copy: Option<&CopyStart>,
 ) -> io::Result<()> {
     let mut head = vec![0; HEAD_BYTES];
     content.read(0, &mut head)?;
@@ -64,8 +88,8 @@ pub(crate) fn unpack(
     let mut offset = listing.len() as u64;
     let contents = read_contents(Bytes::from(listing))?;
     let mut header = contents.header.to_vec();
-    if let Some(mark) = mark {
-        shard::set_meta(&mut header, mark)?;
+    if let Some(copy) = copy {
+        shard::set_meta(&mut header, &copy.mark)?;
     }
     let mut store = target_dir.store()?;
     let tables = contents.pages.iter().map(|page| page.id.table);
@@ -75,6 +99,10 @@ pub(crate) fn unpack(
         content.read(offset, &mut page)?;
         if SnapshotPart::of(&page).hash != *hash {
             return Err(invalid_snapshot("page does not match its hash"));
+        }
+        // A wrong copy is rejected here, before any of its segments enters the journal.
+        if let Some(copy) = copy.filter(|_| *id == shard::TIME_PAGE) {
+            copy.rewrite(&mut page, &contents.header)?;
         }
         draft.put(*id, &page).map_err(from_checkpoint_error)?;
         offset += PAGE_BYTES as u64;

@@ -1,0 +1,195 @@
+//! Reproduces a shard split from the logs, on a standby or in a point-in-time restore.
+//!
+//! A new shard starts as a copy of its parent after one entry of the parent's log. The directory's log records that entry
+//! before the new shard takes over, so a reader can make the same copy and then apply the new shard's own log.
+//!
+//! ```text
+//! the directory's log    a standby's directory
+//! release                has the split as aborted: if the site takes over now, the parent resumes
+//! copied                 (already has it as active: the follower made the copy when the parent reached that entry)
+//! open                   moves the slots
+//! done                   forgets the split
+//! ```
+//! A standby takes only these facts from the primary. They hold whether or not the primary's directory accepted the entry,
+//! and the standby chooses its own nodes.
+
+use super::{Directory, DirectoryChange, ShardEntry, ShardSplit, SplitChange, SplitOutcome};
+use fen_net::INITIAL_BEHAVIOUR;
+use fen_raft::GroupId;
+use serde::{Deserialize, Serialize};
+
+/// The entry of a new shard's log that stands for the copy. Its own entries follow.
+pub(crate) const COPY_INDEX: u64 = 1;
+
+/// The origin of a shard that a split created.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct SplitCopy {
+    /// The new shard.
+    pub(crate) group: u32,
+    pub(crate) parent: u32,
+    /// The last entry of the parent's log that the copy contains; 0 if an earlier release made the copy.
+    pub(crate) at: u64,
+}
+
+/// A step of a split, as the directory's log records it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum SplitEvent {
+    Requested,
+    Release { group: u32, parent: u32 },
+    Copied(SplitCopy),
+    Open(u32),
+    Done(u32),
+}
+
+impl SplitEvent {
+    pub(crate) fn of(change: &DirectoryChange) -> Option<Self> {
+        if let DirectoryChange::Asked { change, .. } = change {
+            return Self::of(change);
+        }
+        if let DirectoryChange::Split { group, change } = change {
+            return match *change {
+                SplitChange::Release { parent } => Some(Self::Release { group: *group, parent }),
+                SplitChange::Copied { parent, at } => {
+                    Some(Self::Copied(SplitCopy { group: *group, parent, at }))
+                }
+                SplitChange::Cancel | SplitChange::Restart { .. } => None,
+            };
+        }
+        if let DirectoryChange::Open { group } = change {
+            return Some(Self::Open(*group));
+        }
+        if let DirectoryChange::SplitDone { group } = change {
+            return Some(Self::Done(*group));
+        }
+        matches!(change, DirectoryChange::AddShard { .. }).then_some(Self::Requested)
+    }
+}
+
+impl Directory {
+    /// On a standby: applies a step of the primary's split.
+    pub(super) fn follow_split(&mut self, event: SplitEvent) {
+        match event {
+            SplitEvent::Release { group, parent } if group >= self.next_shard() => {
+                self.expect_split(group, parent)
+            }
+            SplitEvent::Open(group) => self.open_shard(group),
+            SplitEvent::Done(group) => {
+                self.shard_split.take_if(|split| split.end.is_some() && split.shard.group == group);
+                self.given_up = self.given_up.max(group);
+            }
+            SplitEvent::Requested | SplitEvent::Release { .. } | SplitEvent::Copied(_) => {}
+        }
+    }
+
+    fn expect_split(&mut self, group: u32, parent: u32) {
+        let shard = ShardEntry {
+            group,
+            founders: Vec::new(),
+            holders: Vec::new(),
+            wanted: Vec::new(),
+            shelved: 0,
+            is_copy: true,
+            behaviour: INITIAL_BEHAVIOUR,
+            grants: 0,
+        };
+        self.shard_split = Some(ShardSplit {
+            shard,
+            parent,
+            slots: self.moving_slots(parent),
+            is_releasing: true,
+            let_go_at: None,
+            is_whole: false,
+            copied_at: None,
+            end: Some(SplitOutcome::GivenUp),
+            restart_on: Vec::new(),
+        });
+        self.given_up = group;
+    }
+
+    /// On a standby: returns the shard of a split whose outcome the standby has not applied yet.
+    pub(crate) fn undecided_split(&self) -> Option<u32> {
+        let split = self.shard_split.as_ref().filter(|split| split.end == Some(SplitOutcome::GivenUp))?;
+        Some(split.shard.group)
+    }
+
+    /// On a standby: has the parent's nodes copy its ledger, which is at the followed entry `copy.at` from this site's own
+    /// entry `own_index` on.
+    pub(super) fn copy_followed_shard(&mut self, copy: SplitCopy, own_index: u64) -> Result<(), String> {
+        if self.shard(GroupId(copy.group)).is_some() {
+            return Ok(());
+        }
+        let nodes = self.shard(GroupId(copy.parent)).map(|parent| parent.wanted.clone());
+        let split = self.shard_split.as_mut().filter(|split| split.shard.group == copy.group);
+        let (Some(standby), Some(split), Some(nodes)) = (&mut self.standby, split, nodes) else {
+            return Err(format!("this site is not following a split that creates shard {}", copy.group));
+        };
+        (split.shard.founders, split.shard.holders, split.shard.wanted) =
+            (nodes.clone(), nodes.clone(), nodes);
+        (split.let_go_at, split.copied_at, split.end) = (Some(own_index), Some(copy.at), None);
+        standby.places.insert(copy.group, COPY_INDEX);
+        Ok(())
+    }
+
+    /// In a point-in-time restore: aborts a split whose new shard cannot have taken over yet. Returns `false` if the
+    /// split in progress can be neither aborted nor reproduced.
+    pub(super) fn abort_unrecorded_split(&mut self) -> bool {
+        let unrecorded =
+            self.shard_split.as_mut().filter(|split| split.end.is_none() && split.copied_at.is_none());
+        let Some(split) = unrecorded else { return true };
+        // Before behaviour version 6, the new shard took over without a record.
+        if split.is_whole && !split.is_releasing {
+            return false;
+        }
+        (split.end, self.given_up) = (Some(SplitOutcome::GivenUp), split.shard.group);
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{NodeEntry, Standby};
+
+    fn cluster(nodes: std::ops::RangeInclusive<u64>) -> Directory {
+        let entry =
+            |node| NodeEntry { peer_address: format!("p:{node}"), client_address: format!("c:{node}") };
+        let nodes = nodes.map(|node| (node, entry(node))).collect();
+        let mut directory = Directory::default();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
+        directory
+    }
+
+    #[test]
+    fn a_standby_on_other_nodes_ends_with_the_primarys_slots() {
+        let (mut primary, mut standby) = (cluster(1..=4), cluster(7..=9));
+        standby.standby = Some(Standby::from_backup(("north", "c0"), "archive".into(), ([(0, 1)].into(), 1)));
+        let split = |group, change| DirectoryChange::Split { group, change };
+        let log = [
+            DirectoryChange::AddShard { group: 3, nodes: vec![4, 1], from: 2 },
+            split(3, SplitChange::Release { parent: 2 }),
+            split(3, SplitChange::Restart { nodes: vec![1, 2] }),
+            DirectoryChange::SplitDone { group: 3 },
+            split(3, SplitChange::Release { parent: 2 }),
+            split(4, SplitChange::Release { parent: 2 }),
+            DirectoryChange::Whole { group: 4 },
+            split(4, SplitChange::Copied { parent: 2, at: 70 }),
+            DirectoryChange::Open { group: 4 },
+            DirectoryChange::SplitDone { group: 4 },
+        ];
+        let mut undecided = Vec::new();
+        for change in log {
+            let event = SplitEvent::of(&change);
+            let _rejected = primary.apply_change(change);
+            if let Some(SplitEvent::Copied(copy)) = event {
+                standby.copy_followed_shard(copy, 90).unwrap();
+            }
+            if let Some(event) = event {
+                standby.follow_split(event);
+            }
+            undecided.push(standby.undecided_split().unwrap_or(0));
+        }
+        assert_eq!(undecided, [0, 3, 3, 0, 0, 4, 4, 0, 0, 0]);
+        assert_eq!((&standby.slots, standby.next_shard(), &standby.shard_split), (&primary.slots, 5, &None));
+        assert_eq!(standby.shards[2].wanted, standby.shards[1].wanted);
+    }
+}

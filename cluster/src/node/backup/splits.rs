@@ -1,0 +1,40 @@
+//! Finds the shards that splits created after a backup. See `directory/followed_split.rs`.
+
+use super::BackupError;
+use crate::directory::{DirectoryChange, SplitCopy, SplitEvent};
+use crate::node::log_archive::{self, log_time_of};
+use fen_raft::GroupId;
+use fen_store::disk::Disk;
+use fen_store::log_archive::{LogOwner, LogRange};
+
+/// A split's step in the directory's log.
+#[derive(Clone, Copy)]
+pub(super) struct LoggedSplit {
+    pub(super) index: u64,
+    /// The latest log time in its file up to this entry.
+    pub(super) time: u64,
+    pub(super) event: SplitEvent,
+}
+
+impl LoggedSplit {
+    /// Returns the copy, if this entry records one that can be reproduced.
+    pub(super) fn copy(&self) -> Option<SplitCopy> {
+        if let SplitEvent::Copied(copy) = self.event { Some(copy).filter(|copy| copy.at > 0) } else { None }
+    }
+}
+
+/// Returns the steps of splits in one file of the directory's log.
+pub(super) fn splits_in(
+    disk: &dyn Disk,
+    cluster: u128,
+    file: &LogRange,
+) -> Result<Vec<LoggedSplit>, BackupError> {
+    let (mut time, mut splits) = (0, Vec::new());
+    for entry in log_archive::read(disk, LogOwner { cluster, group: GroupId::DIRECTORY.0 }, file)?.entries {
+        let Some(batch) = entry.entry_batch() else { continue };
+        time = log_time_of(GroupId::DIRECTORY, &batch).max(time);
+        let event = DirectoryChange::decode(&batch.body).ok().as_ref().and_then(SplitEvent::of);
+        splits.extend(event.map(|event| LoggedSplit { index: entry.position.index, time, event }));
+    }
+    Ok(splits)
+}

@@ -1,0 +1,115 @@
+//! The files of a backup directory, on a file system or in a bucket.
+
+use super::{BackupError, file_error};
+use fen_objects::Bucket;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Paths include the directory or URL, so that errors can name them.
+#[derive(Clone)]
+pub(super) struct Storage {
+    root: PathBuf,
+    /// For a URL: the bucket, or the reason why it cannot be opened.
+    bucket: Option<Result<Arc<dyn Bucket>, String>>,
+}
+
+impl std::fmt::Debug for Storage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Storage({})", self.root.display())
+    }
+}
+
+impl Storage {
+    pub(super) fn at(root: &Path) -> Self {
+        let open = || fen_objects::open_bucket(root).map_err(|error| error.to_string());
+        Self { root: root.to_owned(), bucket: fen_objects::is_url(root).then(open) }
+    }
+
+    /// Returns the bucket and the path within it, or `None` for a file system.
+    fn object<'a>(&'a self, path: &'a Path) -> io::Result<Option<(&'a dyn Bucket, &'a Path)>> {
+        match &self.bucket {
+            None => Ok(None),
+            Some(Ok(bucket)) => {
+                Ok(Some((&**bucket, path.strip_prefix(&self.root).map_err(io::Error::other)?)))
+            }
+            Some(Err(reason)) => Err(io::Error::other(reason.clone())),
+        }
+    }
+
+    /// Checks that backups can be written here safely, and creates the directory.
+    pub(super) fn prepare(&self, is_encrypted: bool) -> Result<(), BackupError> {
+        if self.bucket.is_none() {
+            fen_objects::check_mount(&self.root).map_err(BackupError::Rejected)?;
+            return fs::create_dir_all(&self.root).map_err(file_error(&self.root));
+        }
+        if is_encrypted {
+            return Ok(());
+        }
+        let url = self.root.display();
+        Err(BackupError::Rejected(format!(
+            "{url}: a backup in a bucket must be encrypted: specify the key with --key"
+        )))
+    }
+
+    pub(super) fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        self.object(path)?.map_or_else(|| fs::read(path), |(bucket, key)| bucket.get(key))
+    }
+
+    /// Reads the start of a file that has at least this many bytes.
+    pub(super) fn read_start(&self, path: &Path, bytes: u64) -> io::Result<Vec<u8>> {
+        if let Some((bucket, key)) = self.object(path)? {
+            return bucket.get_range(key, 0..bytes);
+        }
+        let mut start = Vec::new();
+        File::open(path)?.take(bytes).read_to_end(&mut start)?;
+        Ok(start)
+    }
+
+    pub(super) fn size(&self, path: &Path) -> io::Result<u64> {
+        match self.object(path)? {
+            Some((bucket, key)) => bucket.size(key),
+            None => Ok(fs::metadata(path)?.len()),
+        }
+    }
+
+    /// An unreachable server is an error, so that its files are not reported as missing.
+    pub(super) fn exists(&self, path: &Path) -> Result<bool, BackupError> {
+        match self.size(path) {
+            Err(error) if self.bucket.is_some() && error.kind() != io::ErrorKind::NotFound => {
+                Err(file_error(path)(error))
+            }
+            size => Ok(size.is_ok()),
+        }
+    }
+
+    /// Returns the names at the top of the directory.
+    pub(super) fn names(&self) -> io::Result<Vec<String>> {
+        if let Some((bucket, key)) = self.object(&self.root)? {
+            return bucket.list(key);
+        }
+        fs::read_dir(&self.root)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+    }
+
+    pub(super) fn remove(&self, path: &Path) -> io::Result<()> {
+        self.object(path)?.map_or_else(|| fs::remove_file(path), |(bucket, key)| bucket.remove(key))
+    }
+
+    /// Writes a file atomically and durably.
+    pub(super) fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
+        if let Some((bucket, key)) = self.object(path).map_err(file_error(path))? {
+            return bucket.put(key, bytes).map_err(file_error(path));
+        }
+        let directory = path.parent().unwrap_or(Path::new("."));
+        fs::create_dir_all(directory).map_err(file_error(directory))?;
+        let temporary_path = path.with_extension("draft");
+        let written = File::create(&temporary_path).and_then(|mut file| {
+            file.write_all(bytes)?;
+            file.sync_all()?;
+            fs::rename(&temporary_path, path)?;
+            File::open(directory)?.sync_all()
+        });
+        written.map_err(file_error(path))
+    }
+}

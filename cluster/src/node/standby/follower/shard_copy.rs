@@ -1,0 +1,38 @@
+//! The follower's part in a split: it holds the parent at one entry until a quorum of the new shard has its copy.
+//!
+//! Each node of the parent copies its own replica (`server.rs`). All copies are identical, so none of these nodes is
+//! essential. A node that misses the moment receives a snapshot later.
+
+use super::{Follower, ROUND_TIMEOUT, split_into_chunks};
+use crate::directory::{DirectoryChange, SiteChange, SplitCopy};
+use crate::peer_request::PeerRequest;
+use crate::shard::machine::followed::propose::FollowedEntries;
+use fen_raft::{CommittedEntry, GroupId};
+use tokio::time::Instant;
+
+impl Follower {
+    /// Applies the parent's entries up to the copy, and has its nodes make the copy.
+    pub(super) async fn start_copy(&self, copy: SplitCopy, part: &[CommittedEntry]) -> Result<(), String> {
+        let (SplitCopy { parent, at, .. }, mut position) = (copy, 0);
+        for chunk in split_into_chunks(&part[..part.partition_point(|entry| entry.position.index <= at)]) {
+            (position, _) = self.append(parent, chunk).await?;
+        }
+        if position != at {
+            return Err(format!("shard {parent}: at entry {position} of the replicated log, expected {at}"));
+        }
+        let deadline = Instant::now() + ROUND_TIMEOUT;
+        let response = self.router.request(GroupId(parent), &PeerRequest::ReadIndex, deadline).await;
+        let response = response.map_err(|error| format!("shard {parent}: {error}"))?;
+        let own_index = response.bytes.first_chunk().ok_or("malformed response from a shard")?;
+        self.change(SiteChange::CopyShard { copy, own_index: u64::from_le_bytes(*own_index) }).await
+    }
+
+    /// Waits until the new shard has a leader, which needs a quorum of copies, and releases the parent.
+    pub(super) async fn finish_copy(&self, group: u32) -> Result<(), String> {
+        let position = self.append(group, FollowedEntries::default()).await;
+        position.map_err(|error| format!("the copy for a split is not complete yet: {error}"))?;
+        let whole = DirectoryChange::Whole { group };
+        let changed = self.router.change(&whole, Instant::now() + ROUND_TIMEOUT).await;
+        changed.map_err(|error| format!("directory: {error}"))
+    }
+}

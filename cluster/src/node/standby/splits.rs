@@ -1,0 +1,97 @@
+//! Decides how far a standby may advance while the primary splits a shard. See `directory/followed_split.rs`.
+//!
+//! The standby must copy the parent at exactly the entry at which the primary did, and the primary records that entry only
+//! afterwards. So the standby stops where the parent is about to release its customers, until the directory's log shows the
+//! copy or the end of the split. If the primary stops in between, the standby abandons the split.
+
+use super::source_log::SourceLog;
+use crate::directory::{Directory, DirectoryChange, SplitCopy, SplitEvent};
+use fen_book::Behaviour;
+use std::collections::BTreeMap;
+
+const REINITIALISE: &str = "reinitialise the standby from a backup taken after that (fen cluster follow)";
+
+/// What the unapplied part of the directory's log means for the next round.
+#[derive(Default)]
+pub(super) struct SplitOutlook {
+    /// The latest log time that the round may include.
+    pub(super) limit: Option<u64>,
+    /// The copy that the standby has yet to make.
+    pub(super) copy: Option<SplitCopy>,
+    /// The new shard of the split whose outcome the standby is waiting for.
+    pub(super) awaited: Option<u32>,
+    /// Why the standby cannot get past `limit`.
+    pub(super) obstacle: Option<String>,
+    /// For each new shard, the log time before which its own log changes nothing.
+    pub(super) idle_until: BTreeMap<u32, u64>,
+}
+
+impl SplitOutlook {
+    /// `abandoned` is the new shard of a split that the primary will never finish.
+    pub(super) fn of(directory: &Directory, logs: &BTreeMap<u32, SourceLog>, abandoned: Option<u32>) -> Self {
+        let mut outlook = Self::default();
+        let (Some(standby), Some(log)) = (&directory.standby, logs.get(&0)) else { return outlook };
+        let (undecided, mut behaviour) = (directory.undecided_split(), directory.behaviour);
+        outlook.awaited = undecided.filter(|_| undecided != abandoned);
+        for (time, entry) in log.buffered() {
+            let Some(Ok(change)) = entry.entry_batch().map(|batch| DirectoryChange::decode(&batch.body))
+            else {
+                continue;
+            };
+            behaviour = behaviour.max(activated_behaviour(&change));
+            match SplitEvent::of(&change) {
+                Some(SplitEvent::Requested) if !Behaviour::new(behaviour).balances_replicas() => {
+                    outlook.block(
+                        time.saturating_sub(1),
+                        "the other site has added a shard before `fen cluster upgrade`",
+                    );
+                }
+                Some(SplitEvent::Release { group, .. }) if group >= directory.next_shard() => {
+                    outlook.stop_at(time.max(standby.reached + 1));
+                }
+                Some(SplitEvent::Copied(copy)) => {
+                    outlook.idle_until.entry(copy.group).or_insert(time);
+                    if undecided == Some(copy.group) {
+                        (outlook.copy, outlook.awaited) = (Some(copy), None);
+                    }
+                }
+                Some(SplitEvent::Done(group)) if undecided == Some(group) => outlook.awaited = None,
+                Some(_) | None => {}
+            }
+        }
+        if outlook.awaited.is_some() {
+            outlook.stop_at(standby.reached);
+        }
+        if let Some(copy) = outlook.copy {
+            let mut parent = logs.get(&copy.parent).into_iter().flat_map(SourceLog::buffered);
+            if standby.places.get(&copy.parent).is_none_or(|position| *position > copy.at) {
+                outlook.copy = None;
+                outlook.block(
+                    standby.reached,
+                    "the other site has completed a split that this site had abandoned",
+                );
+            } else if let Some((time, _)) = parent.find(|(_, entry)| entry.position.index == copy.at) {
+                // The site is then at a consistent cut for as long as the copy takes.
+                outlook.stop_at(time.max(standby.reached + 1));
+            }
+        }
+        outlook
+    }
+
+    fn stop_at(&mut self, time: u64) {
+        self.limit = Some(self.limit.map_or(time, |limit| limit.min(time)));
+    }
+
+    fn block(&mut self, time: u64, reason: &str) {
+        self.stop_at(time);
+        self.obstacle.get_or_insert_with(|| format!("{reason}: {REINITIALISE}"));
+    }
+}
+
+/// Returns the behaviour version that a change activates, or 0.
+fn activated_behaviour(change: &DirectoryChange) -> u16 {
+    if let DirectoryChange::Asked { change, .. } = change {
+        return activated_behaviour(change);
+    }
+    if let DirectoryChange::Behave { version } = change { *version } else { 0 }
+}
