@@ -36,7 +36,7 @@ pub(crate) struct Arguments {
     /// Move the journal segments whose records were all booked before this business date.
     #[arg(long, value_name = "DATE", value_parser = date)]
     before: Day,
-    /// The directory to move them to, on any file system; on a cluster it must exist on every node [default: journal/archive in the
+    /// The directory to move them to, on any file system; on a cluster it must exist on every node, or be an s3:// URL [default: journal/archive in the
     /// data directory].
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
@@ -92,6 +92,13 @@ fn archive_cluster(arguments: &Arguments, connection: &ClusterArgs, json: bool) 
 }
 
 fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit, Failure> {
+    if let Some(to) = &arguments.to {
+        if fen_objects::is_url(to) {
+            return Err(Failure::usage("only a cluster can move its history to an s3:// URL")
+                .help("specify a directory"));
+        }
+        fen_objects::check_mount(to).map_err(Failure::rejected)?;
+    }
     let ledger = open_existing(data)?;
     if let Some(to) = &arguments.to {
         link(&data.join("journal").join("archive"), to)?;

@@ -166,21 +166,52 @@ async fn a_planned_switchover_needs_a_standby_and_loses_nothing() {
 }
 
 #[tokio::test]
-async fn after_a_split_neither_fence_nor_promote_proceeds_without_accepting_the_loss() {
+async fn a_switchover_and_a_restore_after_splits_need_no_new_backup() {
     let mut sites = Sites::new().await;
     sites.follow("archive");
-    sites.succeed(PRIMARY, &["cluster", "add-shard", "--nodes", "1"]);
-    wait_until("the primary reports the standby", async || {
-        sites.status(PRIMARY)["troubles"].to_string().contains("cannot follow")
-    })
-    .await;
-    assert!(sites.rejected(PRIMARY, &FENCE).contains("added a shard"));
-    assert!(sites.rejected(STANDBY, &PROMOTE).contains("added a shard"));
+    for id in [2, 3] {
+        sites.succeed(PRIMARY, &["cluster", "add-shard", "--nodes", "1"]);
+        sites.pay(id);
+    }
+    let end = sites.await_archived().await;
+    sites.pay(4);
+    let switchover = ["cluster", "switchover", "--confirm", "north", "--to", &sites.address(STANDBY)];
+    for _repeated in 0..2 {
+        assert_eq!(sites.succeed(PRIMARY, &switchover)["lossless"], true);
+    }
+    sites.nodes.write_config(8, "feed");
+    sites.nodes.run_ok(&[
+        "cluster",
+        "restore",
+        "backup",
+        "--until",
+        &end,
+        "--archive",
+        "archive",
+        "node-8.toml",
+    ]);
+    sites.nodes.start(8);
+    for (node, credits) in [(STANDBY, 4), (8, 3)] {
+        assert!(sites.has_credits(node, credits));
+        assert_eq!(sites.status(node)["groups"].as_array().unwrap().len(), 4);
+        sites.succeed(node, &["verify"]);
+    }
+}
+
+#[tokio::test]
+async fn without_its_archive_neither_fence_nor_promote_proceeds_without_accepting_the_loss() {
+    let mut sites = Sites::new().await;
+    fs::create_dir(sites.nodes.directory().join("unmounted")).unwrap();
+    sites.follow("unmounted");
+    let switchover = ["cluster", "switchover", "--confirm", "north", "--to", &sites.address(STANDBY)];
+    assert!(sites.rejected(PRIMARY, &switchover).contains("contains no logs"));
+    assert!(sites.rejected(STANDBY, &PROMOTE).contains("contains no logs"));
     sites.pay(2);
     assert_eq!(sites.status(STANDBY)["standby"]["taking_over"], false);
 
     assert_eq!(sites.succeed(STANDBY, &PROMOTE_WITH_LOSS)["lossless"], false);
-    let lost = sites.run(PRIMARY, &["cluster", "fence", "--lost", "--successor", &sites.address(STANDBY)]);
+    let lost =
+        sites.run(PRIMARY, &[&FENCE[..], &["--lost", "--successor", &sites.address(STANDBY)]].concat());
     let lost: Value = serde_json::from_slice(&lost.stdout).unwrap_or_else(|_| panic!("{}", stderr(&lost)));
     assert_eq!(lost["payments"][0]["id"], "2", "{lost}");
 }

@@ -46,6 +46,8 @@ impl SeedTotals {
 const REGRESSION_SEEDS: &str = include_str!("../seeds.txt");
 /// Regression seeds for the two-site simulation.
 const SITE_REGRESSION_SEEDS: &str = include_str!("../site_seeds.txt");
+/// Regression seeds for recoveries after changes of the topology.
+const RECOVERY_REGRESSION_SEEDS: &str = include_str!("../recovery_seeds.txt");
 
 fn parse_seeds(list: &str) -> impl Iterator<Item = u64> {
     list.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok())
@@ -72,6 +74,8 @@ pub enum SeedKind {
     OldDisks,
     /// All seeds, simulating two sites.
     Sites,
+    /// All seeds, combining changes of the topology with a recovery.
+    Recovery,
 }
 
 impl SeedKind {
@@ -97,6 +101,7 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
     let (regression_seeds, arguments): (_, &[&str]) = match kind {
         SeedKind::Any | SeedKind::OldDisks => (parse_seeds(REGRESSION_SEEDS), &[]),
         SeedKind::Sites => (parse_seeds(SITE_REGRESSION_SEEDS), &["--sites"]),
+        SeedKind::Recovery => (parse_seeds(RECOVERY_REGRESSION_SEEDS), &["--recovery"]),
     };
     let new_seeds = (first..).filter(|seed| kind.includes(*seed)).zip(0..count).map(|(seed, _)| seed);
     let (mut totals, mut first_hash) = (SeedTotals::default(), None);

@@ -9,6 +9,7 @@
 //! it.
 
 mod checks;
+pub mod recovery;
 
 use crate::clients::{ClientContext, History, SimClient};
 use crate::marks;
@@ -65,6 +66,11 @@ struct TwoSiteRun {
     recovery_point_ms: u64,
     /// The standby's most recently reported lag.
     lag_ms: u64,
+}
+
+/// Returns a real directory for a run's backup and restore.
+fn scratch_directory(seed: u64) -> PathBuf {
+    std::env::temp_dir().join(format!("fen-sim-{}-{seed}", std::process::id()))
 }
 
 /// Collects all files under a directory, in order.
@@ -144,13 +150,24 @@ impl TwoSiteRun {
 
     /// Takes a backup and starts a standby from it.
     async fn start_standby(&mut self) -> Result<(), String> {
-        let directory = std::env::temp_dir().join(format!("fen-sim-{}-{}", std::process::id(), self.seed));
+        let directory = scratch_directory(self.seed);
         let result = self.start_standby_in(&directory).await;
         drop(std::fs::remove_dir_all(&directory));
         result
     }
 
     async fn start_standby_in(&mut self, directory: &Path) -> Result<(), String> {
+        self.take_backup(directory).await;
+        let standby = (None, STANDBY_SITE, Path::new("archive"));
+        let site = self.restore_site(directory, |backups, configs| {
+            backup::restore_standby(backups, standby, configs, None, &|_progress| {})
+        })?;
+        self.start_site(site).await;
+        self.trace.log("the standby is following");
+        Ok(())
+    }
+
+    async fn take_backup(&mut self, directory: &Path) {
         let backups = directory.join("backup");
         loop {
             let endpoint = self.client_context.random_endpoint(&mut self.rng);
@@ -166,6 +183,14 @@ impl TwoSiteRun {
             }
             self.supervise().await;
         }
+    }
+
+    /// Builds the second site on disks that `restore` writes from the backup.
+    fn restore_site(
+        &self,
+        directory: &Path,
+        restore: impl FnOnce(&Path, &[Config]) -> Result<backup::Restored, backup::BackupError>,
+    ) -> Result<SimCluster, String> {
         let primary = &self.sites[0];
         let (limits, shards, trace) = (primary.limits.clone(), primary.shards, self.trace.clone());
         let mut standby_site = SimCluster::build(!self.seed, NODES as u64, shards, limits, trace);
@@ -175,20 +200,22 @@ impl TwoSiteRun {
         let configs: Vec<Config> = (0..NODES)
             .map(|index| Config { data: directory.join(index.to_string()), ..standby_site.config(index) })
             .collect();
-        let archive = Path::new("archive");
-        backup::restore_standby(&backups, (None, STANDBY_SITE, archive), &configs, None, &|_progress| {})
-            .map_err(|fault| fault.to_string())?;
+        restore(&directory.join("backup"), &configs).map_err(|fault| fault.to_string())?;
         let primary_uptime_ms = i64::try_from(self.now_ms()).unwrap_or(0);
         for (index, config) in configs.iter().enumerate() {
             // The standby's clock started later.
             standby_site.hosts[index].clock.set_skew_ms(primary_uptime_ms);
             load(&config.data, &standby_site.hosts[index].disk, Path::new(""))
                 .map_err(|error| error.to_string())?;
-            standby_site.start(index).await;
         }
-        self.sites.push(standby_site);
-        self.trace.log("the standby is following");
-        Ok(())
+        Ok(standby_site)
+    }
+
+    async fn start_site(&mut self, mut site: SimCluster) {
+        for index in 0..NODES {
+            site.start(index).await;
+        }
+        self.sites.push(site);
     }
 
     fn now_ms(&self) -> u64 {
@@ -439,11 +466,19 @@ async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
 
 /// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
+    simulate(seed, verbose, async |trace| run_scenario(seed, trace).await)
+}
+
+fn simulate(
+    seed: u64,
+    verbose: bool,
+    scenario: impl AsyncFnOnce(&Trace) -> Result<u64, String>,
+) -> RunOutcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("building the runtime cannot fail");
     runtime.block_on(async {
         let trace = Trace::start(verbose);
-        let result = run_scenario(seed, &trace).await;
+        let result = scenario(&trace).await;
         if let Err(reason) = &result {
             trace.fail(reason);
         }

@@ -18,10 +18,10 @@ use std::path::PathBuf;
 
 The cluster need not run. Logs are kept back to the oldest backup, so delete old backups first (ops/runbooks/Backup.md).")]
 pub(super) struct Archive {
-    /// The directory with the backups.
+    /// The directory or s3:// URL with the backups.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
-    /// The directory with the log archive: `directory` under `[archive]` in the nodes' configuration.
+    /// The directory or s3:// URL with the log archive: `directory` under `[archive]` in the nodes' configuration.
     #[arg(long = "archive", value_name = "DIR")]
     logs: PathBuf,
     /// Delete archived logs that are older than every backup.

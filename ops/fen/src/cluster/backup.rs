@@ -29,6 +29,10 @@ impl KeyArguments {
         let keys = match (&self.key, &self.key_command) {
             (Some(file), _) => Some(Keys::from_file(file)),
             (None, Some(command)) => Some(Keys::from_command(command)),
+            (None, None) if fen_objects::is_url(path) => {
+                let keys = fen_objects::open_bucket(path).and_then(|_bucket| fen_objects::required_keys());
+                Some(Ok(keys.map_err(|error| Failure::usage(format!("{}: {error}", path.display())))?))
+            }
             (None, None) => None,
         };
         let keys = keys.transpose().map_err(|reason| Failure::usage(format!("key: {reason}")))?;
@@ -45,7 +49,7 @@ impl KeyArguments {
 The shards are reconciled: all money that left one shard must have arrived on another. Rerun the same command to resume an interrupted backup.
 Without --key, anyone with access to the directory can read the backup. ops/runbooks/Backup.md explains what else to back up and how to test a restore.")]
 pub(super) struct Backup {
-    /// The directory for the backup; it may have earlier ones.
+    /// The directory or s3:// URL for the backup; it may have earlier ones.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// Read all files in the directory, and copy damaged ones again. Without it each run reads a seventh, so that a week of nightly runs reads all.
@@ -71,7 +75,7 @@ To a point in time after the last backup, if the old nodes archived their logs:
 
 `fen cluster archive` shows the possible points in time.")]
 pub(super) struct Restore {
-    /// The directory with the backups.
+    /// The directory or s3:// URL with the backups.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// The configuration files of all nodes of the new cluster.
@@ -83,7 +87,7 @@ pub(super) struct Restore {
     /// Restore to this point in time, from the last backup before it and the archived logs.
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
-    /// The directory with the log archive [default: as the configuration says].
+    /// The directory or s3:// URL with the log archive [default: as the configuration says].
     #[arg(long, value_name = "DIR", requires = "until")]
     archive: Option<PathBuf>,
     /// Write only this node's data.

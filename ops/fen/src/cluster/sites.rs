@@ -1,9 +1,10 @@
-//! `fen cluster follow`, `promote` and `fence`: create a standby site, fail over to it, and fence the former
+//! `fen cluster follow`, `promote`, `fence` and `switchover`: create a standby site, move to it, and fence the former
 //! primary site.
 
 pub(super) mod fence;
 mod lost;
 pub(super) mod promote;
+pub(super) mod switchover;
 
 use super::Config;
 use super::backup::{KeyArguments, backup_error};
@@ -70,8 +71,8 @@ impl StandbySite {
         let dir = std::path::absolute(file).map_err(|error| invalid(error.to_string()))?;
         let dir = dir.parent().unwrap_or(Path::new("/"));
         Ok(Self {
-            backup: dir.join(site.backup),
-            archive: dir.join(site.archive),
+            backup: fen_objects::resolve(dir, &site.backup),
+            archive: fen_objects::resolve(dir, &site.archive),
             nodes: site.nodes.iter().map(|node| dir.join(node)).collect(),
             site: site.site,
         })

@@ -44,17 +44,17 @@ pub(crate) struct Fence {
     reach: ClusterArgs,
 }
 
-/// The site that `--successor` names.
-struct Successor {
-    reach: ClusterArgs,
-    client: Client,
+/// The site that takes this one's place.
+pub(super) struct Successor {
+    pub(super) reach: ClusterArgs,
+    pub(super) client: Client,
     /// `None` while it is still a standby.
-    takeover: Option<wire::TakeoverStatus>,
+    pub(super) takeover: Option<wire::TakeoverStatus>,
 }
 
 impl Successor {
-    async fn connect(arguments: &Fence, address: &str, cluster: &str) -> Result<Self, Failure> {
-        let reach = arguments.reach.with_endpoints(address);
+    pub(super) async fn connect(reach: &ClusterArgs, address: &str, cluster: &str) -> Result<Self, Failure> {
+        let reach = reach.with_endpoints(address);
         let client = reach.client()?;
         let status = client.status().await.map_err(failure)?;
         let takeover = status.takeover.filter(|takeover| takeover.cluster == cluster);
@@ -62,12 +62,6 @@ impl Successor {
             return Err(Failure::rejected(format!(
                 "{address}: this site neither follows cluster {cluster} nor has taken over from it"
             )));
-        }
-        if takeover.is_none() && arguments.lost {
-            return Err(Failure::rejected(format!(
-                "{address}: this site has not taken over from cluster {cluster}"
-            ))
-            .help("fen cluster promote, on the standby"));
         }
         Ok(Self { reach, client, takeover })
     }
@@ -80,11 +74,17 @@ pub(crate) fn run(arguments: &Fence, json: bool) -> Result<Exit, Failure> {
         let status = client.status().await.map_err(failure)?;
         let cluster = &status.cluster_id;
         let successor = match &arguments.successor {
-            Some(address) => Some(Successor::connect(arguments, address, cluster).await?),
+            Some(address) => Some(Successor::connect(&arguments.reach, address, cluster).await?),
             None => None,
         };
         let successor = successor.as_ref();
         let takeover = successor.and_then(|successor| successor.takeover.as_ref());
+        if let Some(address) = arguments.successor.as_ref().filter(|_| arguments.lost && takeover.is_none()) {
+            return Err(Failure::rejected(format!(
+                "{address}: this site has not taken over from cluster {cluster}"
+            ))
+            .help("fen cluster promote, on the standby"));
+        }
         // The server rejects a fence on a standby.
         let is_planned = takeover.is_none() && !arguments.accept_data_loss && status.standby.is_none();
         if status.fence.is_none() {
@@ -97,22 +97,32 @@ pub(crate) fn run(arguments: &Fence, json: bool) -> Result<Exit, Failure> {
             let (site, term) = takeover.map_or(("", 0), |takeover| (&takeover.site, takeover.term));
             client.fence(cluster, site, term).await.map_err(failure)?;
         }
-        let is_confirmed = |fence: &wire::FenceStatus| fence.is_confirmed || fence.stopped_at > 0;
-        if await_fence(&client, is_confirmed).await?.is_none() {
-            return Err(Failure::unreachable("the fence is recorded, but not every shard has confirmed it")
-                .help("fen cluster status names the shard without a quorum; then repeat the command"));
-        }
+        await_shards(&client).await?;
         if let Some((successor, takeover)) = successor.zip(takeover).filter(|_| arguments.lost) {
             return lost::list(&client, &successor.client, &takeover.feed, json).await;
         }
-        let stopped_at =
-            await_fence(&client, |fence| fence.stopped_at > 0).await?.map(|fence| fence.stopped_at);
+        let stopped_at = confirm_fence(&client).await?;
         // A site that was fenced earlier may have a successor that this command was not told about.
         let awaits_standby = is_planned && (status.fence.is_none() || successor.is_some());
         let standby =
             if awaits_standby { Some(await_handover(&client, successor, stopped_at).await?) } else { None };
         report(cluster, stopped_at, standby.as_deref(), json)
     })
+}
+
+/// Waits until every shard has confirmed the fence.
+async fn await_shards(client: &Client) -> Result<(), Failure> {
+    let confirmed = await_fence(client, |fence| fence.is_confirmed || fence.stopped_at > 0).await?;
+    confirmed.map(drop).ok_or_else(|| {
+        Failure::unreachable("the fence is recorded, but not every shard has confirmed it")
+            .help("fen cluster status names the shard without a quorum; then repeat the command")
+    })
+}
+
+/// Waits until the fence is in effect. Returns the site's last log time, if it can record that in its archive.
+pub(super) async fn confirm_fence(client: &Client) -> Result<Option<u64>, Failure> {
+    await_shards(client).await?;
+    Ok(await_fence(client, |fence| fence.stopped_at > 0).await?.map(|fence| fence.stopped_at))
 }
 
 fn report(
@@ -136,7 +146,7 @@ fn report(
 }
 
 /// Verifies, before anything is changed, that a standby can take everything.
-async fn check_switchover(client: &Client, successor: Option<&Successor>) -> Result<(), Failure> {
+pub(super) async fn check_switchover(client: &Client, successor: Option<&Successor>) -> Result<(), Failure> {
     let rejected = |reason: &str| {
         Failure::rejected(format!("the site was not fenced and keeps serving: {reason}")).help(
             "name a working standby with --successor (ops/runbooks/SecondSite.md), or fence without one: --accept-data-loss",
@@ -149,13 +159,13 @@ async fn check_switchover(client: &Client, successor: Option<&Successor>) -> Res
     await_standby(client, successor, now).await?.map_err(|reason| rejected(&reason))?;
     let after = client.status().await.map_err(failure)?;
     if after.split.is_some() || after.shards_last != before.shards_last {
-        return Err(rejected("a shard is being added, which a standby cannot follow"));
+        return Err(rejected("a shard is being added: repeat the command when the split is complete"));
     }
     Ok(())
 }
 
 /// Waits until a standby has the fenced site's last entry, and returns its name.
-async fn await_handover(
+pub(super) async fn await_handover(
     client: &Client,
     successor: Option<&Successor>,
     stopped_at: Option<u64>,

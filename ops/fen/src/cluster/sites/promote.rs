@@ -127,7 +127,10 @@ async fn check_no_data_loss(reach: &ClusterArgs, client: &Client) -> Result<(), 
     }
 }
 
-async fn await_takeover(reach: &ClusterArgs, client: &Client) -> Result<wire::TakeoverStatus, Failure> {
+pub(super) async fn await_takeover(
+    reach: &ClusterArgs,
+    client: &Client,
+) -> Result<wire::TakeoverStatus, Failure> {
     let (deadline, mut debounce) = (Instant::now() + TAKEOVER_TIMEOUT, Debounce::default());
     loop {
         let status = status_from_leader(reach, client).await?;

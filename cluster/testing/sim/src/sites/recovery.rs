@@ -1,0 +1,318 @@
+//! Combines changes of the topology with a recovery, all from one backup that was taken before the changes.
+//!
+//! A seed draws up to three [`TopologyChange`]s, with faults between them, and one [`Recovery`]. The recovery often
+//! starts while the last change is still in progress. **Guarantees**, beyond those of the two-site simulation: each
+//! recovered shard's records are a prefix of the real shard's, field by field; a switchover loses nothing; and a restore
+//! contains what was acknowledged before its point in time and nothing that was requested after it.
+
+mod topology;
+
+use super::{
+    CLOCK_TOLERANCE_MS, FAILOVER_TIMEOUT, NODES, STANDBY_SITE, TwoSiteRun, collect_files, copy_file,
+};
+use crate::clients::SimClient;
+use crate::run::RunOutcome;
+use crate::sim_cluster::SimCluster;
+use crate::trace::Trace;
+use fen_api::wire;
+use fen_api::wire::cluster_server::Cluster;
+use fen_book::Transfer;
+use fen_cluster::backup::{self, RestorePoint};
+use fen_cluster::clock::ProposalClock as _;
+use fen_cluster::shard::ShardMachine;
+use fen_cluster::shard::shard_dir::ShardDir;
+use fen_net::Release;
+use fen_raft::Executor;
+use fen_store::disk::Disk as _;
+use fen_store::disk_space::DiskSpace;
+use fen_store::log_archive;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use tonic::Request;
+use topology::TopologyChange;
+
+/// Long enough for crashed nodes to return, elect leaders and archive their logs.
+const SETTLING_TIME: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Recovery {
+    Failover,
+    Switchover,
+    Restore,
+}
+
+/// The records of each shard, in order.
+type Books = BTreeMap<u32, Vec<Transfer>>;
+
+fn records_of(machine: &ShardMachine) -> Vec<Transfer> {
+    let chunk = machine.shard().book().tail().open_chunk();
+    assert_eq!(chunk.number, 0, "a run fits in one chunk");
+    chunk.records.clone()
+}
+
+/// Reads each shard from the replica that has applied most.
+async fn books_of(site: &SimCluster) -> Books {
+    let mut books = Books::new();
+    for (node, _) in site.hosts.iter().filter_map(|host| host.running.as_ref()) {
+        for proposer in node.context().router.proposers() {
+            let records =
+                proposer.group().read_local(|machine| records_of(machine)).await.unwrap_or_default();
+            let longest = books.entry(proposer.group().id().0).or_default();
+            if records.len() > longest.len() {
+                *longest = records;
+            }
+        }
+    }
+    books
+}
+
+/// Reads the shards from the disks of nodes that have not started yet.
+fn books_on_disks(site: &SimCluster) -> std::io::Result<Books> {
+    let (host, mut books) = (&site.hosts[0], Books::new());
+    let disk = Arc::new(host.disk.image());
+    for name in disk.list(Path::new("shards"))? {
+        let group: u32 = name.parse().map_err(std::io::Error::other)?;
+        let directory = ShardDir::open(disk.clone(), Path::new("shards").join(name))?;
+        let (executor, space) = (Executor::Tasks(host.latency.clone()), DiskSpace::default());
+        books.insert(
+            group,
+            records_of(&ShardMachine::open(group, Release::CURRENT.behaviour, executor, directory, &space)?),
+        );
+    }
+    Ok(books)
+}
+
+/// Cuts a promoted site's books at the takeover, whose feed position counts each shard's records.
+fn cut_at_takeover(mut books: Books, feed: &str) -> Result<Books, String> {
+    let cut = |position: &str| {
+        let (group, position) = position.split_once(':')?;
+        let (group, count): (u32, usize) = (group.parse().ok()?, position.split('.').next()?.parse().ok()?);
+        Some((group, books.remove(&group)?.get(..count)?.to_vec()))
+    };
+    feed.split(',')
+        .map(cut)
+        .collect::<Option<_>>()
+        .ok_or_else(|| format!("the books do not reach the takeover at {feed}"))
+}
+
+fn check_prefix(recovered: &Books, real: &Books) -> Result<(), String> {
+    for (group, records) in recovered {
+        let real = real.get(group).ok_or_else(|| format!("the recovered shard {group} never existed"))?;
+        if let Some((number, record)) =
+            records.iter().enumerate().find(|(number, record)| real.get(*number) != Some(record))
+        {
+            return Err(format!(
+                "record {number} of shard {group} is {record:?}, but was {:?}",
+                real.get(number)
+            ));
+        }
+    }
+    Ok(())
+}
+
+impl TwoSiteRun {
+    async fn supervise_until(
+        &mut self,
+        goal: &str,
+        is_reached: impl Fn(&Self) -> bool,
+    ) -> Result<(), String> {
+        let started = Instant::now();
+        while !is_reached(self) {
+            if started.elapsed() > FAILOVER_TIMEOUT {
+                let standby = self.standby_status().and_then(|status| status.standby);
+                return Err(format!("timed out waiting until {goal}; the standby: {standby:?}"));
+            }
+            self.supervise().await;
+        }
+        Ok(())
+    }
+
+    fn heal(&mut self) {
+        (self.network_heals_at, self.link_down_until, self.loses_files) =
+            (Some(Instant::now()), Instant::now(), false);
+    }
+
+    /// Lets the second site finish or abort an inherited split, stops the clients, and runs the two-site checks.
+    async fn check_recovered_site(
+        &mut self,
+        clients: &[JoinHandle<()>],
+    ) -> Result<BTreeSet<fen_book::TransferId>, String> {
+        let is_settled = |run: &Self| run.directories(1).all(|directory| directory.shard_split.is_none());
+        self.supervise_until("the recovered site has no split in progress", is_settled).await?;
+        self.supervise_for(Duration::from_secs(1)).await;
+        clients.iter().for_each(JoinHandle::abort);
+        let highest = self.directories(1).map(|directory| directory.next_shard() - 1).max().unwrap_or(0);
+        self.sites[1].shards = highest;
+        self.check_second_site().await
+    }
+
+    async fn recover_by_failover(&mut self, clients: &[JoinHandle<()>]) -> Result<(), String> {
+        if self.rng.chance(500_000) {
+            self.heal();
+            self.copy_archive();
+        }
+        let added = NODES..self.sites[0].hosts.len();
+        for index in added.clone() {
+            self.sites[0].stop(index, true).await;
+        }
+        let takeover = self.fail_over().await?;
+        let missing = self.check_recovered_site(clients).await?;
+        let recovered = cut_at_takeover(books_of(&self.sites[1]).await, &takeover.feed)?;
+        for host in &mut self.sites[0].hosts {
+            host.image = None;
+        }
+        self.return_fence();
+        for index in added {
+            self.sites[0].start(index).await;
+        }
+        self.restart_first_site(&takeover.feed, &missing).await?;
+        self.supervise_for(Duration::from_secs(3)).await;
+        check_prefix(&recovered, &books_of(&self.sites[0]).await)
+    }
+
+    /// Copies the standby's fence to the primary's own archive.
+    fn return_fence(&self) {
+        let mut paths = Vec::new();
+        collect_files(&self.copy, Path::new(""), &mut paths);
+        for path in paths.iter().filter(|path| path.ends_with("fence")) {
+            copy_file(&self.copy, path, &self.archive);
+        }
+    }
+
+    /// Fences the primary, whatever it is doing, and promotes the standby.
+    async fn recover_by_switchover(&mut self, clients: &[JoinHandle<()>]) -> Result<(), String> {
+        self.heal();
+        let fence =
+            wire::FenceRequest { cluster: self.sites[0].cluster_id.clone(), ..wire::FenceRequest::default() };
+        self.operate(0, async |gateway| Cluster::fence(gateway, Request::new(fence.clone())).await.map(drop))
+            .await?;
+        let has_stopped = |run: &Self| {
+            let mut nodes = run.sites[0].hosts.iter().filter_map(|host| host.running.as_ref());
+            nodes.any(|(node, _)| node.context().status().fence.is_some_and(|fence| fence.stopped_at > 0))
+        };
+        self.supervise_until("the primary confirms the fence", has_stopped).await?;
+        self.sites[0].is_lost = true;
+        self.update_client_endpoints();
+        self.operate(1, async |gateway| {
+            Cluster::promote(gateway, fen_api::promote_request(STANDBY_SITE, false)).await.map(drop)
+        })
+        .await?;
+        let takeover_of = |run: &Self| run.standby_status().and_then(|status| status.takeover);
+        self.supervise_until("the standby takes over", |run| takeover_of(run).is_some()).await?;
+        let takeover = takeover_of(self).unwrap_or_default();
+        if !takeover.is_lossless {
+            return Err("a planned switchover is not reported as lossless".to_owned());
+        }
+        self.wait_until_served(Instant::now()).await?;
+        self.recovery_point_ms = u64::MAX;
+        self.check_recovered_site(clients).await?;
+        let recovered = cut_at_takeover(books_of(&self.sites[1]).await, &takeover.feed)?;
+        let mut real = books_of(&self.sites[0]).await;
+        check_prefix(&recovered, &real)?;
+        real.retain(|group, _| recovered.contains_key(group));
+        check_prefix(&real, &recovered)
+    }
+
+    async fn recover_by_restore(
+        &mut self,
+        directory: &Path,
+        until_ms: u64,
+        clients: &[JoinHandle<()>],
+    ) -> Result<(), String> {
+        self.heal();
+        clients.iter().for_each(JoinHandle::abort);
+        self.supervise_for(SETTLING_TIME).await;
+        let nanoseconds = self.sites[0].hosts[0].clock.now() - (self.now_ms() - until_ms) * 1_000_000;
+        let target = RestorePoint { nanoseconds, archive: directory.join("archive") };
+        self.export_archive(&target.archive).map_err(|error| error.to_string())?;
+        let site = self.restore_site(directory, |backups, configs| {
+            backup::restore_until(backups, (None, &target), configs, None, &|_progress| {})
+        })?;
+        let recovered = books_on_disks(&site).map_err(|error| error.to_string())?;
+        check_prefix(&recovered, &books_of(&self.sites[0]).await)?;
+        self.check_nothing_after(&recovered, until_ms + CLOCK_TOLERANCE_MS)?;
+        self.start_site(site).await;
+        self.sites[0].is_lost = true;
+        self.update_client_endpoints();
+        self.recovery_point_ms = until_ms.saturating_sub(CLOCK_TOLERANCE_MS);
+        self.check_recovered_site(clients).await.map(drop)
+    }
+
+    fn export_archive(&self, to: &Path) -> std::io::Result<()> {
+        let mut paths = Vec::new();
+        collect_files(&self.archive, Path::new(""), &mut paths);
+        for path in paths {
+            std::fs::create_dir_all(to.join(path.parent().unwrap_or(Path::new(""))))?;
+            std::fs::write(
+                to.join(&path),
+                log_archive::read(&self.archive, &path).map_err(std::io::Error::other)?,
+            )?;
+        }
+        Ok(())
+    }
+
+    fn check_nothing_after(&self, recovered: &Books, until_ms: u64) -> Result<(), String> {
+        let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut first_requests = BTreeMap::new();
+        for sent in &history.transfers {
+            first_requests.entry(sent.transfer.id).or_insert(sent.requested_ms);
+        }
+        let is_later = |record: &&Transfer| first_requests.get(&record.id).is_some_and(|at| *at > until_ms);
+        match recovered.values().flatten().find(is_later) {
+            Some(record) => Err(format!(
+                "transfer {} was requested after {until_ms} ms, but is restored",
+                record.id.get()
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+async fn run_in(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, String> {
+    let mut sim = TwoSiteRun::bootstrap(seed, trace.clone()).await;
+    let client = |number| SimClient::new(seed, number, sim.client_context.clone());
+    let clients: Vec<_> = (1..=3).map(|number| tokio::spawn(client(number).run(u64::MAX))).collect();
+    let recovery = [Recovery::Failover, Recovery::Switchover, Recovery::Restore][sim.rng.index(3)];
+    let pause = sim.rng.delay(100, 1_000);
+    sim.supervise_for(pause).await;
+    if recovery == Recovery::Restore {
+        sim.take_backup(directory).await;
+    } else {
+        sim.start_standby_in(directory).await?;
+    }
+    let mut requested_ms = sim.now_ms();
+    for _change in 0..sim.rng.between(1, 3) {
+        if sim.rng.chance(600_000) {
+            sim.inject_fault().await;
+        }
+        let pause = sim.rng.delay(50, 2_000);
+        sim.supervise_for(pause).await;
+        let change = TopologyChange::draw(&mut sim.rng);
+        sim.change_topology(change).await?;
+        requested_ms = sim.now_ms();
+        trace.cover(&format!("{change:?} before {recovery:?}"));
+    }
+    // A split takes a few hundred milliseconds without faults.
+    let delay_ms = if sim.rng.chance(500_000) { sim.rng.below(600) } else { sim.rng.below(6_000) };
+    sim.supervise_for(Duration::from_millis(delay_ms)).await;
+    trace.log(&format!("recovery: {recovery:?}"));
+    match recovery {
+        Recovery::Failover => sim.recover_by_failover(&clients).await?,
+        Recovery::Switchover => sim.recover_by_switchover(&clients).await?,
+        Recovery::Restore => sim.recover_by_restore(directory, requested_ms + delay_ms, &clients).await?,
+    }
+    let history = sim.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
+    Ok(history.transfers.iter().filter(|order| order.response.is_some()).count() as u64)
+}
+
+/// Runs a seed on this thread, with its own virtual clock.
+pub fn run(seed: u64, verbose: bool) -> RunOutcome {
+    let directory = super::scratch_directory(seed);
+    let outcome = super::simulate(seed, verbose, async |trace| run_in(&directory, seed, trace).await);
+    drop(std::fs::remove_dir_all(&directory));
+    outcome
+}

@@ -1,0 +1,141 @@
+//! The operator's changes to the shards and nodes of the two sites.
+
+use crate::rng::Rng;
+use crate::sim_cluster::address;
+use crate::sites::{FAILOVER_TIMEOUT, NODES, TwoSiteRun};
+use fen_api::wire;
+use fen_api::wire::cluster_server::Cluster;
+use fen_cluster::directory::Directory;
+use fen_cluster::gateway::Gateway;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+use tonic::{Request, Status};
+
+/// Timeout for one attempt of an operator's request.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum TopologyChange {
+    Split,
+    /// The cancellation may come too late.
+    CancelledSplit,
+    /// A node joins the primary, and the balancer gives it replicas.
+    Rebalance,
+    /// A node of the primary is lost and replaced.
+    Replace,
+}
+
+impl TopologyChange {
+    pub(super) fn draw(rng: &mut Rng) -> Self {
+        [Self::Split, Self::Split, Self::Split, Self::CancelledSplit, Self::Rebalance, Self::Replace]
+            [rng.index(6)]
+    }
+}
+
+impl TwoSiteRun {
+    /// Returns the cluster directory as each running node of a site has it.
+    pub(super) fn directories(&self, site: usize) -> impl Iterator<Item = Arc<Directory>> {
+        self.sites[site]
+            .hosts
+            .iter()
+            .filter_map(|host| Some(host.running.as_ref()?.0.context().router.directory()))
+    }
+
+    async fn attempt(
+        &mut self,
+        site: usize,
+        request: &impl AsyncFn(&Gateway) -> Result<(), Status>,
+    ) -> Result<(), String> {
+        let endpoint = self.sites[site].endpoint(self.rng.index(NODES)).ok_or("the node is down")?;
+        let response = tokio::time::timeout(ATTEMPT_TIMEOUT, request(&endpoint.gateway)).await;
+        response.map_err(|elapsed| elapsed.to_string())?.map_err(|status| status.message().to_owned())
+    }
+
+    /// Repeats an idempotent request until the site accepts it.
+    pub(super) async fn operate(
+        &mut self,
+        site: usize,
+        request: impl AsyncFn(&Gateway) -> Result<(), Status>,
+    ) -> Result<(), String> {
+        let started = Instant::now();
+        while let Err(reason) = self.attempt(site, &request).await {
+            if started.elapsed() > FAILOVER_TIMEOUT {
+                return Err(format!("the operator's request was not accepted: {reason}"));
+            }
+            self.supervise().await;
+        }
+        Ok(())
+    }
+
+    /// Waits for the previous change, and requests the next one without waiting for it.
+    pub(super) async fn change_topology(&mut self, change: TopologyChange) -> Result<(), String> {
+        let is_settled = |directory: Arc<Directory>| {
+            directory.shard_split.is_none()
+                && directory.leaving.is_empty()
+                && directory.shards.iter().all(|shard| shard.holders.len() == shard.wanted.len())
+        };
+        let has_settled = |run: &Self| run.directories(0).count() > 0 && run.directories(0).all(is_settled);
+        self.supervise_until("the previous change is complete", has_settled).await?;
+        self.trace.log(&format!("topology: {change:?}"));
+        match change {
+            TopologyChange::Split => self.split().await.map(drop),
+            TopologyChange::CancelledSplit => {
+                let request = wire::CancelSplitRequest { shard: self.split().await? };
+                tokio::time::sleep(self.rng.delay(0, 300)).await;
+                let cancel = async |gateway: &Gateway| {
+                    Cluster::cancel_split(gateway, Request::new(request)).await.map(drop)
+                };
+                let _too_late = self.attempt(0, &cancel).await;
+                Ok(())
+            }
+            TopologyChange::Replace if self.sites[0].hosts[0].lost.is_none() => {
+                self.sites[0].stop(0, true).await;
+                self.sites[0].hosts[0].lost = Some("its disk is lost".to_owned());
+                self.update_client_endpoints();
+                let request = wire::ReplaceNodeRequest { lost: 1, node: Some(self.start_new_node().await) };
+                self.operate(0, async |gateway| {
+                    Cluster::replace_node(gateway, Request::new(request.clone())).await.map(drop)
+                })
+                .await
+            }
+            TopologyChange::Rebalance | TopologyChange::Replace => {
+                let node = self.start_new_node().await;
+                self.operate(0, async |gateway| {
+                    Cluster::add_node(gateway, Request::new(node.clone())).await.map(drop)
+                })
+                .await?;
+                let run = wire::RebalanceRequest { action: wire::RebalanceAction::Run.into() };
+                self.operate(0, async |gateway| {
+                    Cluster::rebalance(gateway, Request::new(run)).await.map(drop)
+                })
+                .await
+            }
+        }
+    }
+
+    /// Requests a split of a random shard, and returns the new shard's number.
+    async fn split(&mut self) -> Result<u32, String> {
+        let directory =
+            self.directories(0).max_by_key(|directory| directory.next_shard()).ok_or("no node is running")?;
+        let mut nodes: Vec<u64> = directory.nodes.keys().copied().collect();
+        let first = self.rng.index(nodes.len());
+        nodes.rotate_left(first);
+        nodes.truncate(NODES);
+        let (group, from) =
+            (directory.next_shard(), directory.shards[self.rng.index(directory.shards.len())].group);
+        let request = wire::AddShardRequest { group, nodes, from };
+        self.operate(0, async |gateway| {
+            Cluster::add_shard(gateway, Request::new(request.clone())).await.map(drop)
+        })
+        .await?;
+        Ok(group)
+    }
+
+    async fn start_new_node(&mut self) -> wire::Node {
+        let index = self.sites[0].add_host();
+        self.sites[0].start(index).await;
+        let id = self.sites[0].hosts[index].id;
+        wire::Node { id, peer_address: address(id).to_string(), client_address: address(id).to_string() }
+    }
+}

@@ -1,0 +1,99 @@
+//! `fen cluster switchover`: a standby replaces a running primary, and nothing is lost.
+//!
+//! The primary keeps serving until the standby has caught up and every approval is there. Each step is idempotent, so an
+//! interrupted command is completed by running it again.
+
+use super::fence::{Successor, await_handover, check_switchover, confirm_fence};
+use super::{confirm_by_typing, promote};
+use crate::connect::{ClusterArgs, block_on, failure};
+use crate::exit::{Failure, print_stdout};
+use clap::Args;
+use fen_api::{Client, wire};
+use fen_cluster::backup::RestorePoint;
+use serde_json::json;
+
+/// Move to the standby site without losing anything: fence the primary, and promote the standby.
+#[derive(Args, Debug)]
+#[command(after_help = "Example:
+  fen cluster switchover --to 10.1.0.1:7001 --endpoint 10.0.0.1:7001 --certificates li
+
+--endpoint is the primary, which is fenced permanently, but only after the standby has caught up. If grants are enforced, a second operator
+must run the same command within an hour, and the primary serves until then. If the command is interrupted, run it again.
+
+Exit codes: 0 the standby serves and has everything, 1 rejected, 3 a site is unreachable or the switchover is incomplete.")]
+pub(crate) struct Switchover {
+    /// A client address of the standby. Several, separated by commas, are tried in turn.
+    #[arg(long, value_name = "ADDRESS")]
+    to: String,
+    /// The standby site's name. Skips the confirmation prompt.
+    #[arg(long, value_name = "SITE")]
+    confirm: Option<String>,
+    #[command(flatten)]
+    reach: ClusterArgs,
+}
+
+/// Runs `fen cluster switchover`.
+pub(crate) fn run(arguments: &Switchover, json: bool) -> Result<(), Failure> {
+    let wire::TakeoverStatus { site, cluster, at, feed, term, .. } = block_on(switch_over(arguments))?;
+    let at = RestorePoint::format_time(at);
+    print_stdout(&if json {
+        let result = json!({
+            "site": site, "cluster": cluster, "at": at, "feed": feed, "term": term, "fenced": true, "lossless": true,
+        });
+        format!("{result}\n")
+    } else {
+        format!(
+            "site {site} has taken over and serves customers; cluster {cluster} is fenced, and nothing was lost\n"
+        )
+    })
+}
+
+async fn switch_over(arguments: &Switchover) -> Result<wire::TakeoverStatus, Failure> {
+    let primary = arguments.reach.client()?;
+    let status = primary.status().await.map_err(failure)?;
+    if status.standby.is_some() {
+        return Err(Failure::rejected("--endpoint is a standby")
+            .help("name the primary with --endpoint, and the standby with --to"));
+    }
+    let successor = Successor::connect(&arguments.reach, &arguments.to, &status.cluster_id).await?;
+    let takeover = match &successor.takeover {
+        Some(takeover) => takeover.clone(),
+        None => hand_over(arguments, (&primary, &status), &successor).await?,
+    };
+    if !takeover.is_lossless {
+        return Err(Failure::rejected(format!(
+            "site {} has taken over, but without the primary's confirmation that it has everything",
+            takeover.site
+        ))
+        .help("fence the old site and list what is missing: fen cluster fence --lost --endpoint FIRST --successor STANDBY"));
+    }
+    Ok(takeover)
+}
+
+async fn hand_over(
+    arguments: &Switchover,
+    (primary, status): (&Client, &wire::StatusReply),
+    successor: &Successor,
+) -> Result<wire::TakeoverStatus, Failure> {
+    let (cluster, standby) = (&status.cluster_id, successor.client.status().await.map_err(failure)?);
+    let (site, needs_approval) = (standby.standby.unwrap_or_default().site, standby.access == "closed");
+    let question =
+        format!("Site {site} will replace cluster {cluster}, permanently. Type the site's name to confirm:");
+    confirm_by_typing(arguments.confirm.as_deref(), &site, &question)?;
+    if status.fence.is_none() {
+        check_switchover(primary, Some(successor)).await.map_err(|error| {
+            error.help("fen cluster status on both sites shows the cause; see ops/runbooks/SecondSite.md")
+        })?;
+    }
+    // The first operator's request fails here, before customers are affected.
+    if needs_approval {
+        successor.client.promote(&site).await.map_err(failure)?;
+    }
+    primary.fence(cluster, "", 0).await.map_err(failure)?;
+    let stopped_at = confirm_fence(primary).await?;
+    await_handover(primary, Some(successor), stopped_at).await.map_err(|error| {
+        error.help("restore the path from the log archive to the standby, then repeat the command")
+    })?;
+    successor.client.promote(&site).await.map_err(failure)?;
+    promote::await_takeover(&successor.reach, &successor.client).await
+}
