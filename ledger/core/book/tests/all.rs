@@ -28,6 +28,8 @@ mod loan_products;
 mod loan_rules;
 mod loan_upgrade;
 mod loans;
+#[path = "microfinance/main.rs"]
+mod microfinance;
 mod openings;
 mod payment_restrictions;
 mod published_scenarios;

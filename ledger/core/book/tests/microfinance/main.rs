@@ -1,0 +1,8 @@
+//! Tests takings loans and security in the book.
+
+mod bank;
+mod model;
+mod published;
+mod random;
+mod sales;
+mod security;

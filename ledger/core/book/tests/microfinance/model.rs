@@ -1,0 +1,97 @@
+//! A naive model of a takings loan, written from the manual. It keeps every repayment, finds arrears with a
+//! queue, and amortises in floating point.
+
+#![allow(clippy::cast_precision_loss, reason = "the amounts in these tests are far below 2^53")]
+
+use super::bank::day;
+use fen_book::microfinance::TakingsTerms;
+use std::collections::{BTreeMap, VecDeque};
+
+pub(super) struct ModelLoan {
+    pub(super) id: u128,
+    pub(super) terms: TakingsTerms,
+    start: i64,
+    /// The day and the amount of each repayment, by the id of its cause.
+    pub(super) repayments: BTreeMap<u128, (i64, i128)>,
+    pub(super) is_written_off: bool,
+    /// The total paid and the fee earned after each expected payment.
+    schedule: Vec<(f64, f64)>,
+}
+
+impl ModelLoan {
+    pub(super) fn new(id: u128, terms: TakingsTerms, start: i64) -> Self {
+        let (amount, total) = (terms.amount.get() as f64, (terms.amount.get() + terms.fee.get()) as f64);
+        let share = terms.share.numerator() as f64 / terms.share.denominator() as f64 / 100.0;
+        let payment = (terms.yearly_takings.get() as f64 * share / f64::from(terms.year_days)).round();
+        let schedule_at = |rate: f64| {
+            let mut rows = vec![(0.0, 0.0)];
+            while let Some((paid, earned)) = rows.last().copied().filter(|(paid, _)| *paid < total) {
+                rows.push((total.min(paid + payment), earned + (amount - paid + earned) * rate));
+            }
+            rows
+        };
+        let (mut low, mut high) = (0.0_f64, 0.1);
+        for _ in 0..45 {
+            let rate = low.midpoint(high);
+            if schedule_at(rate).last().unwrap().1 < total - amount { low = rate } else { high = rate }
+        }
+        Self {
+            id,
+            terms,
+            start,
+            repayments: BTreeMap::new(),
+            is_written_off: false,
+            schedule: schedule_at(low),
+        }
+    }
+
+    pub(super) fn repaid(&self) -> i128 {
+        self.repayments.values().map(|(_, amount)| amount).sum()
+    }
+
+    pub(super) fn owed(&self) -> i128 {
+        (self.terms.amount.get() + self.terms.fee.get()).cast_signed() - self.repaid()
+    }
+
+    pub(super) fn share_of(&self, sale: i128) -> i128 {
+        let share = self.terms.share;
+        (sale * i128::from(share.numerator()) / (100 * i128::from(share.denominator()))).min(self.owed())
+    }
+
+    /// Returns whether the fee earned is within rounding of the exact schedule.
+    pub(super) fn has_earned(&self, earned: i128) -> bool {
+        let repaid = self.repaid() as f64;
+        let rows = self.schedule.windows(2).find(|rows| repaid <= rows[1].0).unwrap();
+        let exact = rows[0].1 + (rows[1].1 - rows[0].1) * (repaid - rows[0].0) / (rows[1].0 - rows[0].0);
+        (exact - earned as f64).abs() <= 1.01
+    }
+
+    /// Returns the amount overdue on a day and its days past due.
+    pub(super) fn arrears(&self, today: i64) -> (i128, i64) {
+        let last = i64::from(day(0).days_until(self.terms.final_on));
+        let period = i64::from(self.terms.period_days);
+        let mut unpaid: VecDeque<(i64, i128)> = VecDeque::new();
+        let (mut after, mut due_on) = (i64::MIN, self.start + period);
+        loop {
+            let has_ended = due_on < today && due_on <= last;
+            let is_within = |on: i64| on > after && (on <= due_on || !has_ended);
+            let mut paid: i128 =
+                self.repayments.values().filter(|(on, _)| is_within(*on)).map(|one| one.1).sum();
+            if has_ended {
+                unpaid.push_back((due_on, self.terms.minimum.get().cast_signed()));
+            }
+            for (_, amount) in &mut unpaid {
+                let part = paid.min(*amount);
+                (*amount, paid) = (*amount - part, paid - part);
+            }
+            unpaid.retain(|(_, amount)| *amount > 0);
+            if !has_ended {
+                break;
+            }
+            (after, due_on) = (due_on, due_on + period);
+        }
+        let minimums: i128 = unpaid.iter().map(|(_, amount)| amount).sum();
+        let overdue = if today > last { self.owed() } else { minimums.min(self.owed()) };
+        (overdue, if overdue == 0 { 0 } else { today - unpaid.front().map_or(last, |(on, _)| *on) })
+    }
+}

@@ -1,0 +1,280 @@
+//! Compares the book with the model over random sequences, and over a year of vendors with good and bad months.
+//! `FEN_VENDORS=1000` runs the year at full size, and `FEN_TAKINGS_SEEDS` sets the number of sequences.
+
+use super::bank::{Bank, CASH, PRODUCT, day, percent, product, reversal, square};
+use super::model::ModelLoan;
+use fen_book::loan::control::Role;
+use fen_book::loan::product::Product;
+use fen_book::microfinance::{CoverPolicy, MicrofinanceAction as Action, TakingsTerms};
+use fen_book::{AccountId, Amount, Transfer, TransferFlags};
+
+const WRITE_OFF_DAYS: u16 = 100;
+/// The number that is added to a vendor's account to get their guarantor's.
+const GUARANTOR: u128 = 1_000_000;
+
+fn setting(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |value| value.parse().unwrap())
+}
+
+#[derive(Default)]
+struct Vendor {
+    account: u128,
+    balance: i128,
+    loans: Vec<ModelLoan>,
+    /// The sales that can be reversed, each with its number of rejected attempts.
+    sales: Vec<(Transfer, u64)>,
+}
+
+struct Market {
+    bank: Bank,
+    vendors: Vec<Vendor>,
+    state: u64,
+}
+
+impl Market {
+    fn new(seed: u64, count: u64) -> Self {
+        let accounts = || (0..u128::from(count)).map(|number| 10 + number);
+        let product = Product { write_off_days: Some(WRITE_OFF_DAYS), ..product() };
+        let mut bank = Bank::new(product, accounts().chain(accounts().map(|account| account + GUARANTOR)));
+        let policy = CoverPolicy { guarantee: percent("80"), collateral: percent("0"), group: percent("0") };
+        assert_eq!(bank.submit(0, Action::SetCoverPolicy { product_id: PRODUCT, policy }), "created");
+        Self {
+            bank,
+            vendors: accounts().map(|account| Vendor { account, ..Vendor::default() }).collect(),
+            state: seed,
+        }
+    }
+
+    /// Returns a number below `bound`, from SplitMix64.
+    fn below(&mut self, bound: i128) -> i128 {
+        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.state ^ (self.state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        i128::from(mixed ^ (mixed >> 31)) % bound.max(1)
+    }
+
+    fn pick(&mut self, count: usize) -> usize {
+        usize::try_from(self.below(i128::try_from(count).unwrap())).unwrap()
+    }
+
+    /// Disburses a loan with a guarantor, unless the vendor owes one.
+    fn lend(&mut self, index: usize) {
+        let amount = 100_000 + self.below(400_000);
+        let terms = TakingsTerms {
+            amount: Amount::new(amount.unsigned_abs()),
+            fee: Amount::new(self.below(amount / 5).unsigned_abs()),
+            share: percent(["7.5", "13", "18", "100"][self.pick(4)]),
+            final_on: day(self.bank.today + 40 + i64::try_from(self.below(200)).unwrap()),
+            period_days: [7, 30, 60][self.pick(3)],
+            yearly_takings: Amount::new((8_000_003 + 400 * self.below(9_000)).unsigned_abs()),
+            ..square()
+        };
+        let terms = terms.with_minimum_divisor([0, 6, 18][self.pick(3)]);
+        let (loan_id, vendor) = (self.bank.next_id(), &mut self.vendors[index]);
+        let is_owed = vendor.loans.iter().any(|loan| loan.owed() > 0);
+        let expected = if is_owed { "account_has_a_takings_loan" } else { "created" };
+        assert_eq!(self.bank.disburse(vendor.account, loan_id, terms), expected);
+        if !is_owed {
+            vendor.loans.push(ModelLoan::new(loan_id, terms, self.bank.today));
+            self.bank.pay(vendor.account, vendor.account + GUARANTOR, amount);
+            let guarantor = AccountId::new(vendor.account + GUARANTOR);
+            let action = Action::AddGuarantee { loan_id, guarantor, amount: Amount::new(50_000) };
+            assert_eq!(self.bank.submit(vendor.account, action), "created");
+        }
+    }
+
+    /// Posts a sale directly, or reserves more and posts a part.
+    fn sell(&mut self, index: usize, amount: i128) {
+        let mut sale = self.bank.transfer(CASH, self.vendors[index].account, amount);
+        if self.below(4) == 0 {
+            let reserved = self.bank.transfer(CASH, self.vendors[index].account, amount + 500);
+            (sale.pending_id, sale.flags) = (reserved.id, TransferFlags::POST_PENDING_TRANSFER);
+            assert_eq!(
+                self.bank.post(&[Transfer { flags: TransferFlags::PENDING, ..reserved }]),
+                ["created"]
+            );
+        }
+        assert_eq!(self.bank.post(&[sale]), ["created"]);
+        let vendor = &mut self.vendors[index];
+        vendor.balance += amount;
+        vendor.sales.push((sale, 0));
+        if let Some(loan) = vendor.loans.iter_mut().find(|loan| loan.owed() > 0) {
+            let share = loan.share_of(amount);
+            loan.repayments.insert(sale.id.get(), (self.bank.today, share));
+            vendor.balance -= share;
+        }
+    }
+
+    fn reverse(&mut self, index: usize) {
+        let position = self.pick(self.vendors[index].sales.len());
+        let vendor = &mut self.vendors[index];
+        let Some((sale, rejected)) = vendor.sales.get(position).copied() else { return };
+        let repayments = vendor.loans.iter().filter_map(|loan| loan.repayments.get(&sale.id.get()));
+        let after =
+            vendor.balance + repayments.map(|one| one.1).sum::<i128>() - sale.amount.get().cast_signed();
+        let expected = if after < 0 { "exceeds_credits" } else { "created" };
+        assert_eq!(self.bank.post(&[reversal(&sale, rejected)]), [expected]);
+        vendor.sales[position].1 += 1;
+        if after >= 0 {
+            vendor.balance = after;
+            vendor.sales.remove(position);
+            for loan in &mut vendor.loans {
+                loan.repayments.remove(&sale.id.get());
+            }
+        }
+    }
+
+    fn spend(&mut self, index: usize) {
+        let vendor = &mut self.vendors[index];
+        self.bank.pay(vendor.account, CASH, std::mem::take(&mut vendor.balance));
+    }
+
+    /// Repays voluntarily, calls the guarantor, or writes off.
+    fn operate(&mut self, index: usize, choice: i128) {
+        let (amount, id) = (1 + self.below(100_000), self.bank.next_id());
+        let (bank, vendor) = (&mut self.bank, &mut self.vendors[index]);
+        let Some(loan) = vendor.loans.iter_mut().find(|loan| loan.owed() > 0) else { return };
+        let (loan_id, guarantor) = (loan.id, vendor.account + GUARANTOR);
+        let (action, repaid) = match choice {
+            0 => {
+                loan.is_written_off = true;
+                bank.submit(vendor.account, Action::WriteOff { loan_id });
+                return;
+            }
+            1..=3 => {
+                let overdue = if loan.is_written_off { loan.owed() } else { loan.arrears(bank.today).0 };
+                let held = bank.book.loan_security(loan_id).unwrap().guarantees[0].held.get();
+                (
+                    Action::CallGuarantee { id, loan_id, guarantor: AccountId::new(guarantor) },
+                    overdue.min(held),
+                )
+            }
+            _ => {
+                let repaid = if amount <= vendor.balance.min(loan.owed()) { amount } else { 0 };
+                vendor.balance -= repaid;
+                (Action::Repay { id, loan_id, amount: Amount::new(amount.unsigned_abs()) }, repaid)
+            }
+        };
+        assert_eq!(bank.submit(vendor.account, action) == "created", repaid > 0);
+        loan.repayments.insert(id, (bank.today, repaid));
+    }
+
+    /// Closes several days with one command in the book, and one by one in the model.
+    fn close_days(&mut self, count: i64) {
+        for today in self.bank.today + 1..=self.bank.today + count {
+            for vendor in &mut self.vendors {
+                for loan in vendor.loans.iter_mut().filter(|loan| !loan.is_written_off && loan.owed() > 0) {
+                    let collected = loan.arrears(today).0.min(vendor.balance);
+                    if collected > 0 {
+                        vendor.balance -= collected;
+                        loan.repayments.insert(self.bank.next_id(), (today - 1, collected));
+                    }
+                    loan.is_written_off = loan.arrears(today).1 >= i64::from(WRITE_OFF_DAYS);
+                }
+            }
+        }
+        self.bank.close_days(count);
+    }
+
+    fn check(&self) {
+        self.bank.check();
+        let (mut loans, mut net_lent) = (Vec::new(), 0);
+        for vendor in &self.vendors {
+            assert_eq!(self.bank.balance(vendor.account), vendor.balance);
+            let mut held = 0;
+            for model in &vendor.loans {
+                let security = self.bank.book.loan_security(model.id).unwrap();
+                let guarantee = security.guarantees[0];
+                let total = (model.terms.amount.get() + model.terms.fee.get()).cast_signed();
+                let pro_rata = (50_000 * model.owed() + total - 1) / total;
+                assert!(guarantee.called.is_positive() || guarantee.held.get() == pro_rata, "{guarantee:?}");
+                assert!((guarantee.held + guarantee.called).get() <= 50_000, "{guarantee:?}");
+                held += guarantee.held.get();
+                net_lent += model.terms.amount.get().cast_signed() - model.repaid();
+                loans.push(model);
+            }
+            assert_eq!(self.bank.held(vendor.account + GUARANTOR), held);
+        }
+        loans.sort_by_key(|model| model.id);
+        assert_eq!(self.bank.book.takings_loans().count(), loans.len());
+        for (model, loan) in loans.into_iter().zip(self.bank.book.takings_loans()) {
+            assert_eq!(
+                (loan.owed.get(), loan.lost_principal.is_some()),
+                (model.owed(), model.is_written_off)
+            );
+            if !model.is_written_off {
+                let (overdue, days) = model.arrears(self.bank.today);
+                assert_eq!((loan.overdue.get(), i64::from(loan.days_past_due)), (overdue, days), "{loan:?}");
+                assert!(model.has_earned((loan.principal + loan.repaid - loan.amount).get()), "{loan:?}");
+            }
+        }
+        let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery];
+        assert_eq!(roles.map(|role| self.bank.control(role)).iter().sum::<i128>(), net_lent);
+    }
+}
+
+#[test]
+fn random_sequences_match_the_model() {
+    for seed in 0..setting("FEN_TAKINGS_SEEDS", 8) {
+        println!("seed {seed}");
+        let mut market = Market::new(seed, 2);
+        for _ in 0..300 {
+            let (index, choice) = (market.pick(2), market.below(100));
+            match choice {
+                0..=7 => market.operate(index, choice),
+                8..=19 => market.lend(index),
+                20..=34 => market.reverse(index),
+                35..=46 => market.spend(index),
+                47..=62 => {
+                    let count = 1 + market.below(25);
+                    market.close_days(i64::try_from(count).unwrap());
+                }
+                63 => market.bank.restart(),
+                _ => {
+                    let amount = market.below(if choice < 70 { 2_000_000 } else { 60_000 });
+                    market.sell(index, amount);
+                }
+            }
+            market.check();
+        }
+        market.bank.check_timestamps();
+    }
+}
+
+#[test]
+fn year_of_vendors_with_good_and_bad_months_breaks_no_invariant() {
+    let mut market = Market::new(2026, setting("FEN_VENDORS", 24));
+    let count = market.vendors.len();
+    let mut daily_takings = vec![0; count];
+    for today in 0..365 {
+        for (index, takings) in daily_takings.iter_mut().enumerate() {
+            if today % 30 == 0 {
+                market.lend(index);
+                // One vendor in eight closes their stall for half a year.
+                let is_closed = index % 8 == 0 && (30..270).contains(&today);
+                *takings = if is_closed { 0 } else { [0, 4_000, 40_000, 90_000][market.pick(4)] };
+            }
+            if *takings > 0 {
+                let amount = market.below(*takings);
+                market.sell(index, amount);
+            }
+            match market.below(100) {
+                0 => market.reverse(index),
+                1 => market.operate(index, 1),
+                2..=60 => market.spend(index),
+                _ => {}
+            }
+        }
+        market.close_days(1);
+        if today % 7 == 0 {
+            market.check();
+        }
+    }
+    market.bank.check_timestamps();
+    let portfolio = market.bank.book.portfolio().products.remove(0);
+    println!(
+        "{} loans, {} repaid, {} written off",
+        portfolio.drawn_loans, portfolio.closed, portfolio.given_up.loans
+    );
+    assert!(portfolio.closed > 0 && portfolio.given_up.loans > 0 && portfolio.recovered.is_positive());
+}
