@@ -1,5 +1,5 @@
-//! Retirement: loans that have been inactive for [`RETIREMENT_DAYS`], their events, and credit decisions of that
-//! age leave memory. They stay in the pages of the checkpoint, and their ids move into indexes that the
+//! Retirement: loans that have been inactive for [`RETIREMENT_DAYS`], their events, and credit decisions and
+//! settled receivables of that age leave memory. They stay in the pages of the checkpoint, and their ids move into indexes that the
 //! checkpoint stores as well.
 //!
 //! ```text
@@ -33,7 +33,7 @@ pub const RETIREMENT_DAYS: i32 = 90;
 const LAYOUT_VERSION: u8 = 1;
 
 /// The tables with records that can be retired, in the order in which the checkpoint lists them.
-pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn Tiered); 5];
+pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn Tiered); 7];
 
 /// The next piece of work of a sweep. The numbers are the pages at which to continue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -43,6 +43,8 @@ pub(crate) enum Stage {
     Facts(usize),
     Events(usize),
     Decisions(usize),
+    Claims(usize),
+    Assignments(usize),
 }
 
 /// A book's checkpoint, and the progress of retiring records to it.

@@ -1,7 +1,8 @@
 //! Retires records in short steps between commands. See [`retirement`](crate::retirement).
 //!
 //! A sweep first moves the ids of old records into the stored indexes, and then visits the resident pages that
-//! those cover: loans, then the facts and events of the loans that have left memory, then decisions.
+//! those cover: loans, then the facts and events of the loans that have left memory, then decisions and
+//! receivables.
 
 use crate::book::Book;
 use crate::retirement::{PageSource, RETIREMENT_DAYS, Stage, TieredTables, encode_layouts};
@@ -18,8 +19,16 @@ const UNSTORED_PAGES_MAX: usize = 16_384;
 impl Book {
     fn tiered_tables(&mut self) -> (TieredTables<'_>, &mut crate::retirement::Retirement) {
         let [loans, facts, events, orders] = self.loans.register.tiered_tables();
-        let tables: TieredTables<'_> =
-            [loans, facts, events, orders, (Table::DecisionRecords, &mut self.decisions.records)];
+        let [claims, assignments] = self.receivables.tiered_tables();
+        let tables: TieredTables<'_> = [
+            loans,
+            facts,
+            events,
+            orders,
+            (Table::DecisionRecords, &mut self.decisions.records),
+            claims,
+            assignments,
+        ];
         (tables, &mut self.retirement)
     }
 
@@ -81,7 +90,13 @@ impl Book {
             Stage::Events(page) => {
                 Some(register.retire_events(page).map_or(Stage::Decisions(0), Stage::Events))
             }
-            Stage::Decisions(page) => self.decisions.retire_page(page).map(Stage::Decisions),
+            Stage::Decisions(page) => {
+                Some(self.decisions.retire_page(page).map_or(Stage::Claims(0), Stage::Decisions))
+            }
+            Stage::Claims(page) => {
+                Some(self.receivables.retire_claims(page).map_or(Stage::Assignments(0), Stage::Claims))
+            }
+            Stage::Assignments(page) => self.receivables.retire_assignments(page).map(Stage::Assignments),
         }
     }
 
@@ -99,7 +114,9 @@ impl Book {
         if unstored >= UNSTORED_PAGES_MAX {
             return false;
         }
-        let has_indexed = self.loans.register.index_old_events(horizon) || self.decisions.index_old(horizon);
+        let has_indexed = self.loans.register.index_old_events(horizon)
+            || self.decisions.index_old(horizon)
+            || self.receivables.index_old(horizon);
         if !has_indexed {
             self.retirement.sweeping_on = self.loans.business_date;
         }

@@ -261,8 +261,16 @@ impl Restore {
     /// Returns an error message if the list of retired records cannot be read.
     pub fn skip_retired(&mut self, source: Arc<dyn PageSource>) -> Result<SkippedPages, String> {
         let [loans, facts, events, orders] = self.loan_tables.tiered_tables();
-        let tables: TieredTables<'_> =
-            [loans, facts, events, orders, (Table::DecisionRecords, &mut self.decision_records)];
+        let [claims, assignments] = self.receivables.tiered_tables();
+        let tables: TieredTables<'_> = [
+            loans,
+            facts,
+            events,
+            orders,
+            (Table::DecisionRecords, &mut self.decision_records),
+            claims,
+            assignments,
+        ];
         self.skipped = self.retirement.resume(source, tables)?;
         self.loan_tables.size_indexes();
         Ok(self.skipped.clone())

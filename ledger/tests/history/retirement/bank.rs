@@ -6,6 +6,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
+use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use fen_book::slots::hash_of;
 use fen_book::snapshot::Table;
 use fen_book::{
@@ -17,7 +18,7 @@ use fen_store::checkpoint::{PageId, PageStore};
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::journal::Journal;
 use fen_store::wal::{LogIndex, SegmentNumber};
-use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate};
+use fen_terms::{Amortisation, Day, Percent, Period, PeriodUnit, Rate};
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
@@ -91,6 +92,8 @@ pub(super) struct Bank {
     /// The disbursement of every loan, and every other operation that was sent.
     pub(super) loans: Vec<LoanOrder>,
     others: Vec<LoanOrder>,
+    /// The confirmation and an assignment of every receivable.
+    claims: Vec<AgreementOrder>,
     today: i32,
     draws: u128,
 }
@@ -101,7 +104,16 @@ impl Bank {
         let (retiring, reference) =
             (Replica::open(&disk).unwrap(), Replica::open(&MemoryDisk::new()).unwrap());
         let (loans, others) = (Vec::new(), Vec::new());
-        let mut bank = Self { disk, retiring, reference, loans, others, today: FIRST_DAY, draws: seed << 64 };
+        let mut bank = Self {
+            disk,
+            retiring,
+            reference,
+            loans,
+            others,
+            claims: Vec::new(),
+            today: FIRST_DAY,
+            draws: seed << 64,
+        };
         bank.apply(&Command::Behave(&behaviour));
         let (cash, code) = (AccountId::new(1), Code::new(1));
         let account = |id| Account { id, ledger: CNY, code, ..Account::default() };
@@ -176,6 +188,28 @@ impl Bank {
         self.apply(&Command::Agreements(&AgreementCommand::Orders(decisions).encode()));
         self.loans.extend_from_slice(&orders);
         self.send(&LoanCommand::Orders(orders));
+    }
+
+    /// Confirms receivables and assigns a part of each, then retries earlier orders. One in sixteen is due in years.
+    pub(super) fn confirm_claims(&mut self, count: usize) {
+        let mut orders = Vec::new();
+        for _ in 0..count {
+            let (receivable_id, id) = (self.new_id(), self.new_id());
+            let number = u128::try_from(self.below(30)).unwrap() + 1;
+            let [account_id, from, to] = [0, 1, 2].map(|offset| borrower(number + offset));
+            let due_on = Day::from_number(self.today + if self.below(16) == 0 { 900 } else { 20 }).unwrap();
+            let (amount, late, is_elsewhere) = (Amount::new(5_000), LateTerms::default(), false);
+            let passing = Passing { id, from, to, amount, with_recourse: true, is_elsewhere };
+            let confirmation =
+                ReceivableAction::Confirm { supplier: from, amount, due_on, is_elsewhere, late };
+            for act in [confirmation, ReceivableAction::Pass(passing)] {
+                let act = AgreementAction::Receivable(ReceivableOrder { receivable_id, act });
+                orders.push(AgreementOrder { account_id, effective_on: BusinessDate::default(), act });
+            }
+        }
+        self.claims.extend_from_slice(&orders);
+        orders.extend(self.claims.iter().step_by(37).cloned());
+        self.apply(&Command::Agreements(&AgreementCommand::Orders(orders).encode()));
     }
 
     /// Returns operations on loans of any age: retries, reused ids, reversals and new events.

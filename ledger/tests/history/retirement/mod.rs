@@ -30,6 +30,7 @@ fn assert_same_books(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
     assert_eq!(all.to_watch(accounts, 1_000), expected.loans().to_watch(accounts, 1_000));
     for account in (0..BORROWERS).map(borrower) {
         assert_eq!(all.of_account(account, accounts), expected.loans().of_account(account, accounts));
+        assert_eq!(book.receivables_of(account), expected.receivables_of(account));
     }
     for order in loans.iter().step_by(7) {
         assert_eq!(all.view(order.loan_id, accounts), expected.loans().view(order.loan_id, accounts));
@@ -44,6 +45,7 @@ fn random_life(seed: u128) {
     let mut bank = Bank::new(seed, Behaviour::NEWEST);
     for month in 0..12 {
         bank.lend(if month < 6 { 400 } else { 20 });
+        bank.confirm_claims(if month < 6 { 150 } else { 5 });
         let operations = bank.random_operations(60);
         bank.send(&operations);
         bank.close_days(30);

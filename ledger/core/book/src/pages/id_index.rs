@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// An id and its slot. An id may have several slots.
+/// An id and its slot. An id may have several slots. Adding an entry twice has no effect.
 pub(crate) type Entry = (u128, u64);
 
 const ENTRY_BYTES: usize = 24;
@@ -110,6 +110,7 @@ impl IdIndex {
             }
         }
         slots.sort_unstable();
+        slots.dedup();
         slots
     }
 
@@ -219,6 +220,7 @@ impl IdIndex {
         // The input consists of a few sorted sequences, which a stable sort merges.
         #[allow(clippy::stable_sort_primitive, reason = "faster on concatenated sorted input")]
         entries.sort();
+        entries.dedup();
         let count = entries.len().div_ceil(LEAF_ENTRIES).max(1);
         for part in entries.chunks(entries.len().div_ceil(count).max(1)) {
             let page = self.free.pop().unwrap_or_else(|| {

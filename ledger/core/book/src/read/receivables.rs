@@ -45,7 +45,11 @@ impl Book {
             days_past_due,
             class: Classes::default().class(days_past_due),
             holdings: holdings.collect(),
-            handovers: self.receivables.assignments_of(index).map(to_view).collect(),
+            handovers: self
+                .receivables
+                .assignments_of(index)
+                .map(|assignment| to_view(&assignment))
+                .collect(),
         })
     }
 
@@ -75,10 +79,10 @@ impl Book {
 
     /// Returns the transfers for in-flight cross-shard payments, oldest first.
     pub fn receivable_payments(&self, limit: usize) -> Vec<Transfer> {
-        let to_transfer = |assignment: &Assignment| {
+        let to_transfer = |assignment: Assignment| {
             let claim = self.receivables.claim(assignment.claim);
             self.accounts.slot_of(claim.debtor)?;
-            let payment = self.sale_payment(assignment);
+            let payment = self.sale_payment(&assignment);
             let code = match assignment.kind() {
                 Some(Hand::Paid) => DUE_CODE,
                 Some(Hand::Returned) => RECOURSE_CODE,

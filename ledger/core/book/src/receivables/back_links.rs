@@ -3,13 +3,15 @@
 //!
 //! As in the tables, a link is an index plus one, and zero means none.
 
+use std::collections::BTreeMap;
+
 /// The backward links of all lists of parts. See the module documentation.
 #[derive(Default)]
 pub(super) struct BackLinks {
     /// The predecessor of each part, by part index.
     previous: Vec<u32>,
-    /// The last part of each claim, by claim index.
-    last: Vec<u32>,
+    /// The last part of each claim that has one, by claim index.
+    last: BTreeMap<u32, u32>,
 }
 
 fn get(links: &[u32], index: u32) -> u32 {
@@ -27,21 +29,24 @@ fn set(links: &mut Vec<u32>, index: u32, link: u32) {
 impl BackLinks {
     /// Returns the link to a claim's last part.
     pub(super) fn last(&self, claim: u32) -> u32 {
-        get(&self.last, claim)
+        self.last.get(&claim).copied().unwrap_or(0)
     }
 
     /// Appends a part to a claim's list.
     pub(super) fn push(&mut self, claim: u32, part_index: u32) {
-        set(&mut self.previous, part_index, get(&self.last, claim));
-        set(&mut self.last, claim, part_index.saturating_add(1));
+        let previous = self.last.insert(claim, part_index.saturating_add(1));
+        set(&mut self.previous, part_index, previous.unwrap_or(0));
     }
 
     /// Removes a part, whose successor is `next`, from its claim's list. Returns the link to its predecessor.
     pub(super) fn remove(&mut self, claim: u32, part_index: u32, next: u32) -> u32 {
         let previous = get(&self.previous, part_index);
-        match next.checked_sub(1) {
-            Some(next) => set(&mut self.previous, next, previous),
-            None => set(&mut self.last, claim, previous),
+        if let Some(next) = next.checked_sub(1) {
+            set(&mut self.previous, next, previous);
+        } else if previous == 0 {
+            self.last.remove(&claim);
+        } else {
+            self.last.insert(claim, previous);
         }
         previous
     }

@@ -21,6 +21,7 @@ pub(crate) mod discounts;
 pub mod order;
 mod packing;
 pub mod register;
+mod retirement;
 mod sale_reversal;
 pub mod status;
 pub(crate) mod tables;

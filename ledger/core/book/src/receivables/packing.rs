@@ -5,7 +5,10 @@ use crate::quantity::AccountId;
 
 impl Receivables {
     pub(crate) fn pack(&mut self, has_moved: &dyn Fn(AccountId) -> bool) {
-        let is_cold: Vec<bool> = self.claims.values().map(|claim| has_moved(claim.debtor)).collect();
+        let mut is_cold = vec![false; self.claims.len()];
+        for (index, claim) in self.claims.resident() {
+            is_cold[index] = has_moved(claim.debtor);
+        }
         self.claims.pack(&|index, _| is_cold[index]);
         self.assignments
             .pack(&|_, assignment| usize::try_from(assignment.claim).is_ok_and(|claim| is_cold[claim]));

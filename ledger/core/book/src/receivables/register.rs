@@ -2,19 +2,22 @@
 //!
 //! **Invariants.** The parts of a claim form a list whose amounts add up to the outstanding amount. No two
 //! parts of a claim have the same holder, guarantors and state. Every index is derived from the tables, so a
-//! checkpoint holds only the tables.
+//! checkpoint holds only the tables, and the indexes of old records (see `retirement`).
 
 use super::back_links::BackLinks;
 use super::discounts::EarnedDiscounts;
 use super::tables::{
-    Assignment, Assignments, BOUGHT_BY_BANK, CANCELS_DISCOUNT, Claim, Claims, FAILED, Guarantor, Guarantors,
-    IN_FLIGHT, NEVER, Part, Parts,
+    Assignment, Assignments, BOUGHT_BY_BANK, BY_ACCOUNT, BY_ID, CANCELS_DISCOUNT, Claim, Claims, FAILED,
+    Guarantor, Guarantors, IN_FLIGHT, NEVER, Part, Parts,
 };
+use crate::behaviour::Behaviour;
 use crate::codec::{Reader, Writer};
-use crate::pages::PageCopy;
+use crate::pages::{PageCopy, Tiered};
 use crate::quantity::AccountId;
+use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
 use fen_terms::Day;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 
@@ -27,10 +30,10 @@ pub struct Receivables {
     guarantors: Guarantors,
     /// The index, plus one, of the head of the free list of parts, which is linked through `next`.
     free: u32,
-    by_id: BTreeMap<u128, u32>,
-    assignments_by_id: BTreeMap<u128, u32>,
+    pub(super) by_id: BTreeMap<u128, u32>,
+    pub(super) assignments_by_id: BTreeMap<u128, u32>,
     /// The claims that each account owes or has held a part of.
-    by_account: BTreeSet<(AccountId, u32)>,
+    pub(super) by_account: BTreeSet<(AccountId, u32)>,
     wakes: BTreeSet<(i32, u32)>,
     in_flight: BTreeSet<u32>,
     guarantor_indices: BTreeMap<(AccountId, u32), u32>,
@@ -51,6 +54,12 @@ pub(crate) struct ReceivableTables {
     pub(crate) guarantors: Guarantors,
 }
 
+impl ReceivableTables {
+    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 2] {
+        [(Table::Claims, &mut self.claims), (Table::Handovers, &mut self.assignments)]
+    }
+}
+
 /// A filter that selects among a holder's parts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PartFilter {
@@ -60,12 +69,17 @@ pub(crate) struct PartFilter {
     pub(crate) reserved_for: u32,
 }
 
-fn to_usize(number: u32) -> usize {
+pub(super) fn to_usize(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-fn to_u32(position: usize) -> u32 {
+pub(super) fn to_u32(position: usize) -> u32 {
     u32::try_from(position).expect("a shard holds fewer than 2^32 claims, parts and assignments")
+}
+
+/// Converts the slots that a stored index returned.
+fn stored(slots: Vec<u64>) -> impl Iterator<Item = u32> {
+    slots.into_iter().filter_map(|slot| u32::try_from(slot).ok())
 }
 
 impl Receivables {
@@ -74,7 +88,7 @@ impl Receivables {
     }
 
     pub(crate) fn find(&self, id: u128) -> Option<u32> {
-        self.by_id.get(&id).copied()
+        self.by_id.get(&id).copied().or_else(|| stored(self.claims.ids[BY_ID].find(id)).max())
     }
 
     /// Returns the debtor of a claim, even if another shard serves the debtor's account.
@@ -87,15 +101,17 @@ impl Receivables {
         (position < self.claims.len()).then(|| self.claims.read(position).id)
     }
 
-    pub(crate) fn claim(&self, index: u32) -> &Claim {
+    pub(crate) fn claim(&self, index: u32) -> Cow<'_, Claim> {
         self.claims.get(to_usize(index))
     }
 
-    pub(crate) fn find_assignment(&self, id: u128) -> Option<(u32, &Assignment)> {
-        self.assignments_by_id.get(&id).map(|index| (*index, self.assignment(*index)))
+    pub(crate) fn find_assignment(&self, id: u128) -> Option<(u32, Assignment)> {
+        let recent = self.assignments_by_id.get(&id).copied();
+        let index = recent.or_else(|| stored(self.assignments.ids[BY_ID].find(id)).max())?;
+        Some((index, *self.assignment(index)))
     }
 
-    pub(crate) fn assignment(&self, index: u32) -> &Assignment {
+    pub(crate) fn assignment(&self, index: u32) -> Cow<'_, Assignment> {
         self.assignments.get(to_usize(index))
     }
 
@@ -138,14 +154,17 @@ impl Receivables {
     }
 
     /// Returns the assignments of a claim, oldest first.
-    pub(crate) fn assignments_of(&self, index: u32) -> impl Iterator<Item = &Assignment> + '_ {
-        let of = |number: u32| number.checked_sub(1).map(|position| self.assignment(position));
+    pub(crate) fn assignments_of(&self, index: u32) -> impl Iterator<Item = Assignment> + '_ {
+        let of = |number: u32| number.checked_sub(1).map(|position| *self.assignment(position));
         core::iter::successors(of(self.claim(index).first_assignment), move |assignment| of(assignment.next))
     }
 
     /// Returns the claims that an account owes or has held a part of, in order of confirmation.
-    pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + '_ {
-        self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index)
+    pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + use<> {
+        let recent = self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index);
+        let all: BTreeSet<u32> =
+            stored(self.claims.ids[BY_ACCOUNT].find(account.get())).chain(recent).collect();
+        all.into_iter()
     }
 
     pub(crate) fn open(&mut self, claim: Claim) -> u32 {
@@ -156,8 +175,10 @@ impl Receivables {
 
     fn index_claim(&mut self, index: u32) {
         let Claim { id, debtor, wakes_on, .. } = *self.claim(index);
-        self.by_id.insert(id, index);
-        self.by_account.insert((debtor, index));
+        if to_usize(index) >= self.claims.indexed {
+            self.by_id.insert(id, index);
+            self.by_account.insert((debtor, index));
+        }
         if wakes_on != NEVER {
             self.wakes.insert((wakes_on, index));
         }
@@ -179,6 +200,12 @@ impl Receivables {
 
     fn index_assignment(&mut self, index: u32) {
         let assignment = *self.assignment(index);
+        if assignment.has(IN_FLIGHT) {
+            self.in_flight.insert(index);
+        }
+        if to_usize(index) < self.assignments.indexed {
+            return;
+        }
         // A claim's first assignment has the claim's id rather than an id of its own.
         if self.claim(assignment.claim).first_assignment == index.saturating_add(1) {
             self.by_account.insert((assignment.from, assignment.claim));
@@ -186,13 +213,11 @@ impl Receivables {
             self.assignments_by_id.insert(assignment.id, index);
         }
         debug_assert!(
-            self.by_account.contains(&(assignment.from, assignment.claim)),
+            self.by_account.contains(&(assignment.from, assignment.claim))
+                || self.claims_of(assignment.from).any(|claim| claim == assignment.claim),
             "an assignor must have received a part earlier"
         );
         self.by_account.insert((assignment.to, assignment.claim));
-        if assignment.has(IN_FLIGHT) {
-            self.in_flight.insert(index);
-        }
     }
 
     /// Marks the payment for a part as delivered after it was considered rejected.
@@ -226,8 +251,8 @@ impl Receivables {
     }
 
     /// Returns the assignments whose payment is in flight, oldest first.
-    pub(crate) fn in_flight_assignments(&self) -> impl Iterator<Item = &Assignment> + '_ {
-        self.in_flight.iter().map(|index| self.assignment(*index))
+    pub(crate) fn in_flight_assignments(&self) -> impl Iterator<Item = Assignment> + '_ {
+        self.in_flight.iter().map(|index| *self.assignment(*index))
     }
 
     /// Returns the amount of a claim that an account holds, excluding reserved parts.
@@ -383,11 +408,9 @@ impl Receivables {
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
         let remaining = |pages: &Vec<TablePage>| pages_max.saturating_sub(pages.len());
-        pages.extend(self.claims.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Claims)));
+        self.claims.take_frozen(Table::Claims, pages_max, pages);
         pages.extend(self.parts.take_frozen(remaining(pages)).into_iter().map(to_page(Table::ClaimParts)));
-        pages.extend(
-            self.assignments.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Handovers)),
-        );
+        self.assignments.take_frozen(Table::Handovers, pages_max, pages);
         pages.extend(self.guarantors.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Backers)));
     }
 
@@ -444,9 +467,16 @@ impl Receivables {
         if !is_valid || !reader.has_only_zeros() || !receivables.has_valid_links(lengths) {
             return None;
         }
-        (0..claims).for_each(|index| receivables.index_claim(index));
-        (0..assignments).for_each(|index| receivables.index_assignment(index));
-        for index in 0..claims {
+        let claims: Vec<u32> = receivables.claims.resident().map(|(index, _)| to_u32(index)).collect();
+        let assignments: Vec<u32> =
+            receivables.assignments.resident().map(|(index, _)| to_u32(index)).collect();
+        for index in &claims {
+            receivables.index_claim(*index);
+        }
+        for index in assignments {
+            receivables.index_assignment(index);
+        }
+        for index in claims {
             let mut next = receivables.claim(index).first_part;
             while let Some(position) = next.checked_sub(1) {
                 next = receivables.parts.get(to_usize(position)).next;
@@ -464,13 +494,13 @@ impl Receivables {
 
     /// Returns whether every link points to an existing record and no list has a cycle.
     fn has_valid_links(&self, [claims, parts, assignments, guarantors, free]: [u32; 5]) -> bool {
-        let claims_valid = self.claims.iter().all(|claim| {
+        let claims_valid = self.claims.resident().all(|(_, claim)| {
             claim.first_part <= parts
                 && claim.first_assignment <= assignments
                 && claim.last_assignment <= assignments
         });
-        let assignments_valid = (0..assignments).all(|index| {
-            let assignment = self.assignment(index);
+        let assignments_valid = self.assignments.resident().all(|(index, assignment)| {
+            let index = to_u32(index);
             assignment.claim < claims
                 && assignment.next <= assignments
                 && (assignment.next == 0 || assignment.next > index.saturating_add(1))
@@ -491,7 +521,7 @@ impl Receivables {
     /// Returns whether the claims' lists together contain no more parts than exist.
     fn lists_terminate(&self, parts: u32) -> bool {
         let mut remaining = to_usize(parts);
-        (0..to_u32(self.claims.len())).all(|index| {
+        self.claims.resident().map(|(index, _)| to_u32(index)).all(|index| {
             let count = self.parts_of(index).take(remaining.saturating_add(1)).count();
             let is_valid = count <= remaining && count == to_usize(self.claim(index).parts);
             remaining = remaining.saturating_sub(count);
@@ -501,13 +531,18 @@ impl Receivables {
 
     /// Passes the complete receivables state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.feed_under(Behaviour::FIRST, sink);
+    }
+
+    /// Like [`Receivables::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
+    pub fn feed_under(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
         if self.claims.is_empty() {
             return;
         }
         sink(&self.to_bytes());
-        self.claims.values().for_each(|record| sink(record.as_bytes()));
+        self.claims.feed(first_hashed_page(behaviour), sink);
         self.parts.iter().for_each(|record| sink(record.as_bytes()));
-        self.assignments.values().for_each(|record| sink(record.as_bytes()));
+        self.assignments.feed(first_hashed_page(behaviour), sink);
         self.guarantors.iter().for_each(|record| sink(record.as_bytes()));
     }
 }

@@ -11,7 +11,7 @@ impl Receivables {
     /// Returns the payment of the sale that another sale reverses, and the number of earlier reversal
     /// attempts that were rejected.
     pub(crate) fn reversed_sale(&self, reversal: &Assignment) -> Option<(TransferId, u64)> {
-        let is_opposite = |sale: &&Assignment| {
+        let is_opposite = |sale: &Assignment| {
             let is_done = !sale.has(FAILED) && !sale.has(IN_FLIGHT);
             let is_same = (sale.amount, sale.price) == (reversal.amount, reversal.price);
             sale.kind() == Some(Hand::Sold)

@@ -1,13 +1,17 @@
 //! The record types that store receivables.
 
 use super::order::LateTerms;
-use crate::pages::{PagedTable, per_page};
+use crate::pages::{PagedTable, TieredTable, per_page};
 use crate::quantity::{AccountId, LedgerCode};
 use fen_terms::named;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The wake date of a claim with nothing to pay at any day-end.
 pub(crate) const NEVER: i32 = i32::MAX;
+
+/// The stored indexes of claims. Assignments have only the first.
+pub(super) const BY_ID: usize = 0;
+pub(super) const BY_ACCOUNT: usize = 1;
 
 /// The assignor is liable for the part.
 pub(crate) const WITH_RECOURSE: u16 = 1;
@@ -141,10 +145,10 @@ pub(crate) struct Guarantor {
 }
 
 /// Claims in order of confirmation.
-pub(crate) type Claims = PagedTable<Claim, { per_page::<Claim>() }>;
+pub(crate) type Claims = TieredTable<Claim, { per_page::<Claim>() }>;
 /// Parts, including free slots.
 pub(crate) type Parts = PagedTable<Part, { per_page::<Part>() }>;
 /// Assignments in chronological order.
-pub(crate) type Assignments = PagedTable<Assignment, { per_page::<Assignment>() }>;
+pub(crate) type Assignments = TieredTable<Assignment, { per_page::<Assignment>() }>;
 /// Guarantors.
 pub(crate) type Guarantors = PagedTable<Guarantor, { per_page::<Guarantor>() }>;

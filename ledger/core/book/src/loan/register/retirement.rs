@@ -128,6 +128,7 @@ impl Loans {
         is_inactive
             && self.register.folded.get(&slot).is_none_or(|loan| {
                 loan.subsidy_held.is_zero()
+                    && loan.first_unpaid_on.is_none()
                     && !self.register.unsettled.contains(&(customer(loan.account_id), slot))
                     && (record.has_moved_away() || has_ended(loan))
             })

@@ -1,0 +1,80 @@
+//! Retires settled claims with their assignments. See [`retirement`](crate::retirement).
+//!
+//! **Invariants.** The stored indexes have the ids and accounts of all claims and assignments below their table's
+//! `indexed` slot, and the indexes in memory have the rest. A retired claim has no parts and no wake date, and a
+//! retired assignment is not in flight.
+
+#![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
+
+use super::register::{Receivables, to_u32, to_usize};
+use super::tables::{Assignment, BY_ACCOUNT, BY_ID, Claim, IN_FLIGHT, NEVER};
+use crate::pages::{Tiered, per_page};
+use crate::quantity::AccountId;
+use crate::tables::Table;
+use fen_terms::Day;
+
+/// The number of pages whose ids are stored in one step.
+const BATCH_PAGES: usize = 16;
+
+impl Receivables {
+    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 2] {
+        [(Table::Claims, &mut self.claims), (Table::Handovers, &mut self.assignments)]
+    }
+
+    /// Moves the ids and accounts of a batch of old assignments, and of the claims that they confirmed, from memory
+    /// to the stored indexes. Returns `false` if no full page of assignments is old enough.
+    pub(crate) fn index_old(&mut self, horizon: Day) -> bool {
+        let (table, first) = (&self.assignments, self.assignments.indexed);
+        let is_old = |end: &usize| *end <= table.len() && table.read(end - 1).on <= horizon.number();
+        let ends = (1..=BATCH_PAGES).map(|pages| first + pages * per_page::<Assignment>());
+        let Some(end) = ends.take_while(is_old).last() else { return false };
+        let (mut assignment_ids, mut claim_ids, mut accounts) = (Vec::new(), Vec::new(), Vec::new());
+        let mut confirmed = self.claims.indexed;
+        for position in first..end {
+            let (assignment, index) = (self.assignments.read(position), to_u32(position));
+            if self.assignments_by_id.get(&assignment.id) == Some(&index) {
+                self.assignments_by_id.remove(&assignment.id);
+                assignment_ids.push((assignment.id, u64::from(index)));
+            }
+            accounts.extend([(assignment.from, assignment.claim), (assignment.to, assignment.claim)]);
+            confirmed = confirmed.max(to_usize(assignment.claim) + 1);
+        }
+        for position in self.claims.indexed..confirmed {
+            let (claim, index) = (self.claims.read(position), to_u32(position));
+            self.by_id.remove(&claim.id);
+            claim_ids.push((claim.id, u64::from(index)));
+            accounts.push((claim.debtor, index));
+        }
+        accounts.retain(|entry| self.by_account.remove(entry));
+        let entry = |(account, claim): (AccountId, u32)| (account.get(), u64::from(claim));
+        self.claims.ids[BY_ACCOUNT].insert(accounts.into_iter().map(entry).collect());
+        self.claims.ids[BY_ID].insert(claim_ids);
+        self.assignments.ids[BY_ID].insert(assignment_ids);
+        (self.claims.indexed, self.assignments.indexed) = (confirmed, end);
+        true
+    }
+
+    /// Retires the claims in the next resident page that are settled and have no recent assignment. Returns the
+    /// page after it.
+    pub(crate) fn retire_claims(&mut self, from: usize) -> Option<usize> {
+        let page = self.claims.next_resident_page(from, self.claims.indexed)?;
+        let can_retire = |_: usize, claim: &Claim| {
+            (claim.outstanding, claim.first_part, claim.wakes_on) == (0, 0, NEVER)
+                && to_usize(claim.last_assignment) <= self.assignments.indexed
+        };
+        let slots = self.claims.select(page, &can_retire);
+        self.claims.evict(&slots);
+        Some(page + 1)
+    }
+
+    /// Evicts the assignments of retired claims in the next resident page. Returns the page after it.
+    pub(crate) fn retire_assignments(&mut self, from: usize) -> Option<usize> {
+        let page = self.assignments.next_resident_page(from, self.assignments.indexed)?;
+        let can_retire = |_: usize, assignment: &Assignment| {
+            !assignment.has(IN_FLIGHT) && !self.claims.is_resident(to_usize(assignment.claim))
+        };
+        let slots = self.assignments.select(page, &can_retire);
+        self.assignments.evict(&slots);
+        Some(page + 1)
+    }
+}
