@@ -195,3 +195,24 @@ async fn guarantor_pays_the_arrears_when_called() {
         assert_eq!(balance(&ledger, 1002), 500_000 - 106_619);
     }
 }
+
+#[tokio::test]
+async fn file_check_warns_if_a_payee_is_not_the_account_holder() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut clerk = browser_with_files(bank(), directory.path());
+    let customer = clerk.open("/console/customers/1002").await;
+    let details = [("name", "李娜"), ("other_name", "Li Na")];
+    submit_and_follow(&mut clerk, &customer, "/console/customers/1002/details", &details).await;
+    let page = clerk.open("/console/files").await;
+    for (name, differs) in [("NA LI", false), ("李娜", false), ("Wang Wei", true)] {
+        let file = format!(
+            "id,act,debit_account,credit_account,amount,currency,creditor_name\n1,transfer,1001,1002,5.00,CNY,{name}\n"
+        );
+        let text = clerk.upload(&page, "/console/files/check", ("salaries.csv", &file)).await.visible_text();
+        assert_eq!(
+            (text.contains("are not the holders"), text.contains("found no errors")),
+            (differs, !differs),
+            "{text}"
+        );
+    }
+}

@@ -6,6 +6,7 @@
 
 mod check_result;
 mod parties;
+mod payee_check;
 mod templates;
 
 pub(super) use templates::template;
@@ -35,7 +36,9 @@ use fen_payments::run_at_low_priority;
 use fen_payments::uploads::Uploads;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
-use fen_workflows::files::{DuplicatePolicy, FilesError, LoadedRules, PaymentFiles, ReportFormat, reason};
+use fen_workflows::files::{
+    DuplicatePolicy, FilesError, LoadedRules, PaymentFiles, ReportFormat, named_payees, reason,
+};
 use fen_workflows::formatting::{id, ratio};
 use fen_workflows::order::new_id;
 use maud::{Markup, html};
@@ -248,7 +251,10 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
     let checked = with_payment_files(session, directory, move |payment_files| {
         let disk = |error| FilesError::Store(FileStoreError::Io(uploads.path(name), error));
         let checked = uploads.store(name, &bytes).map_err(disk).and_then(|stored| {
-            payment_files.check(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty()))
+            let check =
+                payment_files.check(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty()))?;
+            // A file that cannot be read again has errors, which the check reports.
+            Ok((check, named_payees(&stored, &rules).unwrap_or_default()))
         });
         if checked.is_err() {
             // If this fails, the periodic cleanup removes the upload.
@@ -257,13 +263,14 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
         checked
     });
     match checked.await? {
-        Ok(check) => {
+        Ok((check, payees)) => {
+            let payee_check = payee_check::section(session, payees).await;
             let submitted = check_result::SubmitParameters {
                 upload: format!("{name:x}"),
                 rules: posted.text("rules"),
                 message_id: posted.text("message_id"),
             };
-            let body = check_result::page(session, &check, &submitted);
+            let body = check_result::page(session, &check, &submitted, &payee_check);
             Ok(layout::page(session, &fill!(strings.file_of, upload = upload.name), &body).into_response())
         }
         Err(cause) => reject(&FormError::of("file", cause.to_string())),
@@ -450,9 +457,15 @@ async fn parties_to_approve(session: &Session, entry: &BatchEntry) -> Result<Mar
     }
     let (entry, mut found) = (entry.clone(), None);
     if let Ok(directory) = directory(session) {
-        found = with_payment_files(session, directory, move |files| files.parties(&entry)).await?.ok();
+        found = with_payment_files(session, directory, move |files| {
+            Ok((files.parties(&entry)?, files.named_payees(&entry)?))
+        })
+        .await?
+        .ok();
     }
-    Ok(parties::section(session, found.as_ref()))
+    let (found, payees) = found.unzip();
+    let payee_check = payee_check::section(session, payees.unwrap_or_default()).await;
+    Ok(html! { (payee_check) (parties::section(session, found.as_ref())) })
 }
 
 fn name_or_none<'a>(strings: &'a Staff, name: &'a str) -> &'a str {

@@ -6,12 +6,14 @@
 
 mod error;
 mod parties;
+mod payee_names;
 mod remaining_work;
 mod standing;
 
 pub use error::FilesError;
 pub use fen_payments::standing::{Recurrence, RegistrationSummary};
 pub use parties::{FileParties, PartyTotal};
+pub use payee_names::{NAMED_PAYEES_MAX, NamedPayees, named_payees};
 pub use remaining_work::is_runnable;
 
 use crate::first_day;

@@ -18,7 +18,12 @@ pub(super) struct SubmitParameters<'a> {
     pub(super) message_id: &'a str,
 }
 
-pub(super) fn page(session: &Session, check: &Check, parameters: &SubmitParameters<'_>) -> Markup {
+pub(super) fn page(
+    session: &Session,
+    check: &Check,
+    parameters: &SubmitParameters<'_>,
+    payee_check: &Markup,
+) -> Markup {
     let strings = &session.messages().staff;
     let (checked, file) = (&check.inspection.checked, &check.inspection.file);
     let [transfers, disbursements, repayments] = checked.action_counts;
@@ -44,8 +49,9 @@ pub(super) fn page(session: &Session, check: &Check, parameters: &SubmitParamete
     html! {
         p.quiet { (file.format) }
         (items(&metrics))
-        @if !check.needs_review() { (layout::message(Severity::Success, &html! { p { (strings.no_errors) } })) }
+        @if !check.needs_review() && payee_check.0.is_empty() { (layout::message(Severity::Success, &html! { p { (strings.no_errors) } })) }
         (notes(strings, check))
+        (payee_check)
         (errors(strings, checked.errors, strings.rejected_as_invalid, &checked.listed_errors))
         (errors(strings, check.rejections.count, strings.rejected_by_ledger, &check.rejections.examples))
         (repeats(strings, check))

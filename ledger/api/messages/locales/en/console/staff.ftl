@@ -434,3 +434,10 @@ console-staff-up-to-date = up to date
 console-staff-one-day-past-due = 1 day past due
 console-staff-written-off-on = Written off on
 console-staff-offered = on offer
+
+## Names of payees in a file.
+
+console-staff-name-in-file = Name in the file
+console-staff-payee-names-differ = These payees are not the holders of the accounts that the file credits. Payments follow the account number.
+console-staff-payee-names-unchecked = The payees' names could not be compared with the account holders.
+console-staff-payee-names-partial = Only the names of the first { $payees_max } payees were compared with the account holders.

@@ -434,3 +434,10 @@ console-staff-up-to-date = 未逾期
 console-staff-one-day-past-due = 逾期 1 天
 console-staff-written-off-on = 核销日期
 console-staff-offered = 在售
+
+## Names of payees in a file.
+
+console-staff-name-in-file = 文件中的户名
+console-staff-payee-names-differ = 以下收款人户名与收款账户的户名不符。付款以账号为准。
+console-staff-payee-names-unchecked = 未能核对收款人户名。
+console-staff-payee-names-partial = 仅核对了前 { $payees_max } 位收款人的户名。
