@@ -114,6 +114,8 @@ pub struct ShardMachine {
     log_time: LogTime,
     /// The last applied entry of the followed log, or `None` if the shard is not a standby.
     followed: Option<u64>,
+    /// The entry of its parent's log at which a split copied this shard, or 0.
+    copied_at: u64,
 }
 
 impl ShardMachine {
@@ -141,7 +143,7 @@ impl ShardMachine {
         let books = read_books(number, behaviour_max, &store, &journal)?;
         let meta = read_meta(store.header())?;
         let current_checkpoint = store.current();
-        let (latest_log_time, followed) = followed::read_times(&current_checkpoint)?;
+        let (latest_log_time, followed, copied_at) = followed::read_times(&current_checkpoint)?;
         let settled =
             CheckpointHeader::read_from_prefix(store.header()).map_or(0, |(header, _)| header.book.chunk);
         let disk_space = disk_space.independent_handle();
@@ -182,6 +184,7 @@ impl ShardMachine {
             latest_log_time,
             log_time: LogTime::default(),
             followed,
+            copied_at,
         };
         machine.publish();
         Ok(machine)
@@ -575,6 +578,7 @@ impl StateMachine for ShardMachine {
             page[..8].copy_from_slice(&self.books.pace().proposed.to_le_bytes());
             page[8..16].copy_from_slice(&self.latest_log_time.to_le_bytes());
             followed::set_followed(&mut page, self.followed);
+            followed::set_copied_at(&mut page, self.copied_at);
             extra_pages.push((TIME_PAGE, page));
         }
         let quotas = slot_ownership::to_pages(&self.books.lending_quotas().bytes());

@@ -63,6 +63,7 @@ enum Command {
     Follow(sites::Follow),
     Promote(sites::promote::Promote),
     Fence(sites::fence::Fence),
+    Switchover(sites::switchover::Switchover),
 }
 
 /// Create a cluster from running nodes. Safe to repeat.
@@ -347,6 +348,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Archive(options) => archive::show(options, json)?,
         Command::Follow(options) => sites::follow(options, json)?,
         Command::Promote(options) => sites::promote::run(options, json)?,
+        Command::Switchover(options) => sites::switchover::run(options, json)?,
         Command::Fence(options) => return sites::fence::run(options, json),
     }
     Ok(Exit::Done)

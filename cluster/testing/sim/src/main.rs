@@ -6,6 +6,7 @@
 //! fen-sim --minutes 60         as many seeds as fit in 60 minutes
 //! fen-sim --old-disks --seeds 5    only seeds in which a node restarts from an older disk image
 //! fen-sim --sites 7            a standby site takes over from a lost one; also with --seeds and --minutes
+//! fen-sim --recovery 7         splits and node changes, then a failover, switchover or restore; also with --seeds
 //! fen-sim --failures           a command that fails on every replica of its shard
 //! fen-sim --scripts            the golden scripts on three nodes whose leaders are killed
 //! fen-sim --growth             three nodes join three under load; prints the longest pause
@@ -46,6 +47,9 @@ struct SimOptions {
     /// Two sites, of which the first one is lost.
     #[arg(long, conflicts_with_all = ["scripts", "failures"])]
     sites: bool,
+    /// Splits and node changes, followed by a failover, a switchover or a point-in-time restore.
+    #[arg(long, conflicts_with_all = ["scripts", "failures", "sites", "old_disks"])]
+    recovery: bool,
     /// Runs only seeds in which a node restarts from an older disk image.
     #[arg(long, conflicts_with_all = ["seed", "sites", "scripts", "failures"])]
     old_disks: bool,
@@ -111,6 +115,7 @@ fn main() -> ExitCode {
     let kind = match (options.sites, options.old_disks) {
         (true, _) => SeedKind::Sites,
         (_, true) => SeedKind::OldDisks,
+        _ if options.recovery => SeedKind::Recovery,
         _ => SeedKind::Any,
     };
     batch::run(budget, options.from, options.jobs, kind)
@@ -126,7 +131,11 @@ fn run_single_seed(seed: u64, options: &SimOptions) -> ExitCode {
     let panics = run::install_panic_hook();
     // A new thread reinitialises its random state, now that the seed is set.
     let verbose = !options.quiet;
-    let run = if options.sites { sites::run } else { run::run };
+    let run = match (options.sites, options.recovery) {
+        (true, _) => sites::run,
+        (_, true) => sites::recovery::run,
+        _ => run::run,
+    };
     let result = std::thread::spawn(move || run(seed, verbose)).join();
     let panic = panics.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let mut outcome = match result {

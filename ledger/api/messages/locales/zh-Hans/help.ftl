@@ -446,6 +446,10 @@ help-fen-cluster-promote =
     .arg-endpoint = { -endpoint }
     .arg-certificates = { -certificates }
 
+help-fen-cluster-switchover =
+    .arg-endpoint = { -endpoint }
+    .arg-certificates = { -certificates }
+
 help-fen-cluster-fence =
     .arg-endpoint = { -endpoint }
     .arg-certificates = { -certificates }
