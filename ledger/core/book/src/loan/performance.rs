@@ -140,7 +140,7 @@ impl Loans {
 
     /// Returns when a loan's last command was accepted.
     pub(crate) fn changed_at(&self, slot: LoanSlot) -> Timestamp {
-        let last = self.register.record(slot).last_event.checked_sub(1);
+        let last = self.register.record(slot).last_event();
         last.map_or(Timestamp::ZERO, |event| self.register.events.record(event).timestamp)
     }
 

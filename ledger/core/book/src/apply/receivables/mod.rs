@@ -253,7 +253,7 @@ impl Book {
             return Err(Status::IdMustNotBeIntMax);
         }
         if let Some((_, existing)) = self.receivables.find_assignment(request.id) {
-            return Err(self.existing_assignment_status(existing, id, request, price));
+            return Err(self.existing_assignment_status(&existing, id, request, price));
         }
         let claim_index = self.receivables.find(id).ok_or(Status::ReceivableNotFound)?;
         let claim = self.receivables.claim(claim_index);
