@@ -115,8 +115,6 @@ named! {
         Created = 0, "created";
     }
     others {
-        /// The status of an operation on a takings loan or on security. Codes start at 50,000.
-        Microfinance(MicrofinanceStatus) = 50_000;
         /// The status of a loan disbursed on a decision, after the decision was recorded. Codes start at
         /// 40,000.
         Loan(LoanStatus) = 40_000;
@@ -126,6 +124,8 @@ named! {
         Receivable(ReceivableStatus) = 20_000;
         /// Interest cannot be calculated from the terms. Codes start at 10,000.
         Terms(DepositStatus) = 10_000;
+        /// The status of an operation on a takings loan or on security. Codes start at 5,000.
+        Microfinance(MicrofinanceStatus) = 5_000;
     }
 }
 
