@@ -33,7 +33,7 @@ pub const RETIREMENT_DAYS: i32 = 90;
 const LAYOUT_VERSION: u8 = 1;
 
 /// The tables with records that can be retired, in the order in which the checkpoint lists them.
-pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn Tiered); 7];
+pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn Tiered); 8];
 
 /// The next piece of work of a sweep. The numbers are the pages at which to continue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -41,6 +41,7 @@ pub(crate) enum Stage {
     Index,
     Loans(usize),
     Facts(usize),
+    Cases(usize),
     Events(usize),
     Decisions(usize),
     Claims(usize),

@@ -1,7 +1,7 @@
 //! Retires records in short steps between commands. See [`retirement`](crate::retirement).
 //!
 //! A sweep first moves the ids of old records into the stored indexes, and then visits the resident pages that
-//! those cover: loans, then the facts and events of the loans that have left memory, then decisions and
+//! those cover: loans, then the facts, collection cases and events of the loans that have left memory, then decisions and
 //! receivables.
 
 use crate::book::Book;
@@ -28,6 +28,7 @@ impl Book {
             (Table::DecisionRecords, &mut self.decisions.records),
             claims,
             assignments,
+            self.collections.tiered_table(),
         ];
         (tables, &mut self.retirement)
     }
@@ -84,9 +85,17 @@ impl Book {
         match stage {
             Stage::Index => Some(if self.index_step(horizon) { Stage::Index } else { Stage::Loans(0) }),
             Stage::Loans(page) => {
-                Some(self.loans.retire_page(page, horizon).map_or(Stage::Facts(0), Stage::Loans))
+                let recorded_through = self.collections.recorded_through();
+                Some(
+                    self.loans
+                        .retire_page(page, horizon, recorded_through)
+                        .map_or(Stage::Facts(0), Stage::Loans),
+                )
             }
-            Stage::Facts(page) => Some(register.retire_facts(page).map_or(Stage::Events(0), Stage::Facts)),
+            Stage::Facts(page) => Some(register.retire_facts(page).map_or(Stage::Cases(0), Stage::Facts)),
+            Stage::Cases(page) => {
+                Some(self.collections.retire_cases(&self.loans, page).map_or(Stage::Events(0), Stage::Cases))
+            }
             Stage::Events(page) => {
                 Some(register.retire_events(page).map_or(Stage::Decisions(0), Stage::Events))
             }

@@ -270,6 +270,7 @@ impl Restore {
             (Table::DecisionRecords, &mut self.decision_records),
             claims,
             assignments,
+            self.collections.tiered_table(),
         ];
         self.skipped = self.retirement.resume(source, tables)?;
         self.loan_tables.size_indexes();

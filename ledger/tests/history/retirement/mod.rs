@@ -5,6 +5,7 @@ mod bank;
 
 use bank::{BORROWERS, Bank, Fallible, Replica, borrower, decision};
 use fen_book::agreement::command::AgreementCommand;
+use fen_book::collections::{GroupBy, LoanFilter};
 use fen_book::home::{SLOTS, Slots};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOrder;
@@ -14,6 +15,7 @@ use fen_ledger::LedgerError;
 use fen_ledger::shard::Shard;
 use fen_store::checkpoint::PageId;
 use fen_store::disk::{Effect, InjectedFault};
+use fen_terms::Day;
 use std::path::Path;
 
 fn retired(replica: &Replica) -> usize {
@@ -26,6 +28,14 @@ fn assert_same_books(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
     assert_eq!(shard.audit_sums(), reference.audit_sums());
     assert_eq!(book.portfolio(), expected.portfolio());
     assert_eq!(book.model_performance(), expected.model_performance());
+    let figures = |shard: &Shard| {
+        shard.book().collections().figures(
+            (&LoanFilter::default(), GroupBy::Total),
+            (Day::MIN, Day::MAX),
+            true,
+        )
+    };
+    assert_eq!(figures(shard), figures(reference));
     let (all, accounts) = (book.loans(), book.accounts());
     assert_eq!(all.to_watch(accounts, 1_000), expected.loans().to_watch(accounts, 1_000));
     for account in (0..BORROWERS).map(borrower) {

@@ -184,6 +184,15 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         self.table.pages.iter().map(evicted).sum()
     }
 
+    /// Returns the first slot from `slot` on that is in memory or past the table's end, or `end` if that is lower.
+    pub(crate) fn next_resident(&self, mut slot: usize, end: usize) -> usize {
+        while slot < end.min(self.len()) && !self.is_resident(slot) {
+            let is_absent = matches!(self.table.pages[slot / PER_PAGE], StoredPage::Absent);
+            slot = if is_absent { (slot / PER_PAGE + 1) * PER_PAGE } else { slot + 1 };
+        }
+        slot.min(end)
+    }
+
     /// Returns the first page at or after `page` that has resident records and lies entirely below slot `end`.
     pub(crate) fn next_resident_page(&self, page: usize, end: usize) -> Option<usize> {
         let mut pages = page..end.min(self.len()) / PER_PAGE;

@@ -12,7 +12,7 @@ use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
 use crate::loan::record::Loan;
 use crate::pages::{Tiered, per_page};
-use crate::quantity::AccountSlot;
+use crate::quantity::{AccountSlot, Timestamp};
 use crate::slots::hash_of;
 use crate::tables::Table;
 use fen_terms::Day;
@@ -126,19 +126,27 @@ impl Loans {
             state.sold.is_some() || state.charged_off.is_some() || !state.outstanding().total().is_positive()
         };
         is_inactive
+            && (record.has_moved_away() || self.first_unpaid_on(slot).is_none())
             && self.register.folded.get(&slot).is_none_or(|loan| {
                 loan.subsidy_held.is_zero()
-                    && loan.first_unpaid_on.is_none()
                     && !self.register.unsettled.contains(&(customer(loan.account_id), slot))
                     && (record.has_moved_away() || has_ended(loan))
             })
     }
 
-    /// Retires the inactive loans in the next resident page. Returns the page after it.
-    pub(crate) fn retire_page(&mut self, from: usize, horizon: Day) -> Option<usize> {
+    /// Retires the inactive loans in the next resident page that have not changed since `recorded_through`. Returns the page after it.
+    pub(crate) fn retire_page(
+        &mut self,
+        from: usize,
+        horizon: Day,
+        recorded_through: Timestamp,
+    ) -> Option<usize> {
         let records = &self.register.records;
         let page = records.next_resident_page(from, records.indexed)?;
-        let slots = records.select(page, &|slot, record| self.can_retire(to_slot(slot), record, horizon));
+        let slots = records.select(page, &|slot, record| {
+            self.can_retire(to_slot(slot), record, horizon)
+                && self.changed_at(to_slot(slot)) <= recorded_through
+        });
         for (index, record) in self.register.records.evict(&slots) {
             let (hash, slot) = (hash_of(record.id), to_slot(index));
             self.register.index.discard(hash, slot);

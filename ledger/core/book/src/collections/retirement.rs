@@ -1,0 +1,69 @@
+//! Retires the case records of retired loans, and lets a month-end skip those loans without reading them. See
+//! [`retirement`](crate::retirement).
+//!
+//! **Invariants.** A case record leaves memory only if its loan has left the portfolio, and a loan only if it has
+//! not changed since [`Collections::recorded_through`]. So [`Collections::next_to_measure`] returns the same loan
+//! whatever is retired.
+
+use super::register::Collections;
+use crate::loan::loans::Loans;
+use crate::loan::register::{LoanSlot, to_usize};
+use crate::pages::Tiered;
+use crate::quantity::Timestamp;
+use crate::tables::Table;
+
+impl Collections {
+    pub(crate) fn tiered_table(&mut self) -> (Table, &mut dyn Tiered) {
+        (Table::CollectionCases, &mut self.records)
+    }
+
+    /// Returns a time such that no unfinished or future month-end needs the changes up to it of a loan that has
+    /// left the portfolio.
+    pub(crate) fn recorded_through(&self) -> Timestamp {
+        let began_at = self.pass.as_ref().and_then(|pass| pass.month.began_at);
+        began_at.or(self.last_ended_at).unwrap_or(Timestamp::MAX)
+    }
+
+    /// Returns the first loan from a slot on that was in the portfolio at the last month-end, or has changed since
+    /// `began_at`, the start of the month that is being measured.
+    pub(super) fn next_to_measure(
+        &self,
+        loans: &Loans,
+        from: LoanSlot,
+        began_at: Option<Timestamp>,
+    ) -> Option<LoanSlot> {
+        let (records, mut index) = (&loans.register.records, to_usize(from));
+        loop {
+            if index < records.len() && !records.is_resident(index) {
+                let case = self.records.next_resident(index, usize::MAX);
+                index = records.next_resident(index, case);
+            }
+            let slot = LoanSlot::try_from(index).ok().filter(|_| index < records.len())?;
+            let has_changed = |began_at| records.is_resident(index) && loans.changed_at(slot) > began_at;
+            if !self.record(slot).has_ended() || began_at.is_some_and(has_changed) {
+                return Some(slot);
+            }
+            index = index.saturating_add(1);
+        }
+    }
+
+    /// Iterates over the served loans that [`Collections::next_to_measure`] returns.
+    pub(super) fn slots_to_measure(
+        &self,
+        loans: &Loans,
+        began_at: Option<Timestamp>,
+    ) -> impl Iterator<Item = LoanSlot> {
+        let next = move |from| self.next_to_measure(loans, from, began_at);
+        let slots = core::iter::successors(next(0), move |slot| next(slot.checked_add(1)?));
+        slots.filter(move |slot| !loans.register.has_moved_away(*slot))
+    }
+
+    /// Evicts the case records of retired loans in the next resident page. Returns the page after it.
+    pub(crate) fn retire_cases(&mut self, loans: &Loans, from: usize) -> Option<usize> {
+        let records = &loans.register.records;
+        let page = self.records.next_resident_page(from, records.indexed)?;
+        let slots = self.records.select(page, &|slot, case| case.has_ended() && !records.is_resident(slot));
+        self.records.evict(&slots);
+        Some(page.saturating_add(1))
+    }
+}
