@@ -103,6 +103,19 @@ impl ReadingScope {
         matches!(coverage, Some(Coverage::Covered | Coverage::AboveLimit(_)))
     }
 
+    /// Returns the loan products that may be read.
+    pub(super) fn loan_products(&self) -> Vec<u128> {
+        let all =
+            self.directory.products.iter().filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
+        let mut visible: Vec<u128> = all
+            .filter(|(ledger, product)| self.allows(*ledger, *product))
+            .map(|(_, product)| product)
+            .collect();
+        visible.sort_unstable();
+        visible.dedup();
+        visible
+    }
+
     /// Returns whether a payment file may be read. A multi-currency file has no ledger and requires access to
     /// all ledgers.
     pub(super) fn allows_file(&self, ledger: u32) -> bool {

@@ -46,6 +46,7 @@ fn audit_subject(report: &Report) -> String {
         ReportSubject::Decision => "decision",
         ReportSubject::Model => return "all models".to_owned(),
         ReportSubject::Product => return "all products".to_owned(),
+        ReportSubject::Portfolio => return "the portfolio".to_owned(),
     };
     describe_ids(kind, &report.ids())
 }
@@ -78,8 +79,16 @@ impl Gateway {
         call: &Call,
     ) -> Result<Vec<Option<Document>>, ServeError> {
         Self::set_audit_subject(|| audit_subject(report));
-        let mut pages = self.documents(report, call).await?;
-        match self.read_scope(report_operation(report)) {
+        let (mut scope, mut narrowed) = (self.read_scope(report_operation(report)), report.clone());
+        if let Some(filter) = narrowed.loan_filter()
+            && let Some(scope) = scope.take()
+        {
+            let mut products = scope.loan_products();
+            products.retain(|product| filter.product_ids.as_ref().is_none_or(|ids| ids.contains(product)));
+            filter.product_ids = Some(products);
+        }
+        let mut pages = self.documents(&narrowed, call).await?;
+        match scope {
             None => {}
             Some(scope) if report.subject() == ReportSubject::Loan => {
                 for document in pages.iter_mut().flatten() {

@@ -11,6 +11,7 @@ mod exchange;
 mod period;
 mod reconcile;
 mod statements;
+mod voucher;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
@@ -45,6 +46,8 @@ enum Action {
     Income(statements::Income),
     Close(close::Arguments),
     Adjust(adjust::Adjust),
+    Post(voucher::Post),
+    Vouchers(voucher::List),
     Reopen(period::Reopen),
     Positions(exchange::Positions),
     Revalue(exchange::Revalue),
@@ -139,6 +142,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Action::Income(arguments) => statements::income(arguments, json),
         Action::Close(arguments) => close::run(arguments, json),
         Action::Adjust(arguments) => adjust::adjust(arguments, json),
+        Action::Post(arguments) => voucher::post(arguments, json),
+        Action::Vouchers(arguments) => voucher::list(arguments, json),
         Action::Reopen(arguments) => period::reopen(arguments, json),
         Action::Positions(arguments) => exchange::positions(arguments, json),
         Action::Revalue(arguments) => exchange::revalue(arguments, json),

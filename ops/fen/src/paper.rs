@@ -140,7 +140,7 @@ impl PeriodArguments {
 
 /// The language and the ledger.
 #[derive(Args, Debug)]
-struct DocumentOptions {
+pub(crate) struct DocumentOptions {
     /// The language: en or zh [default: as paper.toml says, else en].
     #[arg(long, value_name = "LANGUAGE", value_parser = language)]
     language: Option<Language>,
@@ -148,7 +148,7 @@ struct DocumentOptions {
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
     #[command(flatten)]
-    books: LedgerArguments,
+    pub(crate) books: LedgerArguments,
 }
 
 /// The destination of a document.
@@ -253,6 +253,32 @@ impl DocumentContext {
         std::fs::rename(path, outbox.0.join(name)).map_err(outbox_failure(outbox))?;
         Ok(true)
     }
+}
+
+/// Writes the reminder letter of each overdue loan into a folder, as a PDF.
+pub(crate) fn write_reminders(
+    options: &DocumentOptions,
+    loans: &[u128],
+    folder: &Path,
+) -> Result<(), Failure> {
+    let context = DocumentContext::open(options)?;
+    std::fs::create_dir_all(folder)
+        .map_err(|error| Failure::unreachable(format!("{}: {error}", folder.display())))?;
+    // Registering the folder lets an erasure remove the letters that name the customer.
+    let outbox = SentStatements(folder.to_owned());
+    outbox.register(&context.folder).map_err(outbox_failure(&outbox))?;
+    for loan in loans {
+        let document = match context.source().reminder(*loan) {
+            // The borrower has paid since the list was read.
+            Err(DocumentError::NothingToReport(_)) => continue,
+            document => document.map_err(failure)?,
+        };
+        let name = format!("{}.{}", document.file_name, DocumentFormat::Pdf.extension());
+        let bytes = context.render(&document, DocumentFormat::Pdf).map_err(failure)?;
+        outbox.record(&name, &document.named_customers).map_err(outbox_failure(&outbox))?;
+        DocumentContext::write(&bytes, Some(&folder.join(name)))?;
+    }
+    Ok(())
 }
 
 /// Writes one document and prints its path.

@@ -5,6 +5,8 @@
 //! The exception is [`Services::file_report`], which reads the node's own copy of a file: its caller checks
 //! the permission to read files.
 
+pub mod general_ledger;
+
 use super::background_jobs::lock_draft;
 use super::files::load_rules;
 use crate::host::User;

@@ -9,9 +9,10 @@ use super::{PageRequest, PageResponse};
 use crate::gateway::{ExecuteError, malformed_response};
 use fen_access::request::{AccessReply, Request as AccessRequest};
 use fen_customers::{
-    ClusterRequest, CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, DetailField, text_key,
+    ClusterRequest, ContactNote, CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest,
+    DetailField, text_key,
 };
-use fen_json::terms::Fields;
+use fen_json::terms::{Fields, day};
 use fen_json::{FieldError, Json, Path, id, integer, text};
 use serde_json::{Value, json};
 
@@ -53,7 +54,7 @@ async fn change(page: PageRequest<'_>, request: CustomerRequest) -> Result<Optio
 }
 
 fn customer_json(customer: u64, details: &CustomerDetails) -> Value {
-    let mut fields = json!(details);
+    let mut fields = json!(details.clone().without_contact_notes());
     fields["id"] = json!(customer.to_string());
     fields
 }
@@ -86,6 +87,41 @@ pub(super) fn put(page: PageRequest<'_>) -> PageResponse<'_> {
             return Err(invalid_field("", "specify at least one field"));
         }
         change(page, CustomerRequest::Change(vec![(customer, details)])).await
+    })
+}
+
+pub(super) fn list_contact_notes(page: PageRequest<'_>) -> PageResponse<'_> {
+    Box::pin(async move {
+        let customer = customer_number(parse_id(page.id)?);
+        let CustomerReply::Details(details) = execute(page, CustomerRequest::Read(customer)).await? else {
+            return Err(malformed_response().into());
+        };
+        Ok(details.map(|details| {
+            let notes: Vec<Value> = details.contact_notes().iter().map(ContactNote::to_json).collect();
+            json!({ "notes": notes }).to_string()
+        }))
+    })
+}
+
+fn parse_contact_note(fields: &Fields) -> Result<CustomerDetails, FieldError> {
+    let note = ContactNote {
+        id: fields.required("id", id)?,
+        on: fields.required("on", day)?.to_string(),
+        loan_id: fields.required("loan_id", id)?,
+        author: fields.required("author", personal_text)?,
+        text: fields.required("text", personal_text)?,
+    };
+    match note.validation_error() {
+        Some((field, reason)) => Err(fields.path_of(field).error(reason)),
+        None => Ok(CustomerDetails::default().with_contact_note(&note)),
+    }
+}
+
+pub(super) fn add_contact_note(page: PageRequest<'_>) -> PageResponse<'_> {
+    Box::pin(async move {
+        let customer = customer_number(parse_id(page.id)?);
+        let note = read_fields(page.body, &["id", "on", "loan_id", "author", "text"], parse_contact_note)?;
+        change(page, CustomerRequest::Change(vec![(customer, note)])).await
     })
 }
 

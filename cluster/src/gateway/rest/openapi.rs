@@ -285,6 +285,12 @@ fn report_operation(report: &ReportRoute, schemas: &mut Schemas) -> Value {
     let result = schema["title"].as_str().unwrap_or_default();
     match report.form {
         ReportParameters::Ids => set_json_response(&mut operation, result),
+        ReportParameters::Query(_) => {
+            let mut parameters = operation["parameters"].as_array().cloned().unwrap_or_default();
+            parameters.extend(super::parameters::of_report(report.form).iter().map(query_parameter));
+            operation["parameters"] = Value::Array(parameters);
+            set_json_response(&mut operation, result);
+        }
         ReportParameters::Nothing | ReportParameters::Account => {
             set_results_response(&mut operation, result, "list", schemas);
         }

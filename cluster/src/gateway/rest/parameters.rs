@@ -1,6 +1,8 @@
 //! The query parameters of the REST routes. Handlers reject any parameter that is not in their list, and the
 //! API description is generated from the same lists.
 
+use fen_json::report::ReportParameters;
+
 /// A query parameter.
 #[derive(Clone, Copy)]
 pub(super) struct Parameter {
@@ -17,6 +19,15 @@ const fn optional(name: &'static str, kind: &'static str, description: &'static 
 
 const fn required(name: &'static str, kind: &'static str, description: &'static str) -> Parameter {
     Parameter { name, kind, description, is_required: true }
+}
+
+/// Returns the query parameters of a report.
+pub(super) fn of_report(form: ReportParameters) -> Vec<Parameter> {
+    let ReportParameters::Query(parameters) = form else { return Vec::new() };
+    parameters
+        .iter()
+        .map(|parameter| optional(parameter.name, parameter.kind, parameter.description))
+        .collect()
 }
 
 const FROM: Parameter = optional("from", "date", "The first business date, such as 2026-03-01");
@@ -47,6 +58,9 @@ pub(super) const STATEMENT: &[Parameter] = &[FROM, TO, BY, NEWEST, LIMIT, AFTER,
 pub(super) const LOAN_STATEMENT: &[Parameter] = &[NEWEST, LIMIT, WHO];
 pub(super) const GENERAL_LEDGER: &[Parameter] =
     &[optional("as_of", "date", "A business date; defaults to now")];
+pub(super) const DAY: &[Parameter] = &[required("date", "date", "A business date")];
+pub(super) const DAYS: &[Parameter] =
+    &[required("from", "date", "The first business date"), required("to", "date", "The last business date")];
 pub(super) const FEED: &[Parameter] = &[
     optional(
         "from",

@@ -213,6 +213,22 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Creates a customer's record or changes the specified fields").body(RouteBody::Json("PutCustomerRequest", r#"{"name":"Li Wei","phone":"+86 21 5550 0100"}"#)),
     post("/v1/customers/{id}/erase", "eraseCustomer", Object("CustomerChange"))
         .summary("Permanently erases the personal data of a customer who has no balance and no open loan").requires(Op::EraseCustomer),
+    get("/v1/customers/{id}/contact-notes", "listContactNotes", Object("ContactNoteList"))
+        .summary("Lists the collectors' notes about a customer, newest first"),
+    post("/v1/customers/{id}/contact-notes", "addContactNote", Object("CustomerChange"))
+        .summary("Stores a collector's note; erasing the customer also erases it").body(RouteBody::Json("AddContactNoteRequest", r#"{"id":"1","on":"2026-04-03","loan_id":"100","author":"anna","text":"Will pay on market day"}"#)),
+    get("/v1/vouchers", "listVouchers", Object("VoucherList"))
+        .summary("Lists the manual journal vouchers booked in a period").query(parameters::DAYS),
+    post("/v1/vouchers", "postVoucher", Object("VoucherOutcome"))
+        .summary("Posts a manual journal voucher atomically; it always needs maker-checker approval").body(RouteBody::Json("PostVoucherRequest", r#"{"id":"700","ledger":156,"narrative":"Rent for March","lines":[{"account_id":"2","side":"debit","amount":"300"},{"account_id":"1","side":"credit","amount":"100"},{"account_id":"3","side":"credit","amount":"200"}]}"#)),
+    post("/v1/vouchers/{id}/reverse", "reverseVoucher", Object("VoucherOutcome"))
+        .summary("Reverses all lines of a voucher; it always needs maker-checker approval"),
+    get("/v1/accounting/balance-sheet", "getBalanceSheet", Object("FinancialStatements"))
+        .summary("Returns the balance sheet at the end of a day, by the chart.toml in the node's files directory").query(parameters::DAY),
+    get("/v1/accounting/income-statement", "getIncomeStatement", Object("FinancialStatements"))
+        .summary("Returns the income statement of a period, by the same chart of accounts").query(parameters::DAYS),
+    get("/v1/accounting/journal", "getJournal", Object("DayJournal"))
+        .summary("Returns the journal of a closed day, by the same chart of accounts").query(parameters::DAY),
     post("/v1/customers/search", "searchCustomers", Object("CustomerMatches"))
         .summary("Searches for customers. It is a POST, so that names do not appear in URLs").body(RouteBody::Json("SearchCustomersRequest", r#"{"text":"Li Wei"}"#)).usage(Usage::Read),
     get("/v1/transfers/{id}/description", "lookupPaymentDescription", Object("PaymentDescription"))

@@ -28,11 +28,11 @@ use std::sync::Arc;
 
 /// A request to a workflow.
 pub(super) struct WorkflowRequest<'a> {
-    services: &'a Services,
+    pub(super) services: &'a Services,
     /// The id in the path, if there is one.
-    id: &'a str,
-    query: &'a ReportQuery<'a>,
-    body: &'a [u8],
+    pub(super) id: &'a str,
+    pub(super) query: &'a ReportQuery<'a>,
+    pub(super) body: &'a [u8],
 }
 
 /// The reason why a workflow failed.
@@ -53,7 +53,7 @@ impl From<ServiceError> for WorkflowFailure {
     }
 }
 
-type WorkflowResult = Result<Response, WorkflowFailure>;
+pub(super) type WorkflowResult = Result<Response, WorkflowFailure>;
 type Workflow = fn(&WorkflowRequest<'_>) -> WorkflowResult;
 
 /// Creates the GET handler of a workflow that accepts the given query parameters.

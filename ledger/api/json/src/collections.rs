@@ -6,7 +6,7 @@ pub(crate) mod operations;
 pub(crate) mod portfolio;
 mod queries;
 
-pub use fen_book::collections::{BUCKETS, Cursor, GroupBy, LoanFilter, ROLL_STATES, WorkOrder};
+pub use fen_book::collections::{BUCKETS, GroupBy, ListCursor, LoanFilter, ROLL_STATES, WorkOrder};
 pub use lists::{CollectionCase, PaymentPromise, WorkList};
 pub use portfolio::{PortfolioQuality, QualityRow, RollRates, RollRow, VintageCurves, VintagePoint};
 pub use queries::{DUE_DAYS_MAX, DuesQuery, MONTHS_MAX, PAGE_LOANS_MAX, PortfolioQuery, WorkListQuery};

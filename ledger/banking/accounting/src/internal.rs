@@ -130,6 +130,7 @@ pub const fn transfer_name(code: u16) -> Option<&'static str> {
         REVALUED => Some("revaluation"),
         EXCHANGED => Some("exchange"),
         LATE_ENTRY_CODE => Some("late entry"),
+        fen_book::voucher::VOUCHER_CODE => Some("journal voucher"),
         _ => None,
     }
 }

@@ -10,6 +10,8 @@
 //! | export a day to the accounting system | [`journal::day`] |
 //! | balance sheet, income statement, and drill-down into an amount | [`statements`] |
 //! | year-end close | [`close`] |
+//! | those statements with the chart's account names | [`named`] |
+//! | manual journal vouchers | [`voucher`] |
 //! | late entries for a closed day | [`late`] |
 //! | foreign-currency income at transaction-date rates | [`foreign_currency`] |
 //! | foreign-currency positions, valuation and exchange | [`rates`], [`exchange`] |
@@ -35,11 +37,13 @@ pub mod foreign_currency;
 pub mod internal;
 pub mod journal;
 pub mod late;
+pub mod named;
 pub mod omissions;
 pub mod rates;
 pub mod reconcile;
 pub mod statements;
 pub mod sum;
+pub mod voucher;
 
 pub use balances::{BalanceSource, SourceBalance};
 pub use chart::{AccountKind, Chart, ChartAccount};

@@ -7,6 +7,13 @@ use std::collections::BTreeMap;
 /// Maximum length of a field value, in bytes.
 const TEXT_BYTES_MAX: usize = 2_000;
 
+/// The prefix of the fields that hold contact notes. The note's id follows it, and its value starts with its
+/// date.
+pub(crate) const CONTACT_NOTE_PREFIX: &str = "contact_note_";
+
+/// The number of contact notes that a customer keeps. Adding another one removes the oldest.
+pub const CONTACT_NOTES_MAX: usize = 200;
+
 /// A field of the customer file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DetailField {
@@ -49,7 +56,7 @@ impl DetailField {
 /// Fields added by a later release are preserved.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct CustomerDetails(BTreeMap<String, String>);
+pub struct CustomerDetails(pub(crate) BTreeMap<String, String>);
 
 /// Omits the values, so that personal data never reaches the logs.
 impl std::fmt::Debug for CustomerDetails {
@@ -78,7 +85,11 @@ impl CustomerDetails {
 
     /// Returns a message describing the first invalid field, if any.
     pub fn validation_error(&self) -> Option<String> {
-        let is_known = |name: &str| DetailField::ALL.iter().any(|field| field.name() == name);
+        let is_known = |name: &str| {
+            let note_id = name.strip_prefix(CONTACT_NOTE_PREFIX);
+            DetailField::ALL.iter().any(|field| field.name() == name)
+                || note_id.is_some_and(|id| id.len() <= 39 && id.parse::<u128>().is_ok())
+        };
         self.0.iter().find_map(|(name, text)| {
             if !is_known(name) {
                 return Some(format!("{name}: unknown customer field"));
@@ -102,10 +113,23 @@ impl CustomerDetails {
                 self.0.insert(name.clone(), sanitize(text));
             }
         }
+        self.remove_oldest_contact_notes();
+    }
+
+    fn remove_oldest_contact_notes(&mut self) {
+        let notes = self.0.iter().filter(|(name, _)| name.starts_with(CONTACT_NOTE_PREFIX));
+        let mut notes: Vec<(Option<&str>, &String)> =
+            notes.map(|(name, text)| (text.lines().next(), name)).collect();
+        notes.sort_unstable();
+        let excess = notes.len().saturating_sub(CONTACT_NOTES_MAX);
+        let oldest: Vec<String> = notes.into_iter().take(excess).map(|(_, name)| name.clone()).collect();
+        for name in oldest {
+            self.0.remove(&name);
+        }
     }
 }
 
-fn sanitize(text: &str) -> String {
+pub(crate) fn sanitize(text: &str) -> String {
     let replace_control =
         |character: char| if character.is_control() && character != '\n' { ' ' } else { character };
     tidy(text).replace("\r\n", "\n").chars().map(replace_control).collect()

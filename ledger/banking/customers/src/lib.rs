@@ -9,6 +9,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `details` | the data stored for a customer, keyed by field name |
+//! | `contact_notes` | collectors' notes, stored as further fields |
 //! | `sealed` | the same data encrypted with the customer's key, as stored on disk and sent between nodes |
 //! | `entries`, `entry_table` | the on-disk storage, with keys separate from records |
 //! | `store` | the customer file of one ledger or node: customers, and the purposes of manual payments |
@@ -22,6 +23,7 @@
 
 pub mod backup;
 mod bigram_filter;
+mod contact_notes;
 mod details;
 mod entries;
 mod entry_table;
@@ -32,7 +34,8 @@ mod sealed;
 mod search;
 mod store;
 
-pub use details::{CustomerDetails, DetailField};
+pub use contact_notes::ContactNote;
+pub use details::{CONTACT_NOTES_MAX, CustomerDetails, DetailField};
 pub use import::{CustomerImport, ImportedRow};
 pub use request::{
     ClusterRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage, FoundCustomer,

@@ -8,6 +8,8 @@
 //! | [`order`] | sending a single command, and its outcome |
 //! | [`payment`] | commands for payments and for creating, posting and voiding reservations |
 //! | [`repayment`] | loan repayments |
+//! | [`collections`] | work lists, promises to pay, reminders and portfolio reports |
+//! | [`voucher`] | posting, reversing and listing manual journal vouchers |
 //! | [`loan`] | parsing a loan from the output of `lookup_loans` |
 //! | [`agreement`] | an account's interest terms and spending restrictions |
 //! | [`interest`] | how a deposit's interest was calculated |
@@ -22,6 +24,7 @@
 //! need different text.
 
 pub mod agreement;
+pub mod collections;
 pub mod credit;
 pub mod customer;
 pub mod day_end;
@@ -35,3 +38,4 @@ pub mod loan;
 pub mod order;
 pub mod payment;
 pub mod repayment;
+pub mod voucher;

@@ -93,13 +93,21 @@ pub fn release(reservation: u128) -> (u128, Transfer) {
     resolve(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
 }
 
-/// Idempotently reverses the operation that a payment belongs to: all legs of an exchange, both the share and
+/// Idempotently reverses the operation that a payment belongs to: all legs of an exchange or a voucher, both the share and
 /// the price of a receivable sale, or otherwise the payment itself. Returns the id of the first reversing
 /// transfer and its outcome.
 ///
 /// # Errors
 /// Same as [`pay`].
 pub fn reverse(books: &dyn Connection, payment: &Transfer) -> Result<(u128, CommandOutcome), OrderError> {
+    if fen_book::voucher::is_voucher(payment) {
+        if takes_back(payment).is_some() {
+            return Err(
+                ConnectionError::invalid("this transfer reversed a voucher: post a new voucher").into()
+            );
+        }
+        return crate::voucher::reverse(books, payment.user_data_128);
+    }
     let mut rejected_attempts = 0;
     loop {
         let (id, outcome) = try_reverse(books, payment, rejected_attempts)?;

@@ -44,6 +44,7 @@ macro_rules! rules {
 }
 
 mod cluster;
+mod collections;
 mod deposits;
 mod loans;
 mod payments;

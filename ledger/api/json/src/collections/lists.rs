@@ -3,7 +3,7 @@
 use super::queries::{DuesQuery, WorkListQuery, page_size};
 use crate::responses::{Date, Id, Minor, responses};
 use fen_book::Book;
-use fen_book::collections::{Case, CasePage, Cursor, Overdue, Promise, WorkOrder};
+use fen_book::collections::{Case, CasePage, ListCursor, Overdue, Promise, WorkOrder};
 use fen_terms::Day;
 
 /// The `sort` of a list of dues.
@@ -68,12 +68,12 @@ responses! {
 
 impl CollectionCase {
     /// Returns the loan's position in a list with this order.
-    fn cursor(&self, sort: &str) -> Cursor {
+    fn cursor(&self, sort: &str) -> ListCursor {
         if sort == WorkOrder::Amount.name() {
-            return Cursor::by_amount(self.principal.0, self.loan_id.0);
+            return ListCursor::by_amount(self.principal.0, self.loan_id.0);
         }
         let date = if sort == BY_DUE_DATE { self.next_due_on } else { self.overdue_since };
-        Cursor::by_date(date.map_or(Day::MAX, |date| date.0), self.loan_id.0)
+        ListCursor::by_date(date.map_or(Day::MAX, |date| date.0), self.loan_id.0)
     }
 }
 

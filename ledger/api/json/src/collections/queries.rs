@@ -5,7 +5,7 @@ use crate::line::{Field, values};
 use crate::report::request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::terms::day;
 use crate::{FieldError, Json, Path, id, integer, parse_id, text, write_text};
-use fen_book::collections::{Cursor, GroupBy, LoanFilter, WorkOrder};
+use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkOrder};
 use fen_terms::Day;
 
 /// The maximum number of loans on a page.
@@ -39,7 +39,7 @@ pub struct WorkListQuery {
     /// The number of loans per page, or 0 for the default.
     pub limit: u32,
     /// The cursor of the page.
-    pub after: Option<Cursor>,
+    pub after: Option<ListCursor>,
 }
 
 /// A request for one page of the loans with an instalment due soon.
@@ -52,7 +52,7 @@ pub struct DuesQuery {
     /// The number of loans per page, or 0 for the default.
     pub limit: u32,
     /// The cursor of the page.
-    pub after: Option<Cursor>,
+    pub after: Option<ListCursor>,
 }
 
 /// A request for a portfolio report.
@@ -107,7 +107,7 @@ fn filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<LoanFilter,
     })
 }
 
-fn cursor(json: &Json, path: &Path) -> Result<Cursor, FieldError> {
+fn cursor(json: &Json, path: &Path) -> Result<ListCursor, FieldError> {
     text(json, path)?.parse().map_err(|reason: String| path.error(reason))
 }
 

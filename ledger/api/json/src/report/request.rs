@@ -14,7 +14,7 @@ pub enum ReportParameters {
     /// `account_id`.
     Account,
     /// Optional fields, which REST takes from the query string, and `loan_id` if the path has a parameter.
-    /// There is one result, which may be absent. Every value must be accepted as a string.
+    /// There is one result, which may be absent. REST sends every value except a `bool` as a string.
     Query(&'static [QueryParameter]),
 }
 

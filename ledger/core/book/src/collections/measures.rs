@@ -61,14 +61,14 @@ named! {
 
 /// A number of loans and an amount.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct Tally {
+pub struct LoanTally {
     /// The number of loans.
     pub loans: i64,
     /// The amount, in minor units.
     pub amount: i128,
 }
 
-impl Tally {
+impl LoanTally {
     /// Adds another tally.
     pub fn add(&mut self, other: Self) {
         self.loans = self.loans.saturating_add(other.loans);
@@ -77,7 +77,7 @@ impl Tally {
 }
 
 /// The totals of one month, by product, team, measure and detail.
-pub(super) type Tallies = BTreeMap<(ProductId, u16, Measure, i32), Tally>;
+pub(super) type Tallies = BTreeMap<(ProductId, u16, Measure, i32), LoanTally>;
 
 /// Returns the number of months from January of the year 0 to a day's month.
 pub fn month_number(day: Day) -> i32 {
@@ -175,7 +175,7 @@ impl Contribution<'_> {
             self.tallies
                 .entry((self.product, team, measure, detail))
                 .or_default()
-                .add(Tally { loans, amount });
+                .add(LoanTally { loans, amount });
         }
     }
 

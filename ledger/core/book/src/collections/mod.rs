@@ -21,8 +21,10 @@ mod order;
 mod register;
 mod view;
 
-pub use measures::{BUCKETS, Measure, ROLL_STATES, Tally, month_number};
+pub use measures::{BUCKETS, LoanTally, Measure, ROLL_STATES, month_number};
 pub use order::{CollectionAction, CollectionOrder, LABEL_BYTES_MAX, is_valid_label};
 pub(crate) use register::CollectionTables;
 pub use register::{Collections, Promise, PromiseState};
-pub use view::{Case, CasePage, CollectionsView, Cursor, Figure, GroupBy, LoanFilter, Overdue, WorkOrder};
+pub use view::{
+    Case, CasePage, CollectionsView, Figure, GroupBy, ListCursor, LoanFilter, Overdue, WorkOrder,
+};

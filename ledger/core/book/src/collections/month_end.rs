@@ -4,7 +4,7 @@
 //! events run between the chunks, so a loan that the pass has not reached is measured just before its first
 //! change. The totals therefore show one point in time, whatever happens during the pass.
 
-use super::measures::{CaseRecord, Month, Tallies, Tally, month_number, month_start};
+use super::measures::{CaseRecord, LoanTally, Month, Tallies, month_number, month_start};
 use super::register::{Collections, MonthEndPass, PromiseState, TotalRecord};
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
@@ -101,8 +101,8 @@ impl Collections {
         let Some(pass) = self.pass.take() else { return true };
         let month_end = pass.month_end().number();
         for ((product, team, measure, detail), tally) in pass.tallies {
-            if tally != Tally::default() {
-                let (Tally { loans, amount }, measure, reserved) = (tally, measure.number(), [0; 12]);
+            if tally != LoanTally::default() {
+                let (LoanTally { loans, amount }, measure, reserved) = (tally, measure.number(), [0; 12]);
                 self.totals.push(TotalRecord {
                     product,
                     amount,

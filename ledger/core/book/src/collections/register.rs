@@ -1,7 +1,7 @@
 //! The state of collections and its checkpoint form. Case records and monthly totals are paged, so that a
 //! checkpoint copies only what changed. A book that uses none of this stores and hashes nothing.
 
-use super::measures::{CaseRecord, Measure, Month, Tallies, Tally};
+use super::measures::{CaseRecord, LoanTally, Measure, Month, Tallies};
 use super::order::{CollectionAction, CollectionOrder, is_valid_label};
 use crate::accounts::Accounts;
 use crate::agreement::status::AgreementStatus as Status;
@@ -412,7 +412,7 @@ fn read_pass(reader: &mut Reader<'_>) -> Option<MonthEndPass> {
     let (ended_at, next_slot) = (Timestamp::new(reader.u64()?), reader.u32()?);
     let tallies = reader.map(|reader| {
         let key = (reader.u128()?, reader.u16()?, Measure::from_number(reader.u16()?)?, reader.i32()?);
-        Some((key, Tally { loans: reader.u64()?.cast_signed(), amount: reader.u128()?.cast_signed() }))
+        Some((key, LoanTally { loans: reader.u64()?.cast_signed(), amount: reader.u128()?.cast_signed() }))
     })?;
     Some(MonthEndPass { month, ended_at, next_slot, tallies })
 }

@@ -3,7 +3,7 @@
 //! A list is one scan of the loan records that keeps only the best candidates for the page. Amounts that need
 //! a schedule are calculated for that page alone.
 
-use super::measures::{Measure, Month, Tallies, Tally, month_start};
+use super::measures::{LoanTally, Measure, Month, Tallies, month_start};
 use super::register::{Collections, Promise, PromiseState};
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
@@ -83,12 +83,12 @@ impl GroupBy {
 
 /// A position in a list, which is sorted by ascending cursor. It is the same on every shard.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Cursor {
+pub struct ListCursor {
     rank: i64,
     loan_id: LoanId,
 }
 
-impl Cursor {
+impl ListCursor {
     /// Returns a loan's position in a list by earliest date.
     pub fn by_date(day: Day, loan_id: LoanId) -> Self {
         Self { rank: day.number().into(), loan_id }
@@ -100,13 +100,13 @@ impl Cursor {
     }
 }
 
-impl fmt::Display for Cursor {
+impl fmt::Display for ListCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "c{}.{}", self.rank, self.loan_id)
     }
 }
 
-impl FromStr for Cursor {
+impl FromStr for ListCursor {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -171,7 +171,7 @@ pub struct CasePage {
     /// The loans on this page.
     pub cases: Vec<Case>,
     /// The cursor of the next page, unless this is the last.
-    pub next: Option<Cursor>,
+    pub next: Option<ListCursor>,
 }
 
 /// One total of a report.
@@ -188,7 +188,7 @@ pub struct Figure {
     /// The bucket, transition or vintage; see [`Measure`].
     pub detail: i32,
     /// The total.
-    pub tally: Tally,
+    pub tally: LoanTally,
 }
 
 /// Read access to the collections of a book.
@@ -200,13 +200,13 @@ pub struct CollectionsView<'a> {
 }
 
 /// A [`LoanFilter`] that is prepared for a scan.
-struct Selection<'a> {
+struct ScanFilter<'a> {
     product_ids: Option<&'a [ProductId]>,
     /// Whether each team is selected, unless all are.
     teams: Option<Vec<bool>>,
 }
 
-impl Selection<'_> {
+impl ScanFilter<'_> {
     fn has_product(&self, product: ProductId) -> bool {
         self.product_ids.is_none_or(|ids| ids.contains(&product))
     }
@@ -222,21 +222,21 @@ impl<'a> CollectionsView<'a> {
         self.register
     }
 
-    fn select(self, filter: &LoanFilter) -> Selection<'_> {
+    fn select(self, filter: &LoanFilter) -> ScanFilter<'_> {
         let is_selected = |team: u16| {
             let (officer, branch) = self.register.team(team);
             filter.officer.as_deref().is_none_or(|wanted| wanted == officer)
                 && filter.branch.as_deref().is_none_or(|wanted| wanted == branch)
         };
         let has_team_filter = filter.officer.is_some() || filter.branch.is_some();
-        Selection {
+        ScanFilter {
             product_ids: filter.product_ids.as_deref(),
             teams: has_team_filter.then(|| self.register.team_numbers().map(is_selected).collect()),
         }
     }
 
     #[inline]
-    fn is_selected(self, selection: &Selection<'_>, slot: LoanSlot) -> bool {
+    fn is_selected(self, selection: &ScanFilter<'_>, slot: LoanSlot) -> bool {
         (selection.product_ids.is_none()
             || selection.has_product(self.loans.register.agreement(slot).product_id))
             && (selection.teams.is_none() || selection.has_team(self.register.record(slot).team))
@@ -280,7 +280,7 @@ impl<'a> CollectionsView<'a> {
         self,
         filter: &LoanFilter,
         overdue: Overdue,
-        (after, limit): (Option<Cursor>, usize),
+        (after, limit): (Option<ListCursor>, usize),
     ) -> CasePage {
         let today = self.loans.today();
         let days = i64::from(overdue.days_min.max(1))..=i64::from(overdue.days_max);
@@ -291,15 +291,20 @@ impl<'a> CollectionsView<'a> {
             let is_included = days.contains(&i64::from(since.days_until(today)))
                 && principal >= i128::from(overdue.amount_min);
             is_included.then(|| match overdue.sort {
-                WorkOrder::DaysPastDue => Cursor::by_date(since, record.id),
-                WorkOrder::Amount => Cursor::by_amount(principal, record.id),
+                WorkOrder::DaysPastDue => ListCursor::by_date(since, record.id),
+                WorkOrder::Amount => ListCursor::by_amount(principal, record.id),
             })
         })
     }
 
     /// Returns up to `limit` loans that follow a cursor and have an instalment due on the business date or
     /// within `days` after it, earliest first.
-    pub fn dues(self, filter: &LoanFilter, days: u32, (after, limit): (Option<Cursor>, usize)) -> CasePage {
+    pub fn dues(
+        self,
+        filter: &LoanFilter,
+        days: u32,
+        (after, limit): (Option<ListCursor>, usize),
+    ) -> CasePage {
         let today = self.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
         self.page(filter, (after, limit), |slot| {
@@ -307,20 +312,20 @@ impl<'a> CollectionsView<'a> {
             if due_on < today {
                 due_on = self.loans.performance(slot, (today, today), self.accounts)?.next_due?.0;
             }
-            (due_on <= last).then(|| Cursor::by_date(due_on, self.loans.register.record(slot).id))
+            (due_on <= last).then(|| ListCursor::by_date(due_on, self.loans.register.record(slot).id))
         })
     }
 
     fn page(
         self,
         filter: &LoanFilter,
-        (after, limit): (Option<Cursor>, usize),
-        position: impl Fn(LoanSlot) -> Option<Cursor>,
+        (after, limit): (Option<ListCursor>, usize),
+        position: impl Fn(LoanSlot) -> Option<ListCursor>,
     ) -> CasePage {
         let selection = self.select(filter);
         let (mut total, mut remaining) = (0_u64, 0_usize);
         // Whenever the candidates fill two pages, the worse half is dropped and its best becomes the bound.
-        let (mut candidates, mut bound) = (Vec::<(Cursor, LoanSlot)>::new(), None::<Cursor>);
+        let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanSlot)>::new(), None::<ListCursor>);
         for slot in self.loans.register.served_slots().filter(|slot| self.is_selected(&selection, *slot)) {
             let Some(cursor) = position(slot) else { continue };
             total = total.saturating_add(1);
@@ -354,7 +359,7 @@ impl<'a> CollectionsView<'a> {
         with_current: bool,
     ) -> Vec<Figure> {
         let selection = self.select(filter);
-        let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), Tally> = BTreeMap::new();
+        let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), LoanTally> = BTreeMap::new();
         let mut add =
             |month_end: Day, (product, team, measure, detail): (ProductId, u16, Measure, i32), tally| {
                 let is_selected = selection.has_product(product) && selection.has_team(team);
@@ -371,7 +376,7 @@ impl<'a> CollectionsView<'a> {
         for total in self.register.totals.values().skip(self.register.inherited_totals) {
             let month_end = Day::from_number(total.month_end).filter(is_wanted);
             if let (Some(month_end), Some(measure)) = (month_end, Measure::from_number(total.measure)) {
-                let tally = Tally { loans: total.loans, amount: total.amount };
+                let tally = LoanTally { loans: total.loans, amount: total.amount };
                 add(month_end, (total.product, total.team, measure, total.detail), tally);
             }
         }
@@ -385,7 +390,7 @@ impl<'a> CollectionsView<'a> {
         for (key, tally) in current {
             add(Day::MAX, key, tally);
         }
-        let sums = sums.into_iter().filter(|(_, tally)| *tally != Tally::default());
+        let sums = sums.into_iter().filter(|(_, tally)| *tally != LoanTally::default());
         sums.map(|((ledger, group, day, measure, detail), tally)| Figure {
             ledger,
             group,
@@ -399,7 +404,7 @@ impl<'a> CollectionsView<'a> {
 
     /// Calculates the totals that are not stored yet: those of a month-end that day-end is still recording,
     /// and optionally those of the current month.
-    fn unrecorded(self, selection: &Selection<'_>, with_current: bool) -> (Option<(Day, Tallies)>, Tallies) {
+    fn unrecorded(self, selection: &ScanFilter<'_>, with_current: bool) -> (Option<(Day, Tallies)>, Tallies) {
         let (mut pass, mut current) = (self.register.pass.clone(), Tallies::new());
         if pass.is_some() || with_current {
             let (book, today) = ((self.loans, self.accounts), self.loans.today());

@@ -13,6 +13,7 @@
 //! The principal is at most 2^46 minor units. **Not supported, by design.** Any other loan event: such loans
 //! are folded. Tested against the fold, event by event, in `tests/compact.rs`.
 
+mod dues;
 mod eligibility;
 mod from_lifecycle;
 mod rows;

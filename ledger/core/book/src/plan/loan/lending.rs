@@ -114,6 +114,7 @@ impl Planner<'_> {
             events: Vec::new(),
             posted: Position::default(),
             unbilled: Unbilled::default(),
+            first_unpaid_on: None,
             subsidy_held: Money::ZERO,
             behaviour: self.loans.behaviour,
             event_behaviours: EventBehaviours::default(),

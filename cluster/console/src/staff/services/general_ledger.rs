@@ -1,0 +1,103 @@
+//! The general ledger for the REST API: journal vouchers, financial statements and the daily journal, as JSON.
+
+use super::{ServiceError, Services};
+use fen_accounting::named::{self, FinancialStatement, NamedLine, Section};
+use fen_accounting::{AccountingError, Chart, journal};
+use fen_connection::ErrorCode;
+use fen_terms::Day;
+use fen_workflows::order::OrderError;
+use fen_workflows::voucher::{self, PostedVoucher};
+use serde_json::{Value, json};
+
+pub use fen_accounting::PostingSide;
+pub use fen_accounting::voucher::{Voucher, VoucherLine};
+
+/// The chart of accounts, in the files directory.
+const CHART_FILE: &str = "chart.toml";
+
+fn order_error(error: OrderError) -> ServiceError {
+    match error {
+        OrderError::Books(error) => error.into(),
+        OrderError::Field { .. } => ServiceError::invalid(error.to_string()),
+        OrderError::InvalidResponse(message) => ServiceError { code: ErrorCode::Unavailable, message },
+    }
+}
+
+fn accounting_error(error: AccountingError) -> ServiceError {
+    match error {
+        AccountingError::Books(error) => error.into(),
+        AccountingError::Rejected { .. } => ServiceError::invalid(error.to_string()),
+        AccountingError::Corrupt(_) => {
+            ServiceError { code: ErrorCode::Unavailable, message: error.to_string() }
+        }
+    }
+}
+
+fn statements_json(statements: &[FinancialStatement]) -> Value {
+    let line = |line: &NamedLine| json!({"number": line.number, "name": line.name, "amount": line.amount.to_string()});
+    let section = |section: &Section| {
+        let lines: Vec<Value> = section.lines.iter().map(line).collect();
+        json!({"kind": section.kind.name(), "lines": lines, "total": section.total.to_string()})
+    };
+    let statement = |statement: &FinancialStatement| {
+        let sections: Vec<Value> = statement.sections.iter().map(section).collect();
+        json!({"ledger": statement.ledger, "sections": sections, "result": statement.result.to_string()})
+    };
+    json!({"statements": statements.iter().map(statement).collect::<Vec<Value>>()})
+}
+
+impl Services {
+    fn chart(&self) -> Result<Chart, ServiceError> {
+        let missing =
+            || ServiceError::invalid(format!("the node's files directory has no readable {CHART_FILE}"));
+        let path = self.directory.as_ref().ok_or_else(missing)?.join(CHART_FILE);
+        let text = fen_tabular::read_document_file(&path).map_err(|_| missing())?;
+        Chart::parse(&text)
+            .map_err(|errors| ServiceError::invalid(format!("{CHART_FILE}: {}", errors.join("; "))))
+    }
+
+    /// Posts a journal voucher, and returns its id and status.
+    pub fn post_voucher(&self, voucher: &Voucher) -> Result<Value, ServiceError> {
+        let outcome = voucher::post(&*self.user.books, self.user.customers.as_deref(), voucher);
+        Ok(json!({"id": voucher.id.to_string(), "status": outcome.map_err(order_error)?.status}))
+    }
+
+    /// Reverses a journal voucher, and returns the reversal's id and status.
+    pub fn reverse_voucher(&self, id: u128) -> Result<Value, ServiceError> {
+        let (reversal, outcome) = voucher::reverse(&*self.user.books, id).map_err(order_error)?;
+        Ok(json!({"id": reversal.to_string(), "status": outcome.status}))
+    }
+
+    /// Lists the journal vouchers of a period.
+    pub fn vouchers(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
+        let posted = voucher::list(&*self.user.books, self.user.customers.as_deref(), first, last);
+        let vouchers: Vec<Value> = posted.map_err(order_error)?.iter().map(PostedVoucher::to_json).collect();
+        Ok(json!({ "vouchers": vouchers }))
+    }
+
+    /// Returns the balance sheets at the end of a day.
+    pub fn balance_sheet(&self, as_of: Day) -> Result<Value, ServiceError> {
+        let sheets = named::balance_sheet(&*self.user.books, &self.chart()?, as_of);
+        Ok(statements_json(&sheets.map_err(accounting_error)?))
+    }
+
+    /// Returns the income statements of a period.
+    pub fn income_statement(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
+        let statements = named::income_statement(&*self.user.books, &self.chart()?, first, last);
+        Ok(statements_json(&statements.map_err(accounting_error)?))
+    }
+
+    /// Returns the journal of a closed day.
+    pub fn journal(&self, day: Day) -> Result<Value, ServiceError> {
+        let chart = self.chart()?;
+        let journal = journal::day(&*self.user.books, &chart, day).map_err(accounting_error)?;
+        let lines = journal.lines(&chart).into_iter().map(|line| {
+            json!({
+                "entry": line.entry, "ledger": line.ledger, "branch": line.branch, "number": line.number,
+                "name": line.name, "debit": line.debit.to_string(), "credit": line.credit.to_string(),
+                "effective_on": line.effective_date.to_string(),
+            })
+        });
+        Ok(json!({"lines": lines.collect::<Vec<Value>>()}))
+    }
+}

@@ -1,0 +1,88 @@
+//! REST endpoints for journal vouchers, financial statements and the daily journal.
+
+use super::body::read_fields;
+use super::ok_json;
+use super::reports::{invalid_field, parse_id};
+use super::workflows::{WorkflowRequest, WorkflowResult};
+use crate::gateway::ExecuteError;
+use fen_book::AccountId;
+use fen_console::services::general_ledger::{PostingSide, Voucher, VoucherLine};
+use fen_json::responses::Date;
+use fen_json::terms::Fields;
+use fen_json::{FieldError, Json, Path, id, integer, list, text};
+use fen_terms::Day;
+
+fn required_day(request: &WorkflowRequest<'_>, name: &str) -> Result<Day, ExecuteError> {
+    request.query.day(name)?.map(|date| Date::from(date).0).ok_or_else(|| invalid_field(name, "is missing"))
+}
+
+fn required_period(request: &WorkflowRequest<'_>) -> Result<(Day, Day), ExecuteError> {
+    // Rejects a range that ends before it starts.
+    request.query.period()?;
+    Ok((required_day(request, "from")?, required_day(request, "to")?))
+}
+
+fn side(json: &Json, path: &Path) -> Result<PostingSide, FieldError> {
+    match text(json, path)? {
+        "debit" => Ok(PostingSide::Debit),
+        "credit" => Ok(PostingSide::Credit),
+        _ => Err(path.error("must be debit or credit")),
+    }
+}
+
+fn line(json: &Json, path: &Path) -> Result<VoucherLine, FieldError> {
+    let fields = Fields::of(json, path, &["account_id", "side", "amount"])?;
+    Ok(VoucherLine {
+        account: AccountId::new(fields.required("account_id", id)?),
+        side: fields.required("side", side)?,
+        amount: fields.required("amount", integer)?,
+    })
+}
+
+fn lines(json: &Json, path: &Path) -> Result<Vec<VoucherLine>, FieldError> {
+    list(json, path)?.iter().enumerate().map(|(index, json)| line(json, &path.element(index))).collect()
+}
+
+fn parse_voucher(fields: &Fields) -> Result<Voucher, FieldError> {
+    let voucher = Voucher {
+        id: fields.required("id", id)?,
+        ledger: fields.required("ledger", integer)?,
+        lines: fields.required("lines", lines)?,
+        narrative: fields.required("narrative", |json, path| text(json, path).map(str::to_owned))?,
+    };
+    match voucher.legs() {
+        Ok(_) => Ok(voucher),
+        Err(error) => {
+            let (field, reason) = error.field_and_reason();
+            Err(FieldError { field, reason })
+        }
+    }
+}
+
+pub(super) fn post_voucher(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let voucher = read_fields(request.body, &["id", "ledger", "narrative", "lines"], parse_voucher);
+    let voucher = voucher.map_err(ExecuteError::Invalid)?;
+    Ok(ok_json(request.services.post_voucher(&voucher)?.to_string()))
+}
+
+pub(super) fn reverse_voucher(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    Ok(ok_json(request.services.reverse_voucher(parse_id(request.id)?)?.to_string()))
+}
+
+pub(super) fn list_vouchers(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let (first, last) = required_period(request)?;
+    Ok(ok_json(request.services.vouchers(first, last)?.to_string()))
+}
+
+pub(super) fn balance_sheet(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    Ok(ok_json(request.services.balance_sheet(required_day(request, "date")?)?.to_string()))
+}
+
+pub(super) fn income_statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let (first, last) = required_period(request)?;
+    Ok(ok_json(request.services.income_statement(first, last)?.to_string()))
+}
+
+pub(super) fn journal(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    Ok(ok_json(request.services.journal(required_day(request, "date")?)?.to_string()))
+}

@@ -1,0 +1,255 @@
+//! Manual journal vouchers: several debit and credit lines that are posted atomically under one id.
+//!
+//! A voucher is a linked chain of ordinary transfers, its legs, which pair the debits with the credits in
+//! order. The first leg has the voucher's id, and the ids of the others are derived from it. Every leg carries
+//! a checksum of the lines and the narrative, so a retry with different content is rejected.
+//!
+//! **Limits.** The narrative is free text that may name people, so it is stored in the customer file like the
+//! purpose of a payment. Like any chain, a voucher with more than two lines cannot span shards.
+
+use crate::sum::PostingSide;
+use fen_book::reversal::further_reversal_id;
+use fen_book::voucher::{VOUCHER_CODE, VOUCHER_MARK};
+use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferFlags, TransferId};
+use fen_payments::ids::FileIds;
+use std::collections::BTreeSet;
+
+/// The maximum number of lines.
+pub const LINES_MAX: usize = 100;
+
+/// The maximum length of a narrative, in characters.
+pub const NARRATIVE_CHARS_MAX: usize = 140;
+
+/// One line of a voucher.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct VoucherLine {
+    /// The account.
+    pub account: AccountId,
+    /// Whether the account is debited or credited.
+    pub side: PostingSide,
+    /// The amount, in minor units.
+    pub amount: u128,
+}
+
+/// A journal voucher.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Voucher {
+    /// The idempotency key.
+    pub id: u128,
+    /// The currency of all lines.
+    pub ledger: u32,
+    /// The lines. An account has at most one.
+    pub lines: Vec<VoucherLine>,
+    /// The reason for the entry.
+    pub narrative: String,
+}
+
+/// The reason why a voucher is invalid.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum VoucherError {
+    /// The narrative is empty or too long.
+    Narrative,
+    /// There are fewer than two lines, or more than [`LINES_MAX`].
+    LineCount,
+    /// The amount of the line at this index is zero.
+    ZeroAmount(usize),
+    /// The account of the line at this index has an earlier line.
+    RepeatedAccount(usize),
+    /// The debits do not equal the credits.
+    Unbalanced,
+}
+
+impl VoucherError {
+    /// Returns the invalid field and the reason.
+    pub fn field_and_reason(self) -> (String, String) {
+        match self {
+            Self::Narrative => ("narrative".into(), format!("must be 1 to {NARRATIVE_CHARS_MAX} characters")),
+            Self::LineCount => ("lines".into(), format!("must be 2 to {LINES_MAX} lines")),
+            Self::ZeroAmount(index) => {
+                (format!("lines[{index}]"), "the amount must be greater than 0".into())
+            }
+            Self::RepeatedAccount(index) => {
+                (format!("lines[{index}]"), "the account has another line".into())
+            }
+            Self::Unbalanced => ("lines".into(), "the debits must equal the credits".into()),
+        }
+    }
+}
+
+/// Returns the ids that a voucher's legs can have, in order.
+pub fn leg_ids(voucher: u128) -> impl Iterator<Item = TransferId> {
+    let others = (2..LINES_MAX).map(move |leg| FileIds::derived(voucher, &format!("voucher leg {leg}")));
+    std::iter::once(voucher).chain(others).map(TransferId::new)
+}
+
+/// Links all transfers but the last to the next.
+fn chain(mut transfers: Vec<Transfer>) -> Vec<Transfer> {
+    for transfer in transfers.iter_mut().rev().skip(1) {
+        transfer.flags = TransferFlags::LINKED;
+    }
+    transfers
+}
+
+/// Returns the chain that reverses a voucher's legs, last leg first. A rejected chain uses up only the id of
+/// the transfer that caused it, so `rejected_attempts` has a count for each transfer of the new chain.
+pub fn reversal(legs: &[Transfer], rejected_attempts: &[u64]) -> Vec<Transfer> {
+    let reverse = |(leg, &rejected_attempts): (&Transfer, &u64)| Transfer {
+        id: further_reversal_id(leg.id, rejected_attempts),
+        debit_account_id: leg.credit_account_id,
+        credit_account_id: leg.debit_account_id,
+        amount: leg.amount,
+        user_data_128: leg.id.get(),
+        user_data_64: rejected_attempts,
+        user_data_32: VOUCHER_MARK,
+        ledger: leg.ledger,
+        code: leg.code,
+        ..Transfer::default()
+    };
+    chain(legs.iter().rev().zip(rejected_attempts).map(reverse).collect())
+}
+
+/// Returns the lines that legs add up to: the debits, then the credits.
+pub fn lines_of(legs: &[Transfer]) -> Vec<VoucherLine> {
+    let mut lines: Vec<VoucherLine> = Vec::new();
+    for side in [PostingSide::Debit, PostingSide::Credit] {
+        for leg in legs {
+            let account =
+                if side == PostingSide::Debit { leg.debit_account_id } else { leg.credit_account_id };
+            match lines.iter_mut().find(|line| (line.account, line.side) == (account, side)) {
+                Some(line) => line.amount = line.amount.saturating_add(leg.amount.get()),
+                None => lines.push(VoucherLine { account, side, amount: leg.amount.get() }),
+            }
+        }
+    }
+    lines
+}
+
+impl Voucher {
+    fn side(&self, side: PostingSide) -> impl Iterator<Item = VoucherLine> + '_ {
+        self.lines.iter().copied().filter(move |line| line.side == side)
+    }
+
+    fn check(&self) -> Result<(), VoucherError> {
+        if self.narrative.trim().is_empty() || self.narrative.chars().count() > NARRATIVE_CHARS_MAX {
+            return Err(VoucherError::Narrative);
+        }
+        if !(2..=LINES_MAX).contains(&self.lines.len()) {
+            return Err(VoucherError::LineCount);
+        }
+        let mut accounts = BTreeSet::new();
+        for (index, line) in self.lines.iter().enumerate() {
+            if line.amount == 0 {
+                return Err(VoucherError::ZeroAmount(index));
+            }
+            if !accounts.insert(line.account) {
+                return Err(VoucherError::RepeatedAccount(index));
+            }
+        }
+        let total = |side| self.side(side).try_fold(0_u128, |sum, line| sum.checked_add(line.amount));
+        let (debits, credits) = (total(PostingSide::Debit), total(PostingSide::Credit));
+        if debits.is_some() && debits == credits { Ok(()) } else { Err(VoucherError::Unbalanced) }
+    }
+
+    /// Returns the checksum of the lines and the narrative, which every leg has in `user_data_64`.
+    pub fn checksum(&self) -> u64 {
+        let text = |side| {
+            let lines = self.side(side).map(|line| format!("{} {}", line.account.get(), line.amount));
+            lines.collect::<Vec<_>>().join(",")
+        };
+        let content = [text(PostingSide::Debit), text(PostingSide::Credit), self.narrative.clone()].join(";");
+        u64::try_from(FileIds::derived(self.id, &content) >> 64).unwrap_or_default()
+    }
+
+    /// Returns the chain that posts the voucher.
+    ///
+    /// # Errors
+    /// Returns the first rule that the voucher violates.
+    pub fn legs(&self) -> Result<Vec<Transfer>, VoucherError> {
+        self.check()?;
+        let (mut debits, mut credits) = (self.side(PostingSide::Debit), self.side(PostingSide::Credit));
+        let (mut next_debit, mut next_credit) = (debits.next(), credits.next());
+        let (mut legs, checksum) = (Vec::new(), self.checksum());
+        for id in leg_ids(self.id) {
+            let (Some(debit), Some(credit)) = (next_debit, next_credit) else { break };
+            let amount = debit.amount.min(credit.amount);
+            legs.push(Transfer {
+                id,
+                debit_account_id: debit.account,
+                credit_account_id: credit.account,
+                amount: Amount::new(amount),
+                user_data_128: self.id,
+                user_data_64: checksum,
+                user_data_32: VOUCHER_MARK,
+                ledger: LedgerCode::new(self.ledger),
+                code: Code::new(VOUCHER_CODE),
+                ..Transfer::default()
+            });
+            let rest = |line: VoucherLine| {
+                (line.amount > amount)
+                    .then(|| VoucherLine { amount: line.amount.saturating_sub(amount), ..line })
+            };
+            next_debit = rest(debit).or_else(|| debits.next());
+            next_credit = rest(credit).or_else(|| credits.next());
+        }
+        Ok(chain(legs))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::reversal::takes_back;
+    use fen_book::voucher::is_voucher;
+
+    fn voucher(debits: &[u128], credits: &[u128]) -> Voucher {
+        let sides = debits
+            .iter()
+            .map(|amount| (PostingSide::Debit, *amount))
+            .chain(credits.iter().map(|amount| (PostingSide::Credit, *amount)));
+        let line = |((side, amount), account)| VoucherLine { account: AccountId::new(account), side, amount };
+        Voucher {
+            id: 7,
+            ledger: 156,
+            lines: sides.zip(1..).map(line).collect(),
+            narrative: "Rent".to_owned(),
+        }
+    }
+
+    #[test]
+    fn legs_add_up_to_the_lines() {
+        let longest = voucher(&[2; 50], &[&[1_u128][..], &[2; 48], &[3]].concat());
+        for voucher in [voucher(&[5], &[5]), voucher(&[70, 30], &[10, 60, 25, 5]), longest] {
+            let legs = voucher.legs().unwrap();
+            assert_eq!(lines_of(&legs), voucher.lines);
+            assert_eq!(legs[0].id.get(), voucher.id);
+            let reversal = reversal(&legs, &[0; LINES_MAX]);
+            assert!(reversal.iter().rev().map(takes_back).eq(legs.iter().map(|leg| Some(leg.id))));
+            for chain in [legs, reversal] {
+                let (last, linked) = chain.split_last().unwrap();
+                assert!(linked.iter().all(|leg| leg.flags == TransferFlags::LINKED));
+                assert!(!last.flags.contains(TransferFlags::LINKED));
+                assert!(chain.iter().all(is_voucher));
+            }
+        }
+    }
+
+    #[test]
+    fn invalid_vouchers_are_rejected() {
+        let valid = voucher(&[5], &[2, 3]);
+        let mut repeated = valid.clone();
+        repeated.lines[2].account = repeated.lines[0].account;
+        let cases = [
+            (Voucher { narrative: " ".to_owned(), ..valid.clone() }, VoucherError::Narrative),
+            (voucher(&[5], &[]), VoucherError::LineCount),
+            (voucher(&[5, 0], &[5]), VoucherError::ZeroAmount(1)),
+            (repeated, VoucherError::RepeatedAccount(2)),
+            (voucher(&[5], &[4]), VoucherError::Unbalanced),
+            (voucher(&[u128::MAX, 1], &[u128::MAX, 2]), VoucherError::Unbalanced),
+        ];
+        for (voucher, error) in cases {
+            assert_eq!(voucher.legs(), Err(error));
+        }
+        assert_ne!(valid.checksum(), Voucher { narrative: "Fees".to_owned(), ..valid.clone() }.checksum());
+        assert_ne!(valid.checksum(), voucher(&[5], &[3, 2]).checksum());
+    }
+}

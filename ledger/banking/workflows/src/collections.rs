@@ -1,0 +1,160 @@
+//! A collector's work and the portfolio reports: lists, cases, assignments, promises to pay and reminders.
+
+use crate::input::invalid;
+use crate::order::{CommandOutcome, OrderError, execute_agreement_command};
+use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::collections::{CollectionAction, CollectionOrder, LABEL_BYTES_MAX, is_valid_label};
+use fen_book::{AccountId, Amount, BusinessDate};
+use fen_connection::{Connection, ConnectionError, question};
+use fen_json::collections::{
+    CollectionCase, DuesQuery, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves, WorkList,
+    WorkListQuery,
+};
+use fen_json::report::TypedReport;
+use fen_json::responses::Date;
+use fen_terms::Day;
+
+/// Runs a query that has exactly one result.
+fn single<Q: TypedReport>(books: &dyn Connection, query: Q) -> Result<Q::Output, ConnectionError> {
+    let result = books.run_report(query)?.pop().flatten();
+    result.ok_or_else(|| ConnectionError::Unreachable("the ledger returned an empty report".to_owned()))
+}
+
+/// Returns a page of the overdue loans.
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn work_list(books: &dyn Connection, query: WorkListQuery) -> Result<WorkList, ConnectionError> {
+    single(books, question::OverdueLoans(query))
+}
+
+/// Returns a page of the loans with an instalment due in the next days.
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn dues(books: &dyn Connection, query: DuesQuery) -> Result<WorkList, ConnectionError> {
+    single(books, question::Dues(query))
+}
+
+/// Returns the case of a loan, if the loan exists.
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn case(books: &dyn Connection, loan: u128) -> Result<Option<CollectionCase>, ConnectionError> {
+    Ok(books.run_report(question::CollectionCases(vec![loan]))?.pop().flatten())
+}
+
+/// Rejects a date that is not a month-end.
+fn require_month_end(query: &PortfolioQuery) -> Result<Option<Day>, ConnectionError> {
+    match query.as_of {
+        Some(day) if !day.is_month_end() => {
+            Err(ConnectionError::invalid(format!("as_of: {day} is not the last day of a month")))
+        }
+        as_of => Ok(as_of),
+    }
+}
+
+/// Rejects a month-end that some shard has not closed.
+fn require_closed(as_of: Option<Day>, business_date: Option<Date>) -> Result<(), ConnectionError> {
+    match as_of.filter(|day| business_date.is_none_or(|today| today.0 <= *day)) {
+        Some(day) => Err(ConnectionError::invalid(format!("as_of: day-end has not closed {day} yet"))),
+        None => Ok(()),
+    }
+}
+
+/// Returns the portfolio at risk, the collection rate and the flows.
+///
+/// # Errors
+/// Same as [`Connection::read`]. A date that is not a closed month-end is rejected.
+pub fn quality(books: &dyn Connection, query: PortfolioQuery) -> Result<PortfolioQuality, ConnectionError> {
+    let as_of = require_month_end(&query)?;
+    let report = single(books, question::Quality(query))?;
+    require_closed(as_of, report.business_date).map(|()| report)
+}
+
+/// Returns the roll rates.
+///
+/// # Errors
+/// Same as [`quality`].
+pub fn roll_rates(books: &dyn Connection, query: PortfolioQuery) -> Result<RollRates, ConnectionError> {
+    let as_of = require_month_end(&query)?;
+    let report = single(books, question::Rolls(query))?;
+    require_closed(as_of, report.business_date).map(|()| report)
+}
+
+/// Returns the vintage curves.
+///
+/// # Errors
+/// Same as [`quality`].
+pub fn vintage_curves(
+    books: &dyn Connection,
+    query: PortfolioQuery,
+) -> Result<VintageCurves, ConnectionError> {
+    let as_of = require_month_end(&query)?;
+    let report = single(books, question::Vintages(query))?;
+    require_closed(as_of, report.business_date).map(|()| report)
+}
+
+/// Returns the number of a loan's borrower in the customer file.
+pub fn customer_of(case: &CollectionCase) -> u64 {
+    crate::customer::of(case.account_id.0)
+}
+
+fn order(case: &CollectionCase, act: CollectionAction) -> AgreementOrder {
+    AgreementOrder {
+        account_id: AccountId::new(case.account_id.0),
+        effective_on: BusinessDate::default(),
+        act: AgreementAction::Collections(CollectionOrder { loan_id: case.loan_id.0, act }),
+    }
+}
+
+/// Assigns a loan to an officer and a branch. `None` keeps a value, and an empty text removes it.
+///
+/// # Errors
+/// Returns an error if a name is invalid or there is no outcome.
+pub fn assign(
+    books: &dyn Connection,
+    case: &CollectionCase,
+    officer: Option<&str>,
+    branch: Option<&str>,
+) -> Result<CommandOutcome, OrderError> {
+    let label = |field: &str, text: Option<&str>| match text.map(str::trim) {
+        Some(text) if !is_valid_label(text) => Err(invalid(
+            field,
+            format!("must be at most {LABEL_BYTES_MAX} bytes, without control characters"),
+        )),
+        text => Ok(text.map(str::to_owned)),
+    };
+    let act =
+        CollectionAction::Assign { officer: label("officer", officer)?, branch: label("branch", branch)? };
+    execute_agreement_command(books, order(case, act))
+}
+
+/// Records a promise to pay `minor` units by a day.
+///
+/// # Errors
+/// Returns an error if there is no outcome. A retry with the same id is idempotent.
+pub fn promise(
+    books: &dyn Connection,
+    case: &CollectionCase,
+    id: u128,
+    minor: u128,
+    due_on: Day,
+) -> Result<CommandOutcome, OrderError> {
+    let act = CollectionAction::Promise { id, amount: Amount::new(minor), due_on };
+    execute_agreement_command(books, order(case, act))
+}
+
+/// Records a reminder for each loan, and returns the outcomes in order.
+///
+/// # Errors
+/// Returns an error if there is no outcome. A retry on the same business date is idempotent.
+pub fn remind(books: &dyn Connection, cases: &[CollectionCase]) -> Result<Vec<CommandOutcome>, OrderError> {
+    let mut outcomes = Vec::with_capacity(cases.len());
+    for chunk in cases.chunks(AGREEMENT_ORDERS_MAX) {
+        let orders = chunk.iter().map(|case| order(case, CollectionAction::Remind)).collect();
+        let results = books.execute_agreement_command(&AgreementCommand::Orders(orders))?;
+        outcomes.extend(results.iter().map(CommandOutcome::from));
+    }
+    Ok(outcomes)
+}

@@ -1,0 +1,189 @@
+//! Posts, reverses and lists manual journal vouchers. [`fen_accounting::voucher`] defines their transfers.
+//!
+//! The narrative is stored before the voucher is submitted, so that it exists when an approver executes the
+//! proposal. A stored narrative is shown only if it matches the checksum in the ledger.
+
+use crate::input::invalid;
+use crate::order::{CommandOutcome, OrderError};
+use fen_accounting::PostingSide;
+use fen_accounting::voucher::{Voucher, leg_ids, lines_of, reversal};
+use fen_book::reversal::{TRIES_MAX, further_reversal_id};
+use fen_book::voucher::{VOUCHER_CODE, is_voucher};
+use fen_book::{BusinessDate, Code, CreateTransferStatus, Outcome, Transfer, TransferId};
+use fen_connection::{Connection, ConnectionError};
+use fen_customers::{CustomerDetails, CustomerFile, CustomerRequest, DetailField, text_key};
+use fen_ledger::search::{Bounds, FOUND_MAX};
+use fen_ledger::{Period, TransferSearch};
+use fen_terms::Day;
+use serde_json::{Value, json};
+
+/// A voucher in the ledger.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PostedVoucher {
+    /// The voucher. Its narrative is empty if it was erased or replaced.
+    pub voucher: Voucher,
+    /// The business date on which it was booked.
+    pub booked_on: Day,
+    /// Whether it was reversed.
+    pub is_reversed: bool,
+}
+
+impl PostedVoucher {
+    /// Returns the voucher as REST and `--json` show it.
+    pub fn to_json(&self) -> Value {
+        let Voucher { id, ledger, lines, narrative } = &self.voucher;
+        let lines = lines.iter().map(|line| {
+            let side = if line.side == PostingSide::Debit { "debit" } else { "credit" };
+            json!({"account_id": line.account.to_string(), "side": side, "amount": line.amount.to_string()})
+        });
+        json!({
+            "id": id.to_string(), "ledger": ledger, "narrative": narrative, "lines": lines.collect::<Vec<_>>(),
+            "booked_on": self.booked_on.to_string(), "reversed": self.is_reversed,
+        })
+    }
+}
+
+fn outcome_at(transfer: &Transfer, status: &str) -> CommandOutcome {
+    CommandOutcome::from(&Outcome { timestamp: transfer.timestamp, status })
+}
+
+/// Submits a chain. Returns the index and the outcome of the transfer that decided it.
+fn submit(books: &dyn Connection, chain: &[Transfer]) -> Result<(usize, CommandOutcome), OrderError> {
+    let outcomes = books.create_transfers(chain)?;
+    let mut outcomes = outcomes.iter().enumerate();
+    let decisive = outcomes.find(|(_, outcome)| outcome.status != CreateTransferStatus::LinkedEventFailed);
+    let decisive = decisive.map(|(index, outcome)| (index, CommandOutcome::from(outcome)));
+    decisive.ok_or_else(|| OrderError::InvalidResponse("no transfer of the chain has a result".to_owned()))
+}
+
+/// Posts a voucher atomically. Without a customer file, its narrative cannot be stored and it is rejected.
+///
+/// # Errors
+/// Returns an error if the voucher is invalid, awaits approval or has no outcome. A retry is idempotent.
+pub fn post(
+    books: &dyn Connection,
+    file: Option<&dyn CustomerFile>,
+    voucher: &Voucher,
+) -> Result<CommandOutcome, OrderError> {
+    // The checksum covers the narrative in the form in which the customer file stores it.
+    let stored = CustomerDetails::default().with(DetailField::Notes, &voucher.narrative);
+    let voucher = Voucher { narrative: stored.get(DetailField::Notes).to_owned(), ..voucher.clone() };
+    let legs = voucher.legs().map_err(|error| {
+        let (field, reason) = error.field_and_reason();
+        invalid(&field, reason)
+    })?;
+    if let Some(existing) = books.transfer(TransferId::new(voucher.id))? {
+        let is_same = is_voucher(&existing)
+            && (existing.user_data_64, existing.ledger.get()) == (voucher.checksum(), voucher.ledger);
+        return Ok(outcome_at(&existing, if is_same { "exists" } else { "exists_with_different_voucher" }));
+    }
+    let file = file.ok_or_else(|| invalid("narrative", "cannot be stored: there is no customer file"))?;
+    let payer = legs.first().map_or(0, |leg| crate::customer::of(leg.debit_account_id.get()));
+    file.execute(CustomerRequest::Explain { payment: text_key(voucher.id), payer, text: voucher.narrative })?;
+    Ok(submit(books, &legs)?.1)
+}
+
+/// Returns the legs of a voucher, or none if it does not exist.
+fn legs_of(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>, ConnectionError> {
+    let found = books.transfers(leg_ids(id).collect())?;
+    let legs =
+        found.into_iter().map_while(|leg| leg.filter(|leg| is_voucher(leg) && leg.user_data_128 == id));
+    let legs: Vec<Transfer> = legs.collect();
+    // A later transfer may have the id of a further leg, but it does not have the checksum.
+    let checksum = legs.first().map(|first| first.user_data_64);
+    Ok(legs.into_iter().take_while(|leg| Some(leg.user_data_64) == checksum).collect())
+}
+
+/// Returns the transfer that reversed the first leg of a voucher, if there is one.
+fn reversal_of(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
+    let ids = (0..TRIES_MAX).map(|attempts| further_reversal_id(TransferId::new(id), attempts));
+    Ok(books.transfers(ids.collect())?.into_iter().flatten().next())
+}
+
+/// Reverses all lines of a voucher atomically, on the business date. Returns the id of the transfer that
+/// reverses its first leg, and the outcome.
+///
+/// # Errors
+/// Returns an error if the voucher does not exist, or if the reversal awaits approval or has no outcome. A
+/// retry is idempotent.
+pub fn reverse(books: &dyn Connection, id: u128) -> Result<(u128, CommandOutcome), OrderError> {
+    let legs = legs_of(books, id)?;
+    if legs.is_empty() {
+        return Err(invalid("id", format!("there is no voucher {id}")).into());
+    }
+    if let Some(existing) = reversal_of(books, id)? {
+        return Ok((existing.id.get(), outcome_at(&existing, "exists")));
+    }
+    let mut rejected_attempts = vec![0; legs.len()];
+    loop {
+        let chain = reversal(&legs, &rejected_attempts);
+        let (index, outcome) = submit(books, &chain)?;
+        let attempts = rejected_attempts.get_mut(index).filter(|_| outcome.status == "id_already_failed");
+        match attempts.filter(|attempts| **attempts + 1 < TRIES_MAX) {
+            Some(attempts) => *attempts += 1,
+            None => return Ok((chain.last().map_or(0, |leg| leg.id.get()), outcome)),
+        }
+    }
+}
+
+/// Returns the ids of the vouchers that were booked in a period.
+fn booked(books: &dyn Connection, first: Day, last: Day) -> Result<Vec<u128>, ConnectionError> {
+    let code = Bounds::only(Code::new(VOUCHER_CODE));
+    let search = TransferSearch { code, limit: FOUND_MAX, ..TransferSearch::default() };
+    let period =
+        Period::Booked { first: BusinessDate::new(first.number()), last: BusinessDate::new(last.number()) };
+    let (mut ids, mut cursor) = (Vec::new(), None);
+    loop {
+        let (found, next) = books.find_transfers(search.clone(), period, cursor)?;
+        if let Some(error) = found.faults.first() {
+            return Err(ConnectionError::Unreachable(format!("history is corrupt: {error}")));
+        }
+        let first_legs =
+            found.transfers.iter().filter(|leg| is_voucher(leg) && leg.id.get() == leg.user_data_128);
+        ids.extend(first_legs.map(|leg| leg.id.get()));
+        cursor = next;
+        if cursor.is_none() {
+            return Ok(ids);
+        }
+    }
+}
+
+/// Lists the vouchers that were booked from `first` to `last`, oldest first.
+///
+/// # Errors
+/// Same as [`Connection::read`].
+pub fn list(
+    books: &dyn Connection,
+    file: Option<&dyn CustomerFile>,
+    first: Day,
+    last: Day,
+) -> Result<Vec<PostedVoucher>, OrderError> {
+    let ids = if first <= last { booked(books, first, last)? } else { Vec::new() };
+    if ids.is_empty() {
+        return Ok(Vec::new());
+    }
+    // A search does not return booking dates, so the period is halved until it is one day.
+    if first < last {
+        let middle = first.plus_days(i64::from(first.days_until(last) / 2)).unwrap_or(first);
+        let mut vouchers = list(books, file, first, middle)?;
+        vouchers.extend(list(books, file, middle.plus_days(1).unwrap_or(last), last)?);
+        return Ok(vouchers);
+    }
+    let keys: Vec<u64> = ids.iter().copied().map(text_key).collect();
+    let mut narratives = file.map(|file| file.purposes(&keys)).transpose()?.unwrap_or_default().into_iter();
+    let mut vouchers = Vec::new();
+    for id in ids {
+        let (legs, narrative) = (legs_of(books, id)?, narratives.next().flatten().unwrap_or_default());
+        let Some(leg) = legs.first() else { continue };
+        let mut voucher = Voucher { id, ledger: leg.ledger.get(), lines: lines_of(&legs), narrative };
+        if voucher.checksum() != leg.user_data_64 {
+            voucher.narrative.clear();
+        }
+        vouchers.push(PostedVoucher {
+            voucher,
+            booked_on: first,
+            is_reversed: reversal_of(books, id)?.is_some(),
+        });
+    }
+    Ok(vouchers)
+}

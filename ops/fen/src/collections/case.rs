@@ -1,0 +1,198 @@
+//! `fen collections show`, `assign`, `note` and `promise`: the commands on one loan's case.
+
+use super::selection::{amount, borrower, case_json, output};
+use crate::books::LedgerArguments;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::ids::{day, id, person};
+use crate::order::{self, print_outcome, require_success};
+use crate::print::{self, Column};
+use crate::{calendar, customer, i18n};
+use clap::{ArgGroup, Args};
+use fen_connection::Connection;
+use fen_customers::{ContactNote, CustomerDetails, DetailField};
+use fen_json::collections::{CollectionCase, PaymentPromise};
+use fen_terms::Day;
+use fen_workflows::{collections, input};
+use serde_json::{Value, json};
+
+/// Show a loan's arrears, its borrower's contact details, the promises to pay and the contact notes.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen collections show 100 --data ./books")]
+pub(super) struct Show {
+    /// The loan.
+    #[arg(value_parser = id)]
+    loan: u128,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+/// Assign loans to an officer and a branch.
+#[derive(Args, Debug)]
+#[command(group = ArgGroup::new("team").args(["officer", "branch"]).required(true).multiple(true))]
+#[command(after_help = "Examples:
+  fen collections assign 100 101 --officer anna --branch north --data ./books")]
+pub(super) struct Assign {
+    /// The loans.
+    #[arg(value_name = "LOAN", value_parser = id, required = true)]
+    loans: Vec<u128>,
+    /// The loan officer; "" removes the current one.
+    #[arg(long, value_name = "NAME")]
+    officer: Option<String>,
+    /// The branch; "" removes the current one.
+    #[arg(long, value_name = "NAME")]
+    branch: Option<String>,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+/// Record a contact with a borrower. The note is personal data, and is erased with the customer.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen collections note 100 \"Stall closed for a week; will pay on Friday\" --author anna --data ./books")]
+pub(super) struct Note {
+    /// The loan.
+    #[arg(value_parser = id)]
+    loan: u128,
+    /// The text of the note.
+    text: String,
+    /// The collector who made the contact.
+    #[arg(long, value_name = "NAME", value_parser = person())]
+    author: String,
+    /// An id for this note, which makes it safe to repeat [default: a new one].
+    #[arg(long, value_name = "ID", value_parser = id)]
+    id: Option<u128>,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+/// Record a borrower's promise to pay. The day-end of its date marks it as kept or broken.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen collections promise 100 300.00 2026-04-10 --data ./books")]
+pub(super) struct Promise {
+    /// The loan.
+    #[arg(value_parser = id)]
+    loan: u128,
+    /// The amount, such as 300.00.
+    amount: String,
+    /// The last day for the payment.
+    #[arg(value_parser = day)]
+    date: Day,
+    /// An id for this promise, which makes it safe to repeat [default: a new one].
+    #[arg(long, value_name = "ID", value_parser = id)]
+    id: Option<u128>,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+fn existing_case(books: &dyn Connection, loan: u128) -> Result<CollectionCase, Failure> {
+    collections::case(books, loan)?
+        .ok_or_else(|| Failure::rejected(translate!("cli-collections-unknown-loan", loan = print::id(loan))))
+}
+
+fn facts(case: &CollectionCase, details: &CustomerDetails) -> String {
+    let detail = |field| details.get(field).replace('\n', ", ");
+    let next_due = case.next_due_on.map(|day| format!("{} {}", day.0, amount(case.ledger, case.next_due)));
+    let rows = [
+        (text!("cli-collections-loan"), print::id(case.loan_id.0)),
+        (text!("cli-collections-borrower"), detail(DetailField::Name)),
+        (text!("cli-collections-phone"), detail(DetailField::Phone)),
+        (text!("cli-collections-email"), detail(DetailField::Email)),
+        (text!("cli-collections-address"), detail(DetailField::Address)),
+        (text!("cli-collections-days-past-due"), case.days_past_due.to_string()),
+        (text!("cli-collections-overdue"), amount(case.ledger, case.overdue)),
+        (text!("cli-collections-principal"), amount(case.ledger, case.principal)),
+        (text!("cli-collections-next-due"), next_due.unwrap_or_default()),
+        (text!("cli-collections-officer"), case.officer.clone()),
+        (text!("cli-collections-branch"), case.branch.clone()),
+        (
+            text!("cli-collections-last-reminder"),
+            case.reminded_on.map(|day| day.0.to_string()).unwrap_or_default(),
+        ),
+    ];
+    let rows = rows.into_iter().filter(|(_, value)| !value.is_empty());
+    print::table(
+        &[Column::Text(""), Column::Text("")],
+        rows.map(|(name, value)| vec![name.to_owned(), value]),
+    )
+}
+
+fn promise_line(ledger: u32, promise: &PaymentPromise) -> String {
+    translate_line!(
+        "cli-collections-promise-line",
+        amount = amount(ledger, promise.amount),
+        date = promise.due_on.0,
+        state = i18n::translate_name(&promise.state),
+        paid = amount(ledger, promise.paid)
+    )
+}
+
+/// Runs `fen collections show`.
+pub(super) fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.books.open()?;
+    let case = existing_case(books.as_ref(), arguments.loan)?;
+    let details = borrower(customer::file_of(&arguments.books)?.as_ref(), &case)?;
+    let mut notes = details.contact_notes();
+    notes.retain(|note| note.loan_id == arguments.loan);
+    let mut document = case_json(&case, &details);
+    document["notes"] = notes.iter().map(ContactNote::to_json).collect::<Value>();
+    print_stdout(&output(&document, json, || {
+        let mut text = facts(&case, &details);
+        text.extend(case.promises.iter().map(|promise| promise_line(case.ledger, promise)));
+        text.extend(notes.iter().map(|note| format!("{} {}: {}\n", note.on, note.author, note.text)));
+        text
+    })?)?;
+    Ok(Exit::Done)
+}
+
+/// Runs `fen collections assign`.
+pub(super) fn assign(arguments: &Assign, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.books.open()?;
+    let cases = arguments.loans.iter().map(|loan| existing_case(books.as_ref(), *loan));
+    let (officer, branch) = (arguments.officer.as_deref(), arguments.branch.as_deref());
+    for case in cases.collect::<Result<Vec<_>, Failure>>()? {
+        let outcome = require_success(collections::assign(books.as_ref(), &case, officer, branch)?)?;
+        let message = translate!("cli-collections-assigned", loan = print::id(case.loan_id.0));
+        print_outcome(&outcome, &[("loan_id", case.loan_id.0)], &message, json)?;
+    }
+    Ok(Exit::Done)
+}
+
+/// Runs `fen collections note`.
+pub(super) fn note(arguments: &Note, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.books.open()?;
+    let case = existing_case(books.as_ref(), arguments.loan)?;
+    let today = books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
+    let note = ContactNote {
+        id: arguments.id.unwrap_or_else(order::new_id),
+        on: fen_json::report::date(today),
+        loan_id: arguments.loan,
+        author: arguments.author.clone(),
+        text: arguments.text.clone(),
+    };
+    if let Some((field, reason)) = note.validation_error() {
+        return Err(input::invalid(field, reason).into());
+    }
+    let change = (collections::customer_of(&case), CustomerDetails::default().with_contact_note(&note));
+    let missing = customer::file_of(&arguments.books)?.change(vec![change])?;
+    let document = json!({"id": note.id.to_string(), "missing": missing});
+    let message = || translate_line!("cli-collections-noted", loan = print::id(arguments.loan));
+    print_stdout(&output(&document, json, message)?)?;
+    Ok(Exit::Done)
+}
+
+/// Runs `fen collections promise`.
+pub(super) fn promise(arguments: &Promise, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.books.open()?;
+    let case = existing_case(books.as_ref(), arguments.loan)?;
+    let (id, minor) =
+        (arguments.id.unwrap_or_else(order::new_id), order::amount(&arguments.amount, case.ledger)?);
+    let outcome = require_success(collections::promise(books.as_ref(), &case, id, minor, arguments.date)?)?;
+    let message = translate!(
+        "cli-collections-promised",
+        amount = order::money(case.ledger, minor),
+        date = arguments.date
+    );
+    print_outcome(&outcome, &[("id", id)], &message, json)
+}

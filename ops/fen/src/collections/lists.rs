@@ -1,0 +1,229 @@
+//! `fen collections list`, `due` and `remind`.
+
+use super::selection::{LoanSelection, amount, borrower, case_json, output};
+use crate::books::LedgerArguments;
+use crate::customer;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::order;
+use crate::paper::{self, DocumentOptions};
+use crate::print::{self, Column};
+use clap::Args;
+use fen_connection::Connection;
+use fen_customers::{CustomerDetails, DetailField};
+use fen_json::collections::{
+    CollectionCase, DuesQuery, ListCursor, PAGE_LOANS_MAX, WorkList, WorkListQuery, WorkOrder,
+};
+use fen_workflows::collections;
+use serde_json::{Value, json};
+use std::path::PathBuf;
+
+/// List the overdue loans with their borrowers' contact details, most days past due first.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen collections list --data ./books
+  fen collections list --branch north --days-min 31 --days-max 90 --by-amount --data ./books")]
+pub(super) struct List {
+    #[command(flatten)]
+    overdue: OverdueSelection,
+    /// Only loans with at least this much outstanding principal, such as 500.00.
+    #[arg(long, value_name = "AMOUNT")]
+    amount_min: Option<String>,
+    /// The currency of --amount-min, as an ISO 4217 code.
+    #[arg(long, value_name = "CODE", default_value = "CNY", value_parser = currency)]
+    currency: u32,
+    /// Put the largest outstanding principal first.
+    #[arg(long)]
+    by_amount: bool,
+    #[command(flatten)]
+    page: PageArguments,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+/// List the loans with an instalment due in the next days, earliest first.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen collections due --days 3 --officer anna --data ./books")]
+pub(super) struct DueSoon {
+    /// The number of days after the business date to include.
+    #[arg(long, value_name = "N", default_value_t = 7, value_parser = clap::value_parser!(u32).range(..=366))]
+    days: u32,
+    #[command(flatten)]
+    selection: LoanSelection,
+    #[command(flatten)]
+    page: PageArguments,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+/// Remind the borrowers of all selected loans, by events in the change feed and optionally by letters.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen collections remind --days-min 7 --letters outbox --data ./books
+  fen collections remind --due-within 3 --data ./books
+
+A loan gets at most one reminder event per business day, so the command is safe to repeat.")]
+pub(super) struct Remind {
+    #[command(flatten)]
+    overdue: OverdueSelection,
+    /// Remind of the instalments due in the next N days, instead of overdue ones.
+    #[arg(long, value_name = "N", conflicts_with_all = ["days_min", "days_max", "letters"])]
+    #[arg(value_parser = clap::value_parser!(u32).range(..=366))]
+    due_within: Option<u32>,
+    /// Also write a PDF letter for each loan into this folder.
+    #[arg(long, value_name = "DIR")]
+    letters: Option<PathBuf>,
+    #[command(flatten)]
+    documents: DocumentOptions,
+}
+
+#[derive(Args, Debug)]
+struct OverdueSelection {
+    /// Only loans at least this many days past due.
+    #[arg(long, value_name = "N")]
+    days_min: Option<u32>,
+    /// Only loans at most this many days past due.
+    #[arg(long, value_name = "N")]
+    days_max: Option<u32>,
+    #[command(flatten)]
+    selection: LoanSelection,
+}
+
+impl OverdueSelection {
+    fn query(&self, limit: u32, after: Option<ListCursor>) -> WorkListQuery {
+        let (filter, days_min) = (self.selection.filter(), self.days_min.unwrap_or_default());
+        WorkListQuery { filter, days_min, days_max: self.days_max, limit, after, ..WorkListQuery::default() }
+    }
+}
+
+#[derive(Args, Debug)]
+struct PageArguments {
+    /// The number of loans on a page.
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=500))]
+    limit: u32,
+    /// Show the next page: the cursor printed at the end of the previous one.
+    #[arg(long, value_name = "CURSOR")]
+    after: Option<ListCursor>,
+}
+
+fn currency(code: &str) -> Result<u32, String> {
+    let currency = fen_terms::Currency::from_code(&code.to_ascii_uppercase());
+    currency
+        .map(fen_terms::Currency::number)
+        .ok_or_else(|| translate!("cli-collections-unknown-currency", code))
+}
+
+/// Runs `fen collections list`.
+pub(super) fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.books.open()?;
+    let minimum = arguments.amount_min.as_deref().map(|text| order::amount(text, arguments.currency));
+    let query = WorkListQuery {
+        amount_min: u64::try_from(minimum.transpose()?.unwrap_or_default()).unwrap_or(u64::MAX),
+        sort: if arguments.by_amount { WorkOrder::Amount } else { WorkOrder::DaysPastDue },
+        ..arguments.overdue.query(arguments.page.limit, arguments.page.after)
+    };
+    print_page(&collections::work_list(books.as_ref(), query)?, &arguments.books, json)
+}
+
+/// Runs `fen collections due`.
+pub(super) fn due(arguments: &DueSoon, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.books.open()?;
+    let PageArguments { limit, after } = arguments.page;
+    let query = DuesQuery { filter: arguments.selection.filter(), days: arguments.days, limit, after };
+    print_page(&collections::dues(books.as_ref(), query)?, &arguments.books, json)
+}
+
+fn row(case: &CollectionCase, details: &CustomerDetails) -> Vec<String> {
+    let next_due = case.next_due_on.map(|day| format!("{} {}", day.0, amount(case.ledger, case.next_due)));
+    let promise = case
+        .promises
+        .last()
+        .map(|promise| format!("{} {}", promise.due_on.0, crate::i18n::translate_name(&promise.state)));
+    vec![
+        print::id(case.loan_id.0),
+        details.get(DetailField::Name).to_owned(),
+        details.get(DetailField::Phone).replace('\n', " "),
+        case.days_past_due.to_string(),
+        amount(case.ledger, case.overdue),
+        amount(case.ledger, case.principal),
+        next_due.unwrap_or_default(),
+        case.officer.clone(),
+        case.branch.clone(),
+        promise.unwrap_or_default(),
+    ]
+}
+
+fn print_page(page: &WorkList, books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
+    let file = customer::file_of(books)?;
+    let borrowers = page.loans.iter().map(|case| borrower(file.as_ref(), case));
+    let borrowers = borrowers.collect::<Result<Vec<_>, Failure>>()?;
+    let cases = || page.loans.iter().zip(&borrowers);
+    let mut document = json!(page);
+    document["loans"] = cases().map(|(case, details)| case_json(case, details)).collect::<Value>();
+    print_stdout(&output(&document, json, || {
+        let columns = [
+            Column::Number(text!("cli-collections-loan")),
+            Column::Text(text!("cli-collections-borrower")),
+            Column::Text(text!("cli-collections-phone")),
+            Column::Number(text!("cli-collections-days-past-due")),
+            Column::Number(text!("cli-collections-overdue")),
+            Column::Number(text!("cli-collections-principal")),
+            Column::Text(text!("cli-collections-next-due")),
+            Column::Text(text!("cli-collections-officer")),
+            Column::Text(text!("cli-collections-branch")),
+            Column::Text(text!("cli-collections-promise")),
+        ];
+        let mut text = translate_line!("cli-collections-page", shown = page.loans.len(), total = page.total);
+        if !page.loans.is_empty() {
+            text += &print::table(&columns, cases().map(|(case, details)| row(case, details)));
+        }
+        if let Some(cursor) = &page.next {
+            text += &translate_line!("cli-collections-next-page", cursor);
+        }
+        text
+    })?)?;
+    Ok(Exit::Done)
+}
+
+impl Remind {
+    fn page(&self, books: &dyn Connection, after: Option<ListCursor>) -> Result<WorkList, Failure> {
+        Ok(match self.due_within {
+            Some(days) => {
+                let filter = self.overdue.selection.filter();
+                collections::dues(books, DuesQuery { filter, days, limit: PAGE_LOANS_MAX, after })?
+            }
+            None => collections::work_list(books, self.overdue.query(PAGE_LOANS_MAX, after))?,
+        })
+    }
+}
+
+/// Runs `fen collections remind`.
+pub(super) fn remind(arguments: &Remind, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.documents.books.open()?;
+    let (mut loans, mut reminded, mut after) = (Vec::new(), 0_usize, None);
+    loop {
+        let page = arguments.page(books.as_ref(), after)?;
+        for (case, outcome) in page.loans.iter().zip(collections::remind(books.as_ref(), &page.loans)?) {
+            // The borrower may have repaid the loan since the page was read.
+            if outcome.status != "loan_has_nothing_to_collect" {
+                reminded += usize::from(!order::require_success(outcome)?.is_duplicate());
+                loans.push(case.loan_id.0);
+            }
+        }
+        after = page.next.and_then(|cursor| cursor.parse().ok());
+        if after.is_none() {
+            break;
+        }
+    }
+    // The documents open the ledger themselves, and a data directory can be open only once.
+    drop(books);
+    let earlier = loans.len() - reminded;
+    let mut text = translate_line!("cli-collections-reminded", reminded, earlier);
+    if let Some(folder) = &arguments.letters {
+        paper::write_reminders(&arguments.documents, &loans, folder)?;
+        text += &translate_line!("cli-collections-letters", folder = folder.display());
+    }
+    let document = json!({"reminded": reminded, "already_reminded": earlier, "folder": arguments.letters});
+    print_stdout(&output(&document, json, || text)?)?;
+    Ok(Exit::Done)
+}

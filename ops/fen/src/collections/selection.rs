@@ -1,0 +1,64 @@
+//! What the commands of `fen collections` share: the selection of loans, and borrowers' contact details.
+
+use crate::exit::Failure;
+use crate::ids::{id, person};
+use crate::order::to_json_line;
+use crate::print;
+use clap::Args;
+use fen_customers::{CustomerDetails, CustomerFile, DetailField};
+use fen_json::collections::{CollectionCase, LoanFilter};
+use fen_json::responses::Minor;
+use fen_workflows::collections::customer_of;
+use serde_json::{Value, json};
+
+/// The loans to consider.
+#[derive(Args, Debug)]
+pub(super) struct LoanSelection {
+    /// Only this loan product; repeat it for several.
+    #[arg(long, value_name = "PRODUCT", value_parser = id)]
+    product: Vec<u128>,
+    /// Only the loans of this officer; "" selects those without one.
+    #[arg(long, value_name = "NAME", value_parser = person())]
+    officer: Option<String>,
+    /// Only the loans of this branch; "" selects those without one.
+    #[arg(long, value_name = "NAME", value_parser = person())]
+    branch: Option<String>,
+}
+
+impl LoanSelection {
+    pub(super) fn filter(&self) -> LoanFilter {
+        LoanFilter {
+            product_ids: (!self.product.is_empty()).then(|| self.product.clone()),
+            officer: self.officer.clone(),
+            branch: self.branch.clone(),
+        }
+    }
+}
+
+/// Returns the details of a loan's borrower, which are empty if the customer file has none.
+pub(super) fn borrower(file: &dyn CustomerFile, case: &CollectionCase) -> Result<CustomerDetails, Failure> {
+    Ok(file.details(customer_of(case))?.unwrap_or_default())
+}
+
+/// Returns a case as JSON, with the borrower's contact details.
+pub(super) fn case_json(case: &CollectionCase, details: &CustomerDetails) -> Value {
+    let mut fields = json!(case);
+    for field in [DetailField::Name, DetailField::Phone, DetailField::Email, DetailField::Address] {
+        fields[field.name()] = json!(details.get(field));
+    }
+    fields
+}
+
+/// Formats an amount with its currency.
+pub(super) fn amount(ledger: u32, minor: Minor) -> String {
+    format!("{} {}", print::money(ledger, minor.0), print::currency(ledger))
+}
+
+/// Returns a report as JSON, or else as text.
+pub(super) fn output(
+    report: &impl serde::Serialize,
+    json: bool,
+    text: impl FnOnce() -> String,
+) -> Result<String, Failure> {
+    if json { to_json_line(report) } else { Ok(text()) }
+}

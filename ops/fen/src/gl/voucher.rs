@@ -1,0 +1,138 @@
+//! `fen gl post` and `fen gl vouchers`: manual journal vouchers.
+
+use crate::books::LedgerArguments;
+use crate::customer;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::ids::{day, id};
+use crate::order::{self, print_outcome, require_success, to_json_line};
+use crate::print::{self, Column};
+use clap::Args;
+use fen_accounting::PostingSide;
+use fen_accounting::voucher::{Voucher, VoucherLine};
+use fen_book::AccountId;
+use fen_terms::Day;
+use fen_workflows::voucher::{self, PostedVoucher};
+use serde_json::{Value, json};
+
+/// Post a manual journal voucher with several lines and a narrative.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen gl post --debit 53=800.00 --debit 54=200.00 --credit 1=1000.00 --narrative \"Rent and power for March\" --id 700 --data ./books
+  fen reverse 700 --data ./books
+
+All lines are posted on the business date, or none. `fen reverse` with the voucher's id reverses all of them. If roles are enforced, a second
+person approves both. On a cluster, the accounts of a voucher with more than two lines must be on one shard.
+Exit codes: 0 posted, 1 rejected.")]
+pub(super) struct Post {
+    /// An account to debit and the amount, such as 53=800.00; repeat it for each line.
+    #[arg(long, value_name = "ACCOUNT=AMOUNT", value_parser = line, required = true)]
+    debit: Vec<(u128, String)>,
+    /// An account to credit and the amount; repeat it for each line.
+    #[arg(long, value_name = "ACCOUNT=AMOUNT", value_parser = line, required = true)]
+    credit: Vec<(u128, String)>,
+    /// The reason for the entry, at most 140 characters.
+    #[arg(long, value_name = "TEXT")]
+    narrative: String,
+    /// An id for this voucher, which makes it safe to repeat [default: a new one, which is printed].
+    #[arg(long, value_name = "ID", value_parser = id)]
+    id: Option<u128>,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+/// List the manual journal vouchers of a period.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen gl vouchers 2026-03-01 2026-03-31 --data ./books")]
+pub(super) struct List {
+    /// The first business date.
+    #[arg(value_name = "FROM", value_parser = day)]
+    first: Day,
+    /// The last business date.
+    #[arg(value_name = "TO", value_parser = day)]
+    last: Day,
+    #[command(flatten)]
+    books: LedgerArguments,
+}
+
+fn line(text: &str) -> Result<(u128, String), String> {
+    let (account, amount) =
+        text.split_once('=').ok_or_else(|| translate!("cli-voucher-invalid-line", text))?;
+    Ok((id(account)?, amount.to_owned()))
+}
+
+/// Runs `fen gl post`.
+pub(super) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.books.open()?;
+    let (mut lines, mut currency) = (Vec::new(), None);
+    for (side, entered) in [(PostingSide::Debit, &arguments.debit), (PostingSide::Credit, &arguments.credit)]
+    {
+        for (account, amount) in entered {
+            let ledger = order::account(books.as_ref(), *account)?.ledger.get();
+            if *currency.get_or_insert(ledger) != ledger {
+                let account = print::id(*account);
+                return Err(Failure::rejected(translate!("cli-voucher-other-currency", account)));
+            }
+            lines.push(VoucherLine {
+                account: AccountId::new(*account),
+                side,
+                amount: order::amount(amount, ledger)?,
+            });
+        }
+    }
+    let (id, ledger) = (arguments.id.unwrap_or_else(order::new_id), currency.unwrap_or_default());
+    let total = |side: PostingSide| {
+        lines
+            .iter()
+            .filter(|line| line.side == side)
+            .fold(0_u128, |sum, line| sum.saturating_add(line.amount))
+    };
+    let (debits, credits) = (total(PostingSide::Debit), total(PostingSide::Credit));
+    let amount = order::money(ledger, debits);
+    if debits != credits {
+        let credits = order::money(ledger, credits);
+        return Err(Failure::rejected(translate!("cli-voucher-unbalanced", debits = amount, credits)));
+    }
+    let message = translate!("cli-voucher-posted", id = print::id(id), lines = lines.len(), amount);
+    let entry = Voucher { id, ledger, lines, narrative: arguments.narrative.clone() };
+    let file = customer::file_of(&arguments.books)?;
+    let outcome = require_success(voucher::post(books.as_ref(), Some(file.as_ref()), &entry)?)?;
+    print_outcome(&outcome, &[("id", id)], &message, json)
+}
+
+fn to_text(posted: &PostedVoucher) -> String {
+    let Voucher { id, ledger, lines, narrative } = &posted.voucher;
+    let row = |line: &VoucherLine| {
+        let on = |side| if line.side == side { order::money(*ledger, line.amount) } else { String::new() };
+        vec![print::account_name(line.account), on(PostingSide::Debit), on(PostingSide::Credit)]
+    };
+    let columns = [
+        Column::Text(text!("cli-voucher-account")),
+        Column::Number(text!("cli-voucher-debit")),
+        Column::Number(text!("cli-voucher-credit")),
+    ];
+    let (id, date) = (print::id(*id), posted.booked_on);
+    let heading = if posted.is_reversed {
+        translate_line!("cli-voucher-heading-reversed", id, date, narrative)
+    } else {
+        translate_line!("cli-voucher-heading", id, date, narrative)
+    };
+    heading + &print::table(&columns, lines.iter().map(row))
+}
+
+/// Runs `fen gl vouchers`.
+pub(super) fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
+    let books = arguments.books.open()?;
+    let file = customer::file_of(&arguments.books)?;
+    let vouchers = voucher::list(books.as_ref(), Some(file.as_ref()), arguments.first, arguments.last)?;
+    print_stdout(&if json {
+        to_json_line(
+            &json!({"vouchers": vouchers.iter().map(PostedVoucher::to_json).collect::<Vec<Value>>()}),
+        )?
+    } else if vouchers.is_empty() {
+        translate_line!("cli-voucher-none")
+    } else {
+        vouchers.iter().map(to_text).collect::<Vec<_>>().join("\n")
+    })?;
+    Ok(Exit::Done)
+}
