@@ -54,7 +54,7 @@ responses! {
     /// One page of a list of loans.
     struct WorkList {
         business_date: Option<Date>,
-        /// days, amount or due_on
+        /// `days`, `amount` or `due_on`
         sort: String,
         /// The size of a full page
         limit: u32,

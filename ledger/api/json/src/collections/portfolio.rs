@@ -58,7 +58,7 @@ responses! {
         month_end: Option<Date>,
         /// The bucket at the previous month-end
         from: String,
-        /// A bucket, or repaid, written_off or sold
+        /// A bucket, or `repaid`, `written_off` or `sold`
         to: String,
         loans: i64,
         /// Their principal at the previous month-end

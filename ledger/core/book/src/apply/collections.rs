@@ -2,7 +2,7 @@
 
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
-use crate::collections::{CollectionOrder, CollectionsView};
+use crate::collections::{AllLoans, CollectionOrder, Collections, CollectionsView};
 use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, Timestamp};
 use fen_terms::Day;
@@ -10,7 +10,15 @@ use fen_terms::Day;
 impl Book {
     /// Returns the work lists, collection cases and portfolio figures.
     pub fn collections(&self) -> CollectionsView<'_> {
-        CollectionsView { register: &self.collections, loans: &self.loans, accounts: &self.accounts }
+        let Self { collections, loans, microfinance, accounts, .. } = self;
+        CollectionsView { register: collections, book: AllLoans { loans, microfinance, accounts } }
+    }
+
+    #[inline]
+    fn collections_mut(&mut self) -> (&mut Collections, AllLoans<'_>) {
+        let book =
+            AllLoans { loans: &self.loans, microfinance: &self.microfinance, accounts: &self.accounts };
+        (&mut self.collections, book)
     }
 
     pub(crate) fn apply_collection_order(
@@ -21,25 +29,29 @@ impl Book {
         if !self.behaviour().supports_collections() {
             return AgreementStatus::CollectionsNeedAnUpgrade;
         }
-        self.collections.apply((&self.loans, &self.accounts), account_id, order)
+        self.record_month_end_of(order.loan_id);
+        let (collections, book) = self.collections_mut();
+        collections.apply(book, account_id, order)
     }
 
     /// Includes a loan in a month-end that is still being recorded. Must precede every change to a loan.
     #[inline]
     pub(crate) fn record_month_end_of(&mut self, loan_id: LoanId) {
-        self.collections.record_before_change((&self.loans, &self.accounts), loan_id);
+        let (collections, book) = self.collections_mut();
+        collections.record_before_change(book, loan_id);
     }
 
     /// Continues a month-end that an earlier chunk of day-end began. Returns whether it is complete.
     pub(crate) fn resume_month_end(&mut self, budget: &mut usize) -> bool {
-        self.collections.continue_pass((&self.loans, &self.accounts), budget)
+        let (collections, book) = self.collections_mut();
+        collections.continue_pass(book, budget)
     }
 
     /// Settles the promises and records the months that ended before `day`. Returns `false` if another chunk
     /// is needed. The next month has then begun, so that events between the chunks belong to it.
     pub(crate) fn close_collections_before(&mut self, day: Day, now: Timestamp, budget: &mut usize) -> bool {
-        if !self.behaviour().supports_collections()
-            || self.collections.close_before((&self.loans, &self.accounts), (day, now), budget)
+        let (collections, book) = self.collections_mut();
+        if !book.loans.behaviour.supports_collections() || collections.close_before(book, (day, now), budget)
         {
             return true;
         }
@@ -48,5 +60,11 @@ impl Book {
             self.begin_day(first, now);
         }
         false
+    }
+
+    /// Adjusts the collections to a shard split, after the loans have been separated.
+    pub(crate) fn split_collections(&mut self, is_parent: bool) {
+        let (collections, book) = self.collections_mut();
+        collections.split(book, is_parent);
     }
 }

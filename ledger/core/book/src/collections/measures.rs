@@ -4,12 +4,12 @@
 //! figures at the previous month-end. A loan without a record is either new, so that everything about it is a
 //! flow of this month, or older than the recording, so that its flows are unknown and left out.
 
-use crate::accounts::Accounts;
-use crate::loan::loans::Loans;
+use super::lending::{AllLoans, takings_performance};
 use crate::loan::money::Money;
 use crate::loan::performance::{Holding, LoanPerformance};
 use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
+use crate::microfinance::takings::TakingsLoan;
 use crate::quantity::Timestamp;
 use fen_terms::{Day, named};
 use std::collections::BTreeMap;
@@ -153,6 +153,14 @@ impl CaseRecord {
     }
 }
 
+/// The case record of a takings loan.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(super) struct TakingsRecord {
+    pub(super) case: CaseRecord,
+    /// Everything that had been repaid or was overdue at the last month-end.
+    pub(super) billed: Money,
+}
+
 /// The month, or the month to date, that is being totalled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Month {
@@ -230,34 +238,64 @@ impl Contribution<'_> {
 }
 
 impl Month {
-    /// Adds a loan to the month's totals, and returns its record with the figures of this month. Returns
-    /// `None` if the loan had left the portfolio before and has not changed since.
+    /// Adds a scheduled loan to the month's totals, and returns its record with the figures of this month.
+    /// Returns `None` if the loan had left the portfolio before and has not changed since.
     pub(super) fn measure(
         &self,
-        (loans, accounts): (&Loans, &Accounts),
+        book: AllLoans<'_>,
         slot: LoanSlot,
         before: &CaseRecord,
         tallies: &mut Tallies,
     ) -> Option<CaseRecord> {
+        let loans = book.loans;
         if before.has_ended() && self.began_at.is_some_and(|began_at| loans.changed_at(slot) <= began_at) {
             return None;
         }
-        let loan = loans.performance(slot, (self.first, self.as_of), accounts)?;
-        let now = before.with_figures(&loan, self);
+        let loan = loans.performance(slot, (self.first, self.as_of), book.accounts)?;
         let has_baseline = before.month != 0
             || loan.first_drawn_on.is_none_or(|day| day >= self.first)
             || self.began_at.is_some_and(|began_at| loans.opened_at(slot) > began_at);
-        let mut contribution = Contribution { tallies, product: loans.register.agreement(slot).product_id };
+        let contribution = Contribution { tallies, product: loans.register.agreement(slot).product_id };
+        Some(self.add(contribution, &loan, before, has_baseline))
+    }
+
+    /// Adds a takings loan to the month's totals, and returns its record with the figures of this month. A
+    /// share of each sale falls due as it is collected, so the amount due is the amount collected plus the
+    /// growth of the arrears.
+    pub(super) fn measure_takings(
+        &self,
+        loan: &TakingsLoan,
+        before: &TakingsRecord,
+        tallies: &mut Tallies,
+    ) -> TakingsRecord {
+        let mut performance = takings_performance(loan, self.as_of);
+        let mut billed = performance.collected + performance.overdue;
+        if performance.holding == Holding::WrittenOff {
+            billed = billed.max(before.billed);
+        }
+        performance.due = billed - before.billed;
+        let contribution = Contribution { tallies, product: loan.product_id };
+        TakingsRecord { case: self.add(contribution, &performance, &before.case, true), billed }
+    }
+
+    fn add(
+        &self,
+        mut contribution: Contribution<'_>,
+        loan: &LoanPerformance,
+        before: &CaseRecord,
+        has_baseline: bool,
+    ) -> CaseRecord {
+        let now = before.with_figures(loan, self);
         if !now.has_ended() {
             contribution.balances(&now, loan.is_restructured);
         }
         if has_baseline {
-            contribution.flows(before, &now, &loan);
+            contribution.flows(before, &now, loan);
         }
         // The first recorded month brings the older loans forward into their vintages.
         if has_baseline || self.began_at.is_none() {
             contribution.vintage(before, &now);
         }
-        Some(now)
+        now
     }
 }

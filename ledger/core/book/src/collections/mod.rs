@@ -4,6 +4,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `order` | the operations and their log encoding |
+//! | `lending` | one view of scheduled loans and takings loans |
 //! | `register` | the state, and its checkpoint form |
 //! | `measures` | what one loan contributes to a month's totals |
 //! | `month_end` | the day-end pass that records those totals |
@@ -15,12 +16,14 @@
 //!
 //! **Not included, by design.** Contact details and notes are personal data, and live in the customer file.
 
+mod lending;
 mod measures;
 mod month_end;
 mod order;
 mod register;
 mod view;
 
+pub(crate) use lending::AllLoans;
 pub use measures::{BUCKETS, LoanTally, Measure, ROLL_STATES, month_number};
 pub use order::{CollectionAction, CollectionOrder, LABEL_BYTES_MAX, is_valid_label};
 pub(crate) use register::CollectionTables;

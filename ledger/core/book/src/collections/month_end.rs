@@ -4,10 +4,9 @@
 //! events run between the chunks, so a loan that the pass has not reached is measured just before its first
 //! change. The totals therefore show one point in time, whatever happens during the pass.
 
+use super::lending::{AllLoans, LoanRef};
 use super::measures::{CaseRecord, LoanTally, Month, Tallies, month_number, month_start};
 use super::register::{Collections, MonthEndPass, PromiseState, TotalRecord};
-use crate::accounts::Accounts;
-use crate::loan::loans::Loans;
 use crate::loan::order::LoanId;
 use crate::loan::performance::Holding;
 use crate::loan::register::{LoanSlot, to_usize};
@@ -19,11 +18,11 @@ impl MonthEndPass {
     /// the month.
     pub(super) fn measure(
         &mut self,
-        book: (&Loans, &Accounts),
+        book: AllLoans<'_>,
         slot: LoanSlot,
         record: &CaseRecord,
     ) -> Option<CaseRecord> {
-        if record.month == month_number(self.month.first) || book.0.changed_at(slot) > self.ended_at {
+        if record.month == month_number(self.month.first) || book.loans.changed_at(slot) > self.ended_at {
             return None;
         }
         self.month.measure(book, slot, record, &mut self.tallies)
@@ -41,21 +40,26 @@ impl Collections {
         self.pass.as_ref().map(|pass| pass.month.as_of)
     }
 
-    /// Includes a loan in the month-end that is being recorded, if any. Must precede every change to a loan.
+    /// Includes a loan in the month-end that is being recorded, if any. Must precede every change to a
+    /// scheduled loan or its case.
     #[inline]
-    pub(crate) fn record_before_change(&mut self, book: (&Loans, &Accounts), loan_id: LoanId) {
+    pub(crate) fn record_before_change(&mut self, book: AllLoans<'_>, loan_id: LoanId) {
         if self.pass.is_some()
-            && let Some(slot) = book.0.register.slot_of(loan_id)
+            && let Some(slot) = book.loans.register.slot_of(loan_id)
         {
             self.include(book, slot);
         }
     }
 
-    fn include(&mut self, book: (&Loans, &Accounts), slot: LoanSlot) {
-        let before = self.record(slot);
+    fn include(&mut self, book: AllLoans<'_>, slot: LoanSlot) {
+        let before = self.record(LoanRef::Scheduled(slot));
         let Some(now) = self.pass.as_mut().and_then(|pass| pass.measure(book, slot, &before)) else { return };
-        self.store(slot, now);
-        let loan_id = book.0.register.record(slot).id;
+        self.store(LoanRef::Scheduled(slot), now);
+        self.forget_settled_promises(book.loans.register.record(slot).id, &now);
+    }
+
+    /// Drops the promises of a loan that has left the portfolio, unless one is still open.
+    fn forget_settled_promises(&mut self, loan_id: LoanId, now: &CaseRecord) {
         let last_promise = self.promises.get(&loan_id).and_then(|promises| promises.last());
         if now.has_ended() && last_promise.is_some_and(|promise| promise.state != PromiseState::Open) {
             self.promises.remove(&loan_id);
@@ -66,12 +70,12 @@ impl Collections {
     /// have been rolled forward to `day`. Returns `false` if the budget of loans ran out first.
     pub(crate) fn close_before(
         &mut self,
-        book: (&Loans, &Accounts),
+        book: AllLoans<'_>,
         (day, now): (Day, Timestamp),
         budget: &mut usize,
     ) -> bool {
-        let loans = book.0;
-        if self.next_month.is_none() && !loans.is_empty() {
+        let loans = book.loans;
+        if self.next_month.is_none() && (!loans.is_empty() || book.microfinance.has_takings()) {
             self.next_month = month_start(loans.today()).plus_months(1);
         }
         self.settle_promises(book, day);
@@ -82,19 +86,35 @@ impl Collections {
             let Some(as_of) = self.next_month.filter(|next| *next <= day) else { return true };
             let first = as_of.plus_months(-1).unwrap_or(Day::MIN);
             let month = Month { first, as_of, began_at: self.last_ended_at };
-            self.pass = Some(MonthEndPass { month, ended_at: now, next_slot: 0, tallies: Tallies::new() });
+            let tallies = self.measure_takings(book, &month);
+            self.pass = Some(MonthEndPass { month, ended_at: now, next_slot: 0, tallies });
             (self.next_month, self.last_ended_at) = (as_of.plus_months(1), Some(now));
         }
     }
 
+    /// Returns the totals of the takings loans. Any sale changes them, so they are all measured at once.
+    fn measure_takings(&mut self, book: AllLoans<'_>, month: &Month) -> Tallies {
+        let mut tallies = Tallies::new();
+        for key in book.takings() {
+            let (loan, record) = (book.microfinance.loan(key), self.takings.entry(key).or_default());
+            *record = month.measure_takings(loan, record, &mut tallies);
+            let now = record.case;
+            self.forget_settled_promises(loan.id, &now);
+        }
+        tallies
+    }
+
     /// Continues the month-end that is being recorded, if any. Returns `false` if the budget ran out first.
-    pub(crate) fn continue_pass(&mut self, book: (&Loans, &Accounts), budget: &mut usize) -> bool {
-        let register = &book.0.register;
+    pub(crate) fn continue_pass(&mut self, book: AllLoans<'_>, budget: &mut usize) -> bool {
+        let register = &book.loans.register;
         while let Some(pass) = self.pass.as_mut().filter(|pass| to_usize(pass.next_slot) < register.len()) {
             let Some(remaining) = budget.checked_sub(1) else { return false };
             let slot = pass.next_slot;
             (*budget, pass.next_slot) = (remaining, slot.saturating_add(1));
-            if !register.has_moved_away(slot) {
+            // A retired loan has not changed for three month-ends, so skipping it changes no result. Only
+            // the first month must read it, for its vintage.
+            let may_count = pass.month.began_at.is_none() || register.records.is_resident(to_usize(slot));
+            if may_count && !register.has_moved_away(slot) {
                 self.include(book, slot);
             }
         }
@@ -119,14 +139,14 @@ impl Collections {
     }
 
     /// Marks the promises that were due before `day` as kept or broken.
-    fn settle_promises(&mut self, (loans, accounts): (&Loans, &Accounts), day: Day) {
+    fn settle_promises(&mut self, book: AllLoans<'_>, day: Day) {
         while let Some(&(due_on, loan_id)) = self.open_promises.first().filter(|(due_on, _)| *due_on < day) {
             self.open_promises.remove(&(due_on, loan_id));
-            let Some(slot) = loans.register.slot_of(loan_id) else {
+            let Some(found) = book.find(loan_id) else {
                 self.promises.remove(&loan_id);
                 continue;
             };
-            let loan = loans.performance(slot, (day, day), accounts);
+            let loan = book.performance(found);
             let promise = self.promises.get_mut(&loan_id).and_then(|promises| promises.last_mut());
             if let (Some(promise), Some(loan)) = (promise, loan) {
                 promise.count_payments(loan.paid);
@@ -134,7 +154,7 @@ impl Collections {
                 promise.state = if is_kept { PromiseState::Kept } else { PromiseState::Broken };
             }
             // No later month-end visits a loan that has already left the portfolio.
-            if self.record(slot).has_ended() && loans.first_unpaid_on(slot).is_none() {
+            if self.record(found).has_ended() && book.first_unpaid_on(found).is_none() {
                 self.promises.remove(&loan_id);
             }
         }

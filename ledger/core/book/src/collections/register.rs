@@ -1,17 +1,17 @@
 //! The state of collections and its checkpoint form. Case records and monthly totals are paged, so that a
 //! checkpoint copies only what changed. A book that uses none of this stores and hashes nothing.
 
-use super::measures::{CaseRecord, LoanTally, Measure, Month, Tallies};
+use super::lending::{AllLoans, LoanRef};
+use super::measures::{CaseRecord, LoanTally, Measure, Month, TakingsRecord, Tallies};
 use super::order::{CollectionAction, CollectionOrder, is_valid_label};
-use crate::accounts::Accounts;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::codec::{Reader, Writer};
-use crate::loan::loans::Loans;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::register::{LoanSlot, to_usize};
+use crate::microfinance::register::LoanKey;
 use crate::pages::{PageCopy, PagedTable, per_page};
-use crate::quantity::{AccountId, Amount, Timestamp};
+use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::tables::{Table, TablePage};
 use fen_terms::{Day, named};
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,6 +100,8 @@ pub(super) struct MonthEndPass {
 pub struct Collections {
     /// The case records, by loan slot. The table may be shorter than the loan register.
     records: CaseTable,
+    /// The case records of takings loans, by location.
+    pub(super) takings: BTreeMap<LoanKey, TakingsRecord>,
     /// The totals of the recorded months, oldest first.
     pub(super) totals: TotalTable,
     /// The number of totals that were inherited in a shard split. The parent reports them.
@@ -141,19 +143,26 @@ impl CollectionTables {
 impl Collections {
     /// Returns the case record of a loan.
     #[inline]
-    pub(super) fn record(&self, slot: LoanSlot) -> CaseRecord {
-        if to_usize(slot) < self.records.len() {
-            self.records.read(to_usize(slot))
-        } else {
-            CaseRecord::default()
+    pub(super) fn record(&self, loan: LoanRef) -> CaseRecord {
+        match loan {
+            LoanRef::Scheduled(slot) if to_usize(slot) < self.records.len() => {
+                self.records.read(to_usize(slot))
+            }
+            LoanRef::Scheduled(_) => CaseRecord::default(),
+            LoanRef::Takings(key) => self.takings.get(&key).map(|record| record.case).unwrap_or_default(),
         }
     }
 
-    pub(super) fn store(&mut self, slot: LoanSlot, record: CaseRecord) {
-        while self.records.len() <= to_usize(slot) {
-            self.records.push(CaseRecord::default());
+    pub(super) fn store(&mut self, loan: LoanRef, record: CaseRecord) {
+        match loan {
+            LoanRef::Scheduled(slot) => {
+                while self.records.len() <= to_usize(slot) {
+                    self.records.push(CaseRecord::default());
+                }
+                *self.records.get_mut(to_usize(slot)) = record;
+            }
+            LoanRef::Takings(key) => self.takings.entry(key).or_default().case = record,
         }
-        *self.records.get_mut(to_usize(slot)) = record;
     }
 
     /// Returns a team's officer and branch.
@@ -184,17 +193,15 @@ impl Collections {
     /// Applies an operation on a loan of an account.
     pub(crate) fn apply(
         &mut self,
-        (loans, accounts): (&Loans, &Accounts),
+        book: AllLoans<'_>,
         account_id: AccountId,
         order: &CollectionOrder,
     ) -> Status {
-        let Some(account) = accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let slot = loans.register.slot_of(order.loan_id);
-        let Some(slot) = slot.filter(|slot| loans.register.account(*slot) == account) else {
+        let Some(account) = book.accounts.slot_of(account_id) else { return Status::AccountNotFound };
+        let Some(loan) = book.find(order.loan_id).filter(|loan| book.account(*loan) == account) else {
             return Status::AccountHasNoSuchLoan;
         };
-        self.record_before_change((loans, accounts), order.loan_id);
-        let mut record = self.record(slot);
+        let (mut record, today) = (self.record(loan), book.loans.today());
         match &order.act {
             CollectionAction::Assign { officer, branch } => {
                 let current = self.team(record.team);
@@ -210,30 +217,30 @@ impl Collections {
                 record.team = number;
             }
             CollectionAction::Promise { id, amount, due_on } => {
-                return self.promise((loans, accounts), slot, (*id, *amount, *due_on));
+                return self.promise(book, loan, (*id, *amount, *due_on));
             }
             CollectionAction::Remind => {
-                if record.reminders > 0 && record.reminded_on == loans.today().number() {
+                if record.reminders > 0 && record.reminded_on == today.number() {
                     return Status::Exists;
                 }
-                if loans.first_unpaid_on(slot).is_none() {
+                if book.first_unpaid_on(loan).is_none() {
                     return Status::LoanHasNothingToCollect;
                 }
-                record.reminded_on = loans.today().number();
+                record.reminded_on = today.number();
                 record.reminders = record.reminders.saturating_add(1);
             }
         }
-        self.store(slot, record);
+        self.store(loan, record);
         Status::Created
     }
 
     fn promise(
         &mut self,
-        (loans, accounts): (&Loans, &Accounts),
-        slot: LoanSlot,
+        book: AllLoans<'_>,
+        loan: LoanRef,
         (id, amount, due_on): (u128, Amount, Day),
     ) -> Status {
-        let (loan_id, today) = (loans.register.record(slot).id, loans.today());
+        let ((loan_id, _), today) = (book.id_and_principal(loan), book.loans.today());
         if id == 0 {
             return Status::IdMustNotBeZero;
         }
@@ -248,8 +255,7 @@ impl Collections {
         if !(0..=PROMISE_DAYS_MAX).contains(&today.days_until(due_on)) {
             return Status::PromisedDateOutOfRange;
         }
-        let loan =
-            loans.first_unpaid_on(slot).and_then(|_| loans.performance(slot, (today, today), accounts));
+        let loan = book.first_unpaid_on(loan).and_then(|_| book.performance(loan));
         let Some(loan) = loan else { return Status::LoanHasNothingToCollect };
         let promises = self.promises.entry(loan_id).or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
@@ -266,11 +272,12 @@ impl Collections {
         Status::Created
     }
 
-    /// Keeps only the promises of the loans that this shard serves after a split. The totals so far cannot be
+    /// Drops the promises of the scheduled loans that have left in a split. The totals so far cannot be
     /// divided, so they stay with the parent.
-    pub(crate) fn split(&mut self, loans: &Loans, is_parent: bool) {
-        self.promises.retain(|loan_id, _| loans.holds(*loan_id));
-        self.open_promises.retain(|(_, loan_id)| loans.holds(*loan_id));
+    pub(crate) fn split(&mut self, book: AllLoans<'_>, is_parent: bool) {
+        let is_kept = |id: &LoanId| book.loans.holds(*id) || book.microfinance.by_id.contains_key(id);
+        self.promises.retain(|loan_id, _| is_kept(loan_id));
+        self.open_promises.retain(|(_, loan_id)| is_kept(loan_id));
         if !is_parent {
             self.inherited_totals = self.totals.len();
             if let Some(pass) = &mut self.pass {
@@ -305,7 +312,11 @@ impl Collections {
 
     /// Encodes everything except the paged tables.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        if self.records.is_empty() && self.promises.is_empty() && self.next_month.is_none() {
+        if self.records.is_empty()
+            && self.takings.is_empty()
+            && self.promises.is_empty()
+            && self.next_month.is_none()
+        {
             return Vec::new();
         }
         let mut writer = Writer::default();
@@ -321,6 +332,7 @@ impl Collections {
             writer.u128(*loan_id);
             writer.list(promises, write_promise);
         });
+        writer.map(&self.takings, write_takings);
         writer.optional(self.next_month, Writer::day);
         writer.optional(self.last_ended_at.map(Timestamp::get), Writer::u64);
         writer.optional(self.pass.as_ref(), write_pass);
@@ -351,6 +363,7 @@ impl Collections {
             Some((open.due_on, *loan_id))
         });
         let open_promises = open_promises.collect();
+        let takings = reader.map(read_takings)?;
         let next_month = reader.optional(Reader::day)?;
         let last_ended_at = reader.optional(Reader::u64)?.map(Timestamp::new);
         let pass = reader.optional(read_pass)?;
@@ -359,6 +372,7 @@ impl Collections {
         let team_numbers = teams.iter().cloned().zip(1..=u16::MAX).collect();
         is_complete.then_some(Self {
             records,
+            takings,
             totals,
             inherited_totals,
             teams,
@@ -388,6 +402,19 @@ fn read_promise(reader: &mut Reader<'_>) -> Option<Promise> {
     let (amount, paid, paid_before) = (money()?, money()?, money()?);
     let state = PromiseState::from_number(reader.u8()?)?;
     Some(Promise { id, made_on, due_on, amount, paid, state, paid_before })
+}
+
+fn write_takings(writer: &mut Writer, ((account, index), record): (&LoanKey, &TakingsRecord)) {
+    writer.u32(account.get());
+    writer.u32(u32::try_from(*index).unwrap_or(u32::MAX));
+    writer.list(record.case.as_bytes(), |writer, byte| writer.u8(*byte));
+    writer.u128(record.billed.get().cast_unsigned());
+}
+
+fn read_takings(reader: &mut Reader<'_>) -> Option<(LoanKey, TakingsRecord)> {
+    let key = (AccountSlot::new(reader.u32()?), usize::try_from(reader.u32()?).ok()?);
+    let case = CaseRecord::read_from_bytes(&reader.list(size_of::<CaseRecord>(), Reader::u8)?).ok()?;
+    Some((key, TakingsRecord { case, billed: Money::new(reader.u128()?.cast_signed()) }))
 }
 
 fn write_pass(writer: &mut Writer, pass: &MonthEndPass) {

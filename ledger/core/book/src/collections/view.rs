@@ -3,15 +3,14 @@
 //! A list is one scan of the loan records that keeps only the best candidates for the page. Amounts that need
 //! a schedule are calculated for that page alone.
 
+use super::lending::{AllLoans, LoanRef};
 use super::measures::{LoanTally, Measure, Month, Tallies, month_start};
 use super::register::{Collections, Promise, PromiseState};
-use crate::accounts::Accounts;
-use crate::loan::loans::Loans;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::performance::Holding;
 use crate::loan::product::ProductId;
-use crate::loan::register::LoanSlot;
+use crate::loan::register::to_usize;
 use crate::quantity::{AccountId, LedgerCode};
 use core::fmt;
 use core::str::FromStr;
@@ -195,8 +194,7 @@ pub struct Figure {
 #[derive(Clone, Copy)]
 pub struct CollectionsView<'a> {
     pub(crate) register: &'a Collections,
-    pub(crate) loans: &'a Loans,
-    pub(crate) accounts: &'a Accounts,
+    pub(crate) book: AllLoans<'a>,
 }
 
 /// A [`LoanFilter`] that is prepared for a scan.
@@ -236,32 +234,30 @@ impl<'a> CollectionsView<'a> {
     }
 
     #[inline]
-    fn is_selected(self, selection: &ScanFilter<'_>, slot: LoanSlot) -> bool {
-        (selection.product_ids.is_none()
-            || selection.has_product(self.loans.register.agreement(slot).product_id))
-            && (selection.teams.is_none() || selection.has_team(self.register.record(slot).team))
+    fn is_selected(self, selection: &ScanFilter<'_>, loan: LoanRef) -> bool {
+        (selection.product_ids.is_none() || selection.has_product(self.book.product(loan)))
+            && (selection.teams.is_none() || selection.has_team(self.register.record(loan).team))
     }
 
     /// Returns the case of a loan, if the loan exists.
     pub fn case(self, loan_id: LoanId) -> Option<Case> {
-        self.case_at(self.loans.register.slot_of(loan_id)?)
+        self.case_at(self.book.find(loan_id)?)
     }
 
-    fn case_at(self, slot: LoanSlot) -> Option<Case> {
-        let (today, loan_id) = (self.loans.today(), self.loans.register.record(slot).id);
-        let loan = self.loans.performance(slot, (today, today), self.accounts)?;
-        let record = self.register.record(slot);
+    fn case_at(self, found: LoanRef) -> Option<Case> {
+        let (today, (loan_id, _)) = (self.book.loans.today(), self.book.id_and_principal(found));
+        let (loan, record) = (self.book.performance(found)?, self.register.record(found));
         let (officer, branch) = self.register.team(record.team);
-        let product_id = self.loans.register.agreement(slot).product_id;
+        let product_id = self.book.product(found);
         let mut promises = self.register.promises.get(&loan_id).cloned().unwrap_or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
             open.count_payments(loan.paid);
         }
         Some(Case {
             loan_id,
-            account_id: self.accounts.get(self.loans.register.account(slot)).id,
+            account_id: self.book.accounts.get(self.book.account(found)).id,
             product_id,
-            ledger: self.loans.product(product_id)?.ledger,
+            ledger: self.book.loans.product(product_id)?.ledger,
             officer: officer.to_owned(),
             branch: branch.to_owned(),
             overdue_since: loan.overdue_since,
@@ -282,17 +278,17 @@ impl<'a> CollectionsView<'a> {
         overdue: Overdue,
         (after, limit): (Option<ListCursor>, usize),
     ) -> CasePage {
-        let today = self.loans.today();
+        let today = self.book.loans.today();
         let days = i64::from(overdue.days_min.max(1))..=i64::from(overdue.days_max);
-        self.page(filter, (after, limit), |slot| {
-            let since = self.loans.first_unpaid_on(slot)?;
-            let record = self.loans.register.record(slot);
-            let principal = record.owed().get();
-            let is_included = days.contains(&i64::from(since.days_until(today)))
-                && principal >= i128::from(overdue.amount_min);
-            is_included.then(|| match overdue.sort {
-                WorkOrder::DaysPastDue => ListCursor::by_date(since, record.id),
-                WorkOrder::Amount => ListCursor::by_amount(principal, record.id),
+        self.page(filter, (after, limit), |loan| {
+            let since = self
+                .book
+                .first_unpaid_on(loan)
+                .filter(|since| days.contains(&i64::from(since.days_until(today))))?;
+            let (id, principal) = self.book.id_and_principal(loan);
+            (principal.get() >= i128::from(overdue.amount_min)).then(|| match overdue.sort {
+                WorkOrder::DaysPastDue => ListCursor::by_date(since, id),
+                WorkOrder::Amount => ListCursor::by_amount(principal.get(), id),
             })
         })
     }
@@ -305,14 +301,14 @@ impl<'a> CollectionsView<'a> {
         days: u32,
         (after, limit): (Option<ListCursor>, usize),
     ) -> CasePage {
-        let today = self.loans.today();
+        let today = self.book.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
-        self.page(filter, (after, limit), |slot| {
-            let mut due_on = self.loans.first_unpaid_on(slot)?;
+        self.page(filter, (after, limit), |loan| {
+            let mut due_on = self.book.first_unpaid_on(loan)?;
             if due_on < today {
-                due_on = self.loans.performance(slot, (today, today), self.accounts)?.next_due?.0;
+                due_on = self.book.performance(loan)?.next_due?.0;
             }
-            (due_on <= last).then(|| ListCursor::by_date(due_on, self.loans.register.record(slot).id))
+            (due_on <= last).then(|| ListCursor::by_date(due_on, self.book.id_and_principal(loan).0))
         })
     }
 
@@ -320,21 +316,21 @@ impl<'a> CollectionsView<'a> {
         self,
         filter: &LoanFilter,
         (after, limit): (Option<ListCursor>, usize),
-        position: impl Fn(LoanSlot) -> Option<ListCursor>,
+        position: impl Fn(LoanRef) -> Option<ListCursor>,
     ) -> CasePage {
         let selection = self.select(filter);
         let (mut total, mut remaining) = (0_u64, 0_usize);
         // Whenever the candidates fill two pages, the worse half is dropped and its best becomes the bound.
-        let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanSlot)>::new(), None::<ListCursor>);
-        for slot in self.loans.register.served_slots().filter(|slot| self.is_selected(&selection, *slot)) {
-            let Some(cursor) = position(slot) else { continue };
+        let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanRef)>::new(), None::<ListCursor>);
+        for loan in self.book.active().filter(|loan| self.is_selected(&selection, *loan)) {
+            let Some(cursor) = position(loan) else { continue };
             total = total.saturating_add(1);
             if after.is_some_and(|after| cursor <= after) {
                 continue;
             }
             remaining = remaining.saturating_add(1);
             if bound.is_none_or(|bound| cursor < bound) {
-                candidates.push((cursor, slot));
+                candidates.push((cursor, loan));
                 if candidates.len() > limit.saturating_mul(2) {
                     bound = Some(candidates.select_nth_unstable(limit).1.0);
                     candidates.truncate(limit);
@@ -345,7 +341,7 @@ impl<'a> CollectionsView<'a> {
         candidates.truncate(limit);
         CasePage {
             total,
-            cases: candidates.iter().filter_map(|(_, slot)| self.case_at(*slot)).collect(),
+            cases: candidates.iter().filter_map(|(_, loan)| self.case_at(*loan)).collect(),
             next: candidates.last().map(|(cursor, _)| *cursor).filter(|_| remaining > limit),
         }
     }
@@ -363,7 +359,7 @@ impl<'a> CollectionsView<'a> {
         let mut add =
             |month_end: Day, (product, team, measure, detail): (ProductId, u16, Measure, i32), tally| {
                 let is_selected = selection.has_product(product) && selection.has_team(team);
-                let Some(terms) = self.loans.product(product).filter(|_| is_selected) else { return };
+                let Some(terms) = self.book.loans.product(product).filter(|_| is_selected) else { return };
                 let group = match by {
                     GroupBy::Total => String::new(),
                     GroupBy::Product => product.to_string(),
@@ -405,17 +401,30 @@ impl<'a> CollectionsView<'a> {
     /// Calculates the totals that are not stored yet: those of a month-end that day-end is still recording,
     /// and optionally those of the current month.
     fn unrecorded(self, selection: &ScanFilter<'_>, with_current: bool) -> (Option<(Day, Tallies)>, Tallies) {
-        let (mut pass, mut current) = (self.register.pass.clone(), Tallies::new());
-        if pass.is_some() || with_current {
-            let (book, today) = ((self.loans, self.accounts), self.loans.today());
-            let month =
-                Month { first: month_start(today), as_of: today, began_at: self.register.last_ended_at };
-            for slot in self.loans.register.served_slots().filter(|slot| self.is_selected(selection, *slot)) {
-                let stored = self.register.record(slot);
-                let record =
-                    pass.as_mut().and_then(|pass| pass.measure(book, slot, &stored)).unwrap_or(stored);
-                if with_current {
-                    month.measure(book, slot, &record, &mut current);
+        let (book, today, mut current) = (self.book, self.book.loans.today(), Tallies::new());
+        let (mut pass, mut measured) = (self.register.pass.clone(), BTreeMap::new());
+        if let Some(pass) = &mut pass {
+            let register = &book.loans.register;
+            for slot in (pass.next_slot..).take_while(|slot| to_usize(*slot) < register.len()) {
+                let loan = LoanRef::Scheduled(slot);
+                if !register.has_moved_away(slot) && self.is_selected(selection, loan) {
+                    measured
+                        .extend(pass.measure(book, slot, &self.register.record(loan)).map(|now| (slot, now)));
+                }
+            }
+        }
+        let month = Month { first: month_start(today), as_of: today, began_at: self.register.last_ended_at };
+        for loan in
+            book.active().take_while(|_| with_current).filter(|loan| self.is_selected(selection, *loan))
+        {
+            match loan {
+                LoanRef::Scheduled(slot) => {
+                    let before = measured.get(&slot).copied().unwrap_or_else(|| self.register.record(loan));
+                    month.measure(book, slot, &before, &mut current);
+                }
+                LoanRef::Takings(key) => {
+                    let before = self.register.takings.get(&key).copied().unwrap_or_default();
+                    month.measure_takings(book.microfinance.loan(key), &before, &mut current);
                 }
             }
         }

@@ -1,0 +1,125 @@
+//! One view of both kinds of loan: those in the loan register, and those repaid from takings.
+
+use crate::accounts::Accounts;
+use crate::loan::loans::Loans;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::performance::{Holding, LoanPerformance};
+use crate::loan::product::ProductId;
+use crate::loan::register::LoanSlot;
+use crate::microfinance::register::{LoanKey, Microfinance};
+use crate::microfinance::takings::TakingsLoan;
+use crate::quantity::AccountSlot;
+use fen_terms::Day;
+
+/// The location of a loan.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum LoanRef {
+    Scheduled(LoanSlot),
+    Takings(LoanKey),
+}
+
+/// The loans of a book.
+#[derive(Clone, Copy)]
+pub(crate) struct AllLoans<'a> {
+    pub(crate) loans: &'a Loans,
+    pub(crate) microfinance: &'a Microfinance,
+    pub(crate) accounts: &'a Accounts,
+}
+
+impl AllLoans<'_> {
+    fn serves(self, key: LoanKey) -> bool {
+        self.accounts.serves(self.accounts.read(key.0).id)
+    }
+
+    /// Finds a loan that this book serves.
+    pub(super) fn find(self, id: LoanId) -> Option<LoanRef> {
+        let takings = || self.microfinance.by_id.get(&id).copied().filter(|key| self.serves(*key));
+        self.loans.register.slot_of(id).map(LoanRef::Scheduled).or_else(|| takings().map(LoanRef::Takings))
+    }
+
+    /// Returns the takings loans that this book serves.
+    pub(super) fn takings(self) -> impl Iterator<Item = LoanKey> {
+        self.microfinance.by_id.values().copied().filter(move |key| self.serves(*key))
+    }
+
+    /// Returns the served loans that are in memory, which include all open ones.
+    pub(super) fn active(self) -> impl Iterator<Item = LoanRef> {
+        self.loans.register.active_slots().map(LoanRef::Scheduled).chain(self.takings().map(LoanRef::Takings))
+    }
+
+    /// Returns a loan's id and outstanding principal.
+    #[inline]
+    pub(super) fn id_and_principal(self, loan: LoanRef) -> (LoanId, Money) {
+        match loan {
+            LoanRef::Scheduled(slot) => {
+                let record = self.loans.register.record(slot);
+                (record.id, record.owed())
+            }
+            LoanRef::Takings(key) => {
+                (self.microfinance.loan(key).id, self.microfinance.loan(key).principal())
+            }
+        }
+    }
+
+    #[inline]
+    pub(super) fn product(self, loan: LoanRef) -> ProductId {
+        match loan {
+            LoanRef::Scheduled(slot) => self.loans.register.agreement(slot).product_id,
+            LoanRef::Takings(key) => self.microfinance.loan(key).product_id,
+        }
+    }
+
+    pub(super) fn account(self, loan: LoanRef) -> AccountSlot {
+        match loan {
+            LoanRef::Scheduled(slot) => self.loans.register.account(slot),
+            LoanRef::Takings((account, _)) => account,
+        }
+    }
+
+    /// Returns the date of an open loan's oldest unpaid amount.
+    #[inline]
+    pub(super) fn first_unpaid_on(self, loan: LoanRef) -> Option<Day> {
+        match loan {
+            LoanRef::Scheduled(slot) => self.loans.first_unpaid_on(slot),
+            LoanRef::Takings(key) => {
+                let loan = takings_performance(self.microfinance.loan(key), self.loans.today());
+                loan.overdue_since.or(loan.next_due.map(|(day, _)| day))
+            }
+        }
+    }
+
+    /// Returns a loan's performance on the business date.
+    pub(super) fn performance(self, loan: LoanRef) -> Option<LoanPerformance> {
+        let today = self.loans.today();
+        match loan {
+            LoanRef::Scheduled(slot) => self.loans.performance(slot, (today, today), self.accounts),
+            LoanRef::Takings(key) => Some(takings_performance(self.microfinance.loan(key), today)),
+        }
+    }
+}
+
+/// Returns a takings loan's performance at the start of a day. It has no schedule, so nothing is reported as
+/// due.
+pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerformance {
+    let holding = match loan.repaid_at_write_off {
+        Some(_) => Holding::WrittenOff,
+        None if loan.owed().is_positive() => Holding::Open,
+        None => Holding::Repaid,
+    };
+    let (overdue, days) = if holding == Holding::Open { loan.arrears(as_of) } else { (Money::ZERO, 0) };
+    LoanPerformance {
+        holding,
+        first_drawn_on: Some(loan.disbursed_on),
+        drawn: Money::from_minor(loan.terms.amount.get()),
+        principal: loan.balance(),
+        overdue_since: as_of.plus_days(i64::from(days).saturating_neg()).filter(|_| days > 0),
+        overdue,
+        next_due: loan.next_due(as_of),
+        is_restructured: false,
+        collected: loan.repaid_at_write_off.unwrap_or(loan.repaid),
+        paid: loan.repaid,
+        due: Money::ZERO,
+        due_later: Money::ZERO,
+    }
+}
