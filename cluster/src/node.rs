@@ -51,6 +51,7 @@ pub mod router;
 pub(crate) mod stale_disk;
 pub(crate) mod standby;
 pub(crate) mod upgrade;
+pub(crate) mod write_ahead_log;
 pub(crate) mod zone;
 
 use crate::directory::{

@@ -41,7 +41,6 @@ use fen_raft::{
     GroupContext, GroupId, Groups, Inbox, LogWriter, Members, Peer, ReplicationGroup, SnapshotMark,
 };
 use fen_store::disk_space::DiskSpace;
-use fen_store::wal::WalOptions;
 use futures_util::future::BoxFuture;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -67,9 +66,6 @@ pub struct Node {
     background_tasks: JoinHandle<()>,
     peer_listener: ListenerHandle,
 }
-
-/// Maximum number of bytes that the log stages for one write.
-const STAGING_BYTES_MAX: usize = 8 << 20;
 
 /// How long each bootstrap node waits for the one ranked before it.
 const BOOTSTRAP_STAGGER: Duration = Duration::from_secs(1);
@@ -126,7 +122,7 @@ impl Node {
             return Err(NodeError::Data(reason.to_owned()));
         }
         let security = credentials.clone().map_or(Security::Plain, Security::Mutual);
-        let log_writer = open_log(&environment, &config, (cluster, node)).await?;
+        let log_writer = open_log(&environment, &config, cluster).await?;
         let (failed, disk_space) = (log_writer.failed(), log_writer.disk_space().clone());
         let records = Arc::new(DiskRecords::new(Identity::open(&*environment.disk)?, log_writer.witness()));
         let peer_versions = PeerVersions::new(environment.release)
@@ -599,18 +595,10 @@ async fn run_periodic_tasks(
 async fn open_log(
     environment: &Environment,
     config: &Config,
-    (cluster, node): (ClusterId, NodeId),
+    cluster: ClusterId,
 ) -> Result<LogWriter, NodeError> {
-    // Log files carry the node id and cluster id, so that another node's files are never mistaken for this
-    // node's.
-    let identity = u64::try_from(cluster.0 & u128::from(u64::MAX)).unwrap_or(0) ^ node.0.rotate_left(32);
-    let cache_bytes = config.limits.cache_mb << 20;
-    let segment_bytes = config.limits.segment_mb << 20;
-    let staging_bytes =
-        usize::try_from(segment_bytes / 2).map_or(STAGING_BYTES_MAX, |half| half.min(STAGING_BYTES_MAX));
-    let options = WalOptions { segment_bytes, staging_bytes, ..WalOptions::new(identity) };
-    let (disk, executor) = (environment.disk.clone(), environment.executor.clone());
-    let open = move || LogWriter::open(&executor, disk, Path::new("log"), &options, cache_bytes);
+    let (disk, executor, own) = (environment.disk.clone(), environment.executor.clone(), config.clone());
+    let open = move || crate::node::write_ahead_log::open(&executor, disk, &own, cluster);
     let log_writer = environment.executor.run_blocking(open).await??;
     Ok(match &config.archive {
         Some(archive) => log_writer.with_retention(archive.log_mb_max << 20),

@@ -74,7 +74,11 @@ impl SnapshotMark {
     /// Returns the initial log position of a group that has these voters and starts from a snapshot. Replicas
     /// that lack the snapshot receive it.
     pub fn initial(voters: &Members) -> Self {
-        let position = LogPosition { term: 0, index: 1 };
+        Self::at(LogPosition { term: 0, index: 1 }, voters)
+    }
+
+    /// Returns the mark of a snapshot at any position, after which the group has these voters.
+    pub fn at(position: LogPosition, voters: &Members) -> Self {
         let nodes: BTreeMap<u64, Peer> = voters.iter().map(|(node, peer)| (node.0, peer.clone())).collect();
         let ids: BTreeSet<u64> = nodes.keys().copied().collect();
         let membership = Membership::new(vec![ids], nodes).expect("every voter has an address");

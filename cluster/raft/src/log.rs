@@ -103,7 +103,7 @@ impl GroupLog {
     }
 }
 
-fn entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
+pub(crate) fn entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
     match content {
         EntryContent::Cached { log_position: place, kind, timestamp, body } => {
             codec::entry_from(place.log_id(), kind, timestamp, body)

@@ -149,6 +149,18 @@ impl LogWriter {
         &self.idle_groups
     }
 
+    /// Returns the last purged entry of a group that is not running, and all later entries, committed or not.
+    pub fn read_group(
+        &self,
+        group: GroupId,
+    ) -> io::Result<(Option<LogPosition>, Vec<crate::CommittedEntry>)> {
+        let tail = self.group(group).tail();
+        let read =
+            |content| crate::log::entry(&self.reader, content).map(|entry| crate::CommittedEntry::of(&entry));
+        let entries: io::Result<_> = tail.contents(0, u64::MAX, usize::MAX).into_iter().map(read).collect();
+        Ok((tail.bounds().0, entries?))
+    }
+
     /// Returns the index up to which a group's log is purged. Its state machine must have applied at least
     /// that far.
     pub fn purged(&self, group: GroupId) -> u64 {

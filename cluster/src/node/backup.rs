@@ -22,6 +22,7 @@ mod fetch;
 mod point_in_time;
 mod restore;
 mod scrub;
+mod shard_recovery;
 mod span;
 mod splits;
 mod storage;
@@ -31,8 +32,9 @@ mod tests;
 pub use fen_encryption::Keys;
 use fen_encryption::keys;
 pub use fetch::{BackupOutcome, SnapshotSource, take, take_checked};
-pub use point_in_time::RestorePoint;
+pub use point_in_time::{RestorePoint, is_archived_without};
 pub use restore::{Restored, is_partially_restored, restore, restore_standby, restore_until};
+pub use shard_recovery::{RecoveredShard, RecoveredTransfer, ShardRecovery, recover_shard};
 pub use span::{RestorableSpan, span};
 
 use crate::config::Config;

@@ -225,6 +225,16 @@ impl ArchivedLogs {
         manifest: &Manifest,
         target: &RestorePoint,
     ) -> Result<Self, BackupError> {
+        Self::open_without(backup_dir, manifest, target, None)
+    }
+
+    /// Like [`Self::open`], but the log of the `lost` shard may end earlier.
+    pub(super) fn open_without(
+        backup_dir: &BackupDirectory,
+        manifest: &Manifest,
+        target: &RestorePoint,
+        lost: Option<u32>,
+    ) -> Result<Self, BackupError> {
         let mut starts = starts(backup_dir, manifest)?.ok_or_else(|| {
             reject(
                 "this backup cannot be rolled forward: omit --until, or take a new backup after `fen \
@@ -247,8 +257,8 @@ impl ArchivedLogs {
         for (group, start) in &starts {
             contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.owner(*group), *start)?);
         }
-        let first_to_end =
-            contiguous.iter().map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
+        let needed = contiguous.iter().filter(|(group, _)| Some(**group) != lost);
+        let first_to_end = needed.map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
         if let Some((group, end)) = first_to_end.filter(|(_, end)| *end <= until) {
             return Err(reject(format!(
                 "{}: the log of {} ends at {}, so no later point in time can be restored",
@@ -301,6 +311,14 @@ impl ArchivedLogs {
         lineage
     }
 
+    /// Returns the highest index that the archive knows of a group's log, even beyond a gap.
+    pub(super) fn archive_end(&self, group: u32) -> Result<u64, BackupError> {
+        let (disk, owner) = (&*self.disk, self.owner(group));
+        let reached = ArchivePosition::read(disk, owner)?.map_or(0, |reached| reached.next);
+        let known = reached.max(self.parts.get(&group).map_or(0, |part| part.through));
+        Ok(Catalogue::open(disk, owner)?.ranges().iter().map(|file| file.last).fold(known, u64::max))
+    }
+
     fn owner(&self, group: u32) -> LogOwner {
         LogOwner { cluster: self.cluster, group }
     }
@@ -340,7 +358,7 @@ impl ArchivedLogs {
     }
 
     /// Returns the entry batches for a group's state machine, one list per file.
-    fn entry_batches(
+    pub(super) fn entry_batches(
         &self,
         group: u32,
     ) -> impl Iterator<Item = Result<Vec<(LogPosition, EntryBatch)>, BackupError>> {
@@ -366,12 +384,23 @@ impl ArchivedLogs {
         )
     }
 
-    /// Returns the cluster directory as of the target time.
-    pub(super) fn directory(&self, stored: DirectoryBackup) -> Result<DirectoryBackup, BackupError> {
-        let log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
-        let mut stored = stored
+    /// Returns the cluster directory as of a log time up to the target time.
+    pub(super) fn directory_until(
+        &self,
+        stored: DirectoryBackup,
+        until: u64,
+    ) -> Result<DirectoryBackup, BackupError> {
+        let mut log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
+        let mut cut = Cut::new(until, 0);
+        log.retain(|(_, batch)| cut.includes(log_time_of(GroupId::DIRECTORY, batch)));
+        stored
             .replay(&log)
-            .map_err(|error| reject(format!("cannot replay the cluster directory's log: {error}")))?;
+            .map_err(|error| reject(format!("cannot replay the cluster directory's log: {error}")))
+    }
+
+    /// Returns the cluster directory for a new cluster at the target time.
+    pub(super) fn directory(&self, stored: DirectoryBackup) -> Result<DirectoryBackup, BackupError> {
+        let mut stored = self.directory_until(stored, u64::MAX)?;
         let has_parent_log = |copy: &SplitCopy| {
             self.parts
                 .get(&copy.parent)
@@ -421,43 +450,71 @@ impl ArchivedLogs {
         &self,
         (group, through): (u32, u64),
         shard_dir: &ShardDir,
-        (mark, skipped): (SnapshotMark, Vec<FailedCommand>),
+        checkpoint: (SnapshotMark, Vec<FailedCommand>),
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
-        let replay_error =
-            |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
-        // Use no threads, so that nothing holds the directory open when this returns.
-        let executor = Executor::Tasks(Arc::new(NoDelay));
-        let (supported_behaviour, disk_space) = (Release::CURRENT.behaviour, DiskSpace::default());
-        let failures = ShardFailures::default();
-        let mut skipped = skipped;
-        let mut machine = loop {
-            failures.set_skip_list(skipped.clone());
-            let machine = ShardMachine::open(
-                group,
-                supported_behaviour,
-                executor.clone(),
-                shard_dir.clone(),
-                &disk_space,
-            );
-            let mut machine = machine.map_err(replay_error)?.with_failures(failures.clone());
-            let applied = self.apply_to(&mut machine, (group, through), on_progress);
-            // The cluster listed this failure after the target time, or never got that far.
-            match failures.failed().filter(FailedCommand::can_be_skipped) {
-                Some(failed) if !skipped.contains(&failed) => skipped.push(failed),
-                Some(_) | None => {
-                    applied?;
-                    break machine;
-                }
-            }
-        };
-        machine.stop_following();
-        let mut written = machine.checkpoint(mark).map_err(replay_error)?;
-        while !matches!(written, Checkpoint::Complete(_)) {
-            written = machine.step_checkpoint().map_err(replay_error)?;
-        }
-        Ok(())
+        replay(group, shard_dir, checkpoint, &mut |machine| {
+            self.apply_to(machine, (group, through), on_progress)
+        })
     }
+}
+
+/// Returns whether the archive has reached the target time for all groups of the latest backup except one shard.
+pub fn is_archived_without(
+    backup_dir: &BackupDirectory,
+    target: &RestorePoint,
+    lost: u32,
+) -> Result<bool, BackupError> {
+    let manifest = backup_dir.read_manifest(&backup_before(backup_dir, target)?)?;
+    let cluster = u128::from_str_radix(&manifest.cluster, 16).map_err(|error| reject(error.to_string()))?;
+    let mut starts = starts(backup_dir, &manifest)?.unwrap_or_default();
+    let disk = archive_disk(&target.archive)?;
+    let mut logs = ArchivedLogs { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
+    logs.add_new_shards(&mut starts, target.nanoseconds)?;
+    for (group, start) in starts.into_iter().filter(|(group, _)| *group != lost) {
+        if ArchivedLog::find(&*logs.disk, logs.owner(group), start)?.until <= target.nanoseconds {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Opens a shard's ledger without threads, so that nothing holds its directory open once it is dropped.
+pub(super) fn open_machine(group: u32, shard_dir: &ShardDir) -> io::Result<ShardMachine> {
+    let executor = Executor::Tasks(Arc::new(NoDelay));
+    ShardMachine::open(group, Release::CURRENT.behaviour, executor, shard_dir.clone(), &DiskSpace::default())
+}
+
+/// Has `apply` advance the ledger in a directory, skipping the listed commands, and checkpoints the result there under a
+/// new mark. If a command fails, `apply` is called again from the start.
+pub(super) fn replay(
+    group: u32,
+    shard_dir: &ShardDir,
+    (mark, mut skipped): (SnapshotMark, Vec<FailedCommand>),
+    apply: &mut dyn FnMut(&mut ShardMachine) -> Result<(), BackupError>,
+) -> Result<(), BackupError> {
+    let replay_error = |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
+    let failures = ShardFailures::default();
+    let mut machine = loop {
+        failures.set_skip_list(skipped.clone());
+        let mut machine =
+            open_machine(group, shard_dir).map_err(replay_error)?.with_failures(failures.clone());
+        let applied = apply(&mut machine);
+        // The cluster listed this failure after the target time, or never got that far.
+        match failures.failed().filter(FailedCommand::can_be_skipped) {
+            Some(failed) if !skipped.contains(&failed) => skipped.push(failed),
+            Some(_) | None => {
+                applied?;
+                break machine;
+            }
+        }
+    };
+    machine.stop_following();
+    let mut written = machine.checkpoint(mark).map_err(replay_error)?;
+    while !matches!(written, Checkpoint::Complete(_)) {
+        written = machine.step_checkpoint().map_err(replay_error)?;
+    }
+    Ok(())
 }
 
 /// A latency model without any delay.

@@ -173,7 +173,7 @@ fn restore_all(
 }
 
 /// Returns the snapshot in the backup from which a shard's ledger derives.
-fn ancestor_contents(
+pub(super) fn ancestor_contents(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
     group: u32,
@@ -299,40 +299,11 @@ impl RestoreJob<'_> {
         let io_error = |error: io::Error| file_error(base)(error);
         let previous = ShardDir::open(disk.clone(), base.to_path_buf()).map_err(io_error)?;
         let next = previous.successor().map_err(io_error)?;
-        let journal = next.journal().map_err(io_error)?;
-        for segment in &contents.segments {
-            let path = self.backup_dir.segment(&file_name(segment.number, &segment.hash));
-            let bytes = self.backup_dir.read(&path)?;
-            // Fails if the bytes do not match the hash.
-            let installed = journal.install_segment(segment.number, &segment.hash, &bytes);
-            installed.map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
-            self.report_progress(segment.size);
-        }
-        let mut store = next.store().map_err(io_error)?;
-        let tables = contents.pages.iter().map(|page| page.id.table);
-        let draft = checkpoint::draft(&mut store, tables);
-        let mut draft = draft.map_err(|error| io_error(io::Error::other(error)))?;
-        for page in &contents.pages {
-            let path = self.backup_dir.page(page.hash);
-            let mut bytes = self.backup_dir.read(&path)?;
-            if bytes.len() != PAGE_BYTES || Sha256::digest(&bytes)[..page.hash.len()] != page.hash {
-                return Err(BackupError::Corrupt(path.display().to_string()));
-            }
-            if page.id == TIME_PAGE && self.logs.is_none() {
-                set_followed(&mut bytes, self.positions.get(&group).copied());
-            }
-            draft.put(page.id, &bytes).map_err(|error| io_error(io::Error::other(error)))?;
-            self.report_progress(PAGE_BYTES as u64);
-        }
         // The ledger now belongs to the new shard, whose log starts after it.
         let bootstrap_mark = SnapshotMark::bootstrap(members).map_err(io_error)?;
-        let mut header = contents.header.to_vec();
-        if self.logs.is_none() {
-            set_meta(&mut header, &bootstrap_mark).map_err(io_error)?;
-        }
-        draft.finish(&header).map_err(|error| io_error(io::Error::other(error)))?;
-        drop(draft);
-        drop((store, journal));
+        let start = self.logs.is_none().then(|| (&bootstrap_mark, self.positions.get(&group).copied()));
+        let backup_dir = self.backup_dir;
+        unpack_backup(backup_dir, contents, (&next, base), start, &mut |bytes| self.report_progress(bytes))?;
         if let Some(logs) = self.logs {
             for log in logs.lineage(group) {
                 let skipped = self.skipped_commands.get(&log.0).cloned().unwrap_or_default();
@@ -348,4 +319,47 @@ impl RestoreJob<'_> {
         self.progress.bytes_done += bytes;
         (self.on_progress)(self.progress);
     }
+}
+
+/// Writes a shard's snapshot from a backup into an empty shard directory, which errors call `name`. `start` gives the
+/// ledger a new log, and for a standby its position in the followed one.
+pub(super) fn unpack_backup(
+    backup_dir: &BackupDirectory,
+    contents: &Contents,
+    (target, name): (&ShardDir, &Path),
+    start: Option<(&SnapshotMark, Option<u64>)>,
+    on_progress: &mut dyn FnMut(u64),
+) -> Result<(), BackupError> {
+    let io_error = |error: io::Error| file_error(name)(error);
+    let journal = target.journal().map_err(io_error)?;
+    for segment in &contents.segments {
+        let path = backup_dir.segment(&file_name(segment.number, &segment.hash));
+        let bytes = backup_dir.read(&path)?;
+        // Fails if the bytes do not match the hash.
+        let installed = journal.install_segment(segment.number, &segment.hash, &bytes);
+        installed.map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
+        on_progress(segment.size);
+    }
+    let mut store = target.store().map_err(io_error)?;
+    let tables = contents.pages.iter().map(|page| page.id.table);
+    let mut draft =
+        checkpoint::draft(&mut store, tables).map_err(|error| io_error(io::Error::other(error)))?;
+    for page in &contents.pages {
+        let path = backup_dir.page(page.hash);
+        let mut bytes = backup_dir.read(&path)?;
+        if bytes.len() != PAGE_BYTES || Sha256::digest(&bytes)[..page.hash.len()] != page.hash {
+            return Err(BackupError::Corrupt(path.display().to_string()));
+        }
+        if let Some((_, followed)) = start.filter(|_| page.id == TIME_PAGE) {
+            set_followed(&mut bytes, followed);
+        }
+        draft.put(page.id, &bytes).map_err(|error| io_error(io::Error::other(error)))?;
+        on_progress(PAGE_BYTES as u64);
+    }
+    let mut header = contents.header.to_vec();
+    if let Some((mark, _)) = start {
+        set_meta(&mut header, mark).map_err(io_error)?;
+    }
+    draft.finish(&header).map_err(|error| io_error(io::Error::other(error)))?;
+    Ok(())
 }

@@ -5,6 +5,7 @@
 //! recovered shard's records are a prefix of the real shard's, field by field; a switchover loses nothing; and a restore
 //! contains what was acknowledged before its point in time and nothing that was requested after it.
 
+mod lost_shard;
 mod topology;
 
 use super::{
@@ -23,7 +24,7 @@ use fen_cluster::shard::ShardMachine;
 use fen_cluster::shard::shard_dir::ShardDir;
 use fen_net::Release;
 use fen_raft::Executor;
-use fen_store::disk::Disk as _;
+use fen_store::disk::{Disk as _, MemoryDisk};
 use fen_store::disk_space::DiskSpace;
 use fen_store::log_archive;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +44,8 @@ enum Recovery {
     Failover,
     Switchover,
     Restore,
+    /// One shard loses its quorum; see `lost_shard.rs`.
+    Shard,
 }
 
 /// The records of each shard, in order.
@@ -97,6 +100,17 @@ fn cut_at_takeover(mut books: Books, feed: &str) -> Result<Books, String> {
         .map(cut)
         .collect::<Option<_>>()
         .ok_or_else(|| format!("the books do not reach the takeover at {feed}"))
+}
+
+/// Writes an in-memory disk to a real directory.
+fn export(disk: &MemoryDisk, to: &Path) -> std::io::Result<()> {
+    let mut paths = Vec::new();
+    collect_files(disk, Path::new(""), &mut paths);
+    for path in paths {
+        std::fs::create_dir_all(to.join(path.parent().unwrap_or(Path::new(""))))?;
+        std::fs::write(to.join(&path), log_archive::read(disk, &path).map_err(std::io::Error::other)?)?;
+    }
+    Ok(())
 }
 
 fn check_prefix(recovered: &Books, real: &Books) -> Result<(), String> {
@@ -228,7 +242,7 @@ impl TwoSiteRun {
         self.supervise_for(SETTLING_TIME).await;
         let nanoseconds = self.sites[0].hosts[0].clock.now() - (self.now_ms() - until_ms) * 1_000_000;
         let target = RestorePoint { nanoseconds, archive: directory.join("archive") };
-        self.export_archive(&target.archive).map_err(|error| error.to_string())?;
+        export(&self.archive, &target.archive).map_err(|error| error.to_string())?;
         let site = self.restore_site(directory, |backups, configs| {
             backup::restore_until(backups, (None, &target), configs, None, &|_progress| {})
         })?;
@@ -240,19 +254,6 @@ impl TwoSiteRun {
         self.update_client_endpoints();
         self.recovery_point_ms = until_ms.saturating_sub(CLOCK_TOLERANCE_MS);
         self.check_recovered_site(clients).await.map(drop)
-    }
-
-    fn export_archive(&self, to: &Path) -> std::io::Result<()> {
-        let mut paths = Vec::new();
-        collect_files(&self.archive, Path::new(""), &mut paths);
-        for path in paths {
-            std::fs::create_dir_all(to.join(path.parent().unwrap_or(Path::new(""))))?;
-            std::fs::write(
-                to.join(&path),
-                log_archive::read(&self.archive, &path).map_err(std::io::Error::other)?,
-            )?;
-        }
-        Ok(())
     }
 
     fn check_nothing_after(&self, recovered: &Books, until_ms: u64) -> Result<(), String> {
@@ -276,10 +277,11 @@ async fn run_in(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, Strin
     let mut sim = TwoSiteRun::bootstrap(seed, trace.clone()).await;
     let client = |number| SimClient::new(seed, number, sim.client_context.clone());
     let clients: Vec<_> = (1..=3).map(|number| tokio::spawn(client(number).run(u64::MAX))).collect();
-    let recovery = [Recovery::Failover, Recovery::Switchover, Recovery::Restore][sim.rng.index(3)];
+    let recovery =
+        [Recovery::Failover, Recovery::Switchover, Recovery::Restore, Recovery::Shard][sim.rng.index(4)];
     let pause = sim.rng.delay(100, 1_000);
     sim.supervise_for(pause).await;
-    if recovery == Recovery::Restore {
+    if matches!(recovery, Recovery::Restore | Recovery::Shard) {
         sim.take_backup(directory).await;
     } else {
         sim.start_standby_in(directory).await?;
@@ -303,6 +305,7 @@ async fn run_in(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, Strin
     match recovery {
         Recovery::Failover => sim.recover_by_failover(&clients).await?,
         Recovery::Switchover => sim.recover_by_switchover(&clients).await?,
+        Recovery::Shard => sim.recover_lost_shard(directory, &clients).await?,
         Recovery::Restore => sim.recover_by_restore(directory, requested_ms + delay_ms, &clients).await?,
     }
     let history = sim.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);

@@ -68,15 +68,20 @@ impl TwoSiteRun {
         Ok(())
     }
 
-    /// Waits for the previous change, and requests the next one without waiting for it.
-    pub(super) async fn change_topology(&mut self, change: TopologyChange) -> Result<(), String> {
+    /// Waits until the primary has carried out every change.
+    pub(super) async fn settle_topology(&mut self) -> Result<(), String> {
         let is_settled = |directory: Arc<Directory>| {
             directory.shard_split.is_none()
                 && directory.leaving.is_empty()
                 && directory.shards.iter().all(|shard| shard.holders.len() == shard.wanted.len())
         };
         let has_settled = |run: &Self| run.directories(0).count() > 0 && run.directories(0).all(is_settled);
-        self.supervise_until("the previous change is complete", has_settled).await?;
+        self.supervise_until("the previous change is complete", has_settled).await
+    }
+
+    /// Waits for the previous change, and requests the next one without waiting for it.
+    pub(super) async fn change_topology(&mut self, change: TopologyChange) -> Result<(), String> {
+        self.settle_topology().await?;
         self.trace.log(&format!("topology: {change:?}"));
         match change {
             TopologyChange::Split => self.split().await.map(drop),
@@ -132,7 +137,7 @@ impl TwoSiteRun {
         Ok(group)
     }
 
-    async fn start_new_node(&mut self) -> wire::Node {
+    pub(super) async fn start_new_node(&mut self) -> wire::Node {
         let index = self.sites[0].add_host();
         self.sites[0].start(index).await;
         let id = self.sites[0].hosts[index].id;

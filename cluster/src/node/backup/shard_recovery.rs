@@ -1,0 +1,393 @@
+//! Rebuilds one shard that has lost its quorum permanently, while the other shards keep serving.
+//!
+//! ```text
+//! 1. rebuild     the shard's ledger from the backup, its archived log, and the log on this node, if there is one
+//! 2. collect     the cross-shard steps that the other shards saw after that log ends (`steps.rs`)
+//! 3. reconcile   repeat the shard's side of those steps (`reconcile.rs`)
+//! 4. install     the ledger on this stopped node, as the only voter of a log that continues after a gap
+//! ```
+//! A shard without a quorum takes no steps, so what the others know about it no longer changes. Their archived logs
+//! therefore suffice for step 2, and none of their records is changed. When the node starts, the reconciler adds the
+//! other replicas and the transfers in flight complete.
+//!
+//! **Invariants.** Steps 1 to 3 work in a scratch directory. Step 4 is atomic. The gap keeps every reader of the archive
+//! from joining the old log to the new one.
+//!
+//! **Limits.** Commands that involved no other shard and reached neither the archive nor this node leave no trace. The
+//! directory needs its quorum. A shard that was being split cannot be recovered this way.
+
+mod reconcile;
+mod steps;
+
+pub use reconcile::RecoveredTransfer;
+
+use super::point_in_time::{self, ArchivedLogs, RestorePoint, replay};
+use super::restore::{ancestor_contents, unpack_backup};
+use super::{BackupDirectory, BackupError, Manifest, file_error, peers};
+use crate::config::Config;
+use crate::directory::{Directory, DirectoryBackup};
+use crate::entry_batch::{PackedCommand, Packer};
+use crate::node::customers::key_archive::ArchiveSource;
+use crate::node::write_ahead_log;
+use crate::shard::shard_dir::ShardDir;
+use crate::shard::snapshot::install;
+use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, read_books, shard_dir};
+use fen_book::AccountId;
+use fen_net::Release;
+use fen_raft::{
+    CommittedEntry, EntryBatch, Executor, GroupId, LogPosition, Recipient, SnapshotMark, StateMachine as _,
+};
+use fen_store::checkpoint::PAGE_BYTES;
+use fen_store::disk::{Disk, RealDisk};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+/// The scratch directory within the node's data directory.
+const SCRATCH: &str = "recovery";
+/// Steps are collected from this long before the log ends, in case a new leader's clock was behind. Repeating one is harmless.
+const OVERLAP_NS: u64 = 10_000_000_000;
+
+/// A request to recover a shard on a stopped node.
+pub struct ShardRecovery<'a> {
+    /// The node's configuration, with its log archive.
+    pub config: &'a Config,
+    /// The shard.
+    pub group: u32,
+    /// A log time at which the shard had lost its quorum and its lost nodes were being replaced.
+    pub until: u64,
+    /// The nodes that are known to run without any of the shard's log.
+    pub empty_nodes: &'a [u64],
+    /// The bank's own accounts, one per currency, that stand in for a customer whose side cannot be repeated.
+    pub suspense: &'a [AccountId],
+    /// Whether to change the node's replica. Otherwise the recovery is only calculated.
+    pub installs: bool,
+}
+
+/// The result of a shard's recovery.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RecoveredShard {
+    /// The backup's name.
+    pub backup: String,
+    /// The log time of the last entry that survived.
+    pub complete_until: u64,
+    /// Whether the node's own replica had more than the archive.
+    pub is_from_replica: bool,
+    /// The cross-shard transfers after that time, whose side on this shard was repeated.
+    pub transfers: Vec<RecoveredTransfer>,
+}
+
+fn reject(reason: impl Into<String>) -> BackupError {
+    BackupError::Rejected(reason.into())
+}
+
+/// The shard's part of the node's own log.
+struct LocalLog {
+    purged: Option<LogPosition>,
+    entries: Vec<CommittedEntry>,
+}
+
+impl LocalLog {
+    fn last(&self) -> LogPosition {
+        self.entries.last().map(|entry| entry.position).or(self.purged).unwrap_or_default()
+    }
+
+    /// Returns the entries that follow a committed one. Those of a deposed leader do not.
+    fn after(&self, committed: LogPosition) -> impl Iterator<Item = (LogPosition, EntryBatch)> {
+        let is_on_path =
+            self.purged == Some(committed) || self.entries.iter().any(|entry| entry.position == committed);
+        let later =
+            self.entries.iter().filter(move |entry| is_on_path && entry.position.index > committed.index);
+        later.filter_map(|entry| Some((entry.position, entry.entry_batch()?)))
+    }
+}
+
+struct Job<'a> {
+    request: &'a ShardRecovery<'a>,
+    backup_dir: &'a BackupDirectory,
+    manifest: Manifest,
+    logs: ArchivedLogs,
+    /// The cluster directory at the request's log time.
+    directory: Directory,
+    disk: Arc<dyn Disk>,
+}
+
+/// Recovers a shard on a stopped node. See the module documentation.
+pub fn recover_shard(
+    backup_dir: impl Into<BackupDirectory>,
+    request: &ShardRecovery<'_>,
+) -> Result<RecoveredShard, BackupError> {
+    let (backup_dir, config): (BackupDirectory, _) = (backup_dir.into(), request.config);
+    let archive =
+        config.archive.as_ref().ok_or_else(|| reject("the node's configuration has no [archive]"))?;
+    if !config.data.join("log").is_dir() {
+        return Err(reject(format!(
+            "{}: the node has never run with this data directory",
+            config.data.display()
+        )));
+    }
+    let disk = RealDisk::open(&config.data).map_err(|error| reject(error.to_string()))?;
+    let target = RestorePoint { nanoseconds: request.until, archive: archive.directory.clone() };
+    let backup = point_in_time::backup_before(&backup_dir, &target)?;
+    let manifest = backup_dir.read_manifest(&backup)?;
+    if u128::from_str_radix(&manifest.cluster, 16).ok() != Some(config.cluster_id().map_err(reject)?.0) {
+        return Err(reject(format!("{backup} is a backup of another cluster, {}", manifest.cluster)));
+    }
+    let logs = ArchivedLogs::open_without(&backup_dir, &manifest, &target, Some(request.group))?;
+    let disk = fen_objects::with_remote_history(Arc::new(disk));
+    let mut job =
+        Job { request, backup_dir: &backup_dir, manifest, logs, directory: Directory::default(), disk };
+    job.directory = job.directory_at(request.until)?;
+    job.check_replicas()?;
+    job.clear(Path::new(SCRATCH))?;
+    let recovered = job.run(backup);
+    job.clear(Path::new(SCRATCH))?;
+    recovered
+}
+
+impl Job<'_> {
+    fn io_error(&self) -> impl FnOnce(io::Error) -> BackupError {
+        file_error(&self.request.config.data)
+    }
+
+    fn clear(&self, scratch: &Path) -> Result<(), BackupError> {
+        match fs::remove_dir_all(self.request.config.data.join(scratch)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.io_error()(error)),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
+    fn directory_at(&self, time: u64) -> Result<Directory, BackupError> {
+        let stored = DirectoryBackup::read(&self.backup_dir.read_contents(&self.manifest.directory)?);
+        let stored = stored.map_err(|error| reject(error.to_string()))?;
+        Ok(self.logs.directory_until(stored, time)?.directory().clone())
+    }
+
+    /// Checks that no other replica can lead the shard or contradict this one.
+    fn check_replicas(&self) -> Result<(), BackupError> {
+        let (group, node, directory) = (self.request.group, self.request.config.node, &self.directory);
+        let shard =
+            directory.shard(GroupId(group)).ok_or_else(|| reject(format!("there is no shard {group}")))?;
+        if !directory.has_balancer() {
+            return Err(reject(
+                "recovering one shard requires behaviour version 6: restore the whole cluster instead",
+            ));
+        }
+        if !shard.wanted.contains(&node) {
+            return Err(reject(format!(
+                "shard {group} belongs on nodes {:?}: run the command on one of them",
+                shard.wanted
+            )));
+        }
+        let is_harmless = |other: &&u64| {
+            **other == node || directory.leaving.contains(*other) || self.request.empty_nodes.contains(*other)
+        };
+        match shard.holders.iter().find(|other| !is_harmless(other)) {
+            Some(other) => Err(reject(format!(
+                "node {other} may still have a replica of shard {group}: start it, or stop it permanently and run fen cluster \
+                 replace-node --lost {other} --detach"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn run(&self, backup: String) -> Result<RecoveredShard, BackupError> {
+        let (group, local) = (self.request.group, self.read_local_log()?);
+        let (ledger, is_from_replica) = self.rebuild(&local)?;
+        let mut page = vec![0; PAGE_BYTES];
+        let checkpoint = ledger.store().map_err(self.io_error())?.current();
+        checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other).map_err(self.io_error())?;
+        drop(checkpoint);
+        let complete_until = log_time_in(&page);
+        let earlier = self.directory_at(complete_until)?;
+        let is_split = |directory: &Directory| {
+            directory
+                .shard_split
+                .as_ref()
+                .is_some_and(|split| [split.parent, split.shard.group].contains(&group))
+        };
+        let slots = |directory: &Directory| directory.slot_count(GroupId(group));
+        if is_split(&earlier) || is_split(&self.directory) || slots(&earlier) != slots(&self.directory) {
+            return Err(reject(format!(
+                "shard {group} was being split when its log ended: restore the whole cluster with fen cluster restore --until"
+            )));
+        }
+        let steps = self.collect_steps(complete_until.saturating_sub(OVERLAP_NS))?;
+        let open = || {
+            let journal = Arc::new(ledger.journal()?);
+            read_books(group, Release::CURRENT.behaviour, &ledger.store()?, &journal)
+        };
+        let updates = reconcile::directory_updates(group, &earlier, &self.directory);
+        let plan =
+            reconcile::plan(&open, &updates, &steps, self.request.suspense).map_err(self.io_error())?;
+        let plan = plan.map_err(reject)?;
+        if self.request.installs {
+            self.install(&ledger, &plan, &local)?;
+        }
+        Ok(RecoveredShard { backup, complete_until, is_from_replica, transfers: plan.transfers })
+    }
+
+    fn read_local_log(&self) -> Result<LocalLog, BackupError> {
+        let config = self.request.config;
+        let log = write_ahead_log::open(
+            &Executor::Threads,
+            self.disk.clone(),
+            config,
+            config.cluster_id().map_err(reject)?,
+        );
+        let log = log.map_err(|error| reject(error.to_string()))?;
+        let (purged, entries) = log.read_group(GroupId(self.request.group)).map_err(self.io_error())?;
+        Ok(LocalLog { purged, entries })
+    }
+
+    fn scratch_dir(name: &str) -> PathBuf {
+        Path::new(SCRATCH).join(name)
+    }
+
+    /// A mark for checkpoints in the scratch directory, at the start of a new shard's log.
+    fn scratch_mark(&self) -> SnapshotMark {
+        SnapshotMark::initial(&peers(&[self.request.config]))
+    }
+
+    /// Writes the state from which a shard's own archived log continues into a scratch directory.
+    fn restore_base(&self, group: u32) -> Result<ShardDir, BackupError> {
+        let ledger = ShardDir::open(self.disk.clone(), Self::scratch_dir(&group.to_string()))
+            .map_err(self.io_error())?;
+        let lineage = self.logs.lineage(group);
+        let contents = ancestor_contents(self.backup_dir, &self.manifest, lineage[0].0)?;
+        unpack_backup(
+            self.backup_dir,
+            &contents,
+            (&ledger, &self.request.config.data),
+            None,
+            &mut |_bytes| {},
+        )?;
+        for log in &lineage[..lineage.len() - 1] {
+            self.logs.apply(
+                *log,
+                &ledger,
+                (self.scratch_mark(), self.directory.skipped_in(log.0)),
+                &mut |_bytes| {},
+            )?;
+        }
+        Ok(ledger)
+    }
+
+    /// Rebuilds the lost shard's ledger as far as any log reaches. Also returns whether this node contributed.
+    fn rebuild(&self, local: &LocalLog) -> Result<(ShardDir, bool), BackupError> {
+        let (group, ledger) = (self.request.group, self.restore_base(self.request.group)?);
+        let apply = |machine: &mut ShardMachine, position, batch: &EntryBatch| {
+            machine.apply(position, batch, Recipient::Discard).map(drop).map_err(self.io_error())
+        };
+        let (mut archived, mut is_from_replica) = (LogPosition::default(), false);
+        let checkpoint = || (self.scratch_mark(), self.directory.skipped_in(group));
+        replay(group, &ledger, checkpoint(), &mut |machine| {
+            archived = machine.meta().position.unwrap_or_default();
+            for batches in self.logs.entry_batches(group) {
+                for (position, batch) in batches? {
+                    apply(machine, position, &batch)?;
+                    archived = position;
+                }
+            }
+            for (position, batch) in local.after(archived) {
+                apply(machine, position, &batch)?;
+                is_from_replica = true;
+            }
+            Ok(())
+        })?;
+        if local.purged.is_none_or(|purged| purged.index <= archived.index) {
+            return Ok((ledger, is_from_replica));
+        }
+        // The replica's log starts after the end of the archive, so its checkpoint is the better base.
+        let copy =
+            ShardDir::open(self.disk.clone(), Self::scratch_dir("replica")).map_err(self.io_error())?;
+        copy_checkpoint(group, &self.replica_dir()?, &copy).map_err(self.io_error())?;
+        replay(group, &copy, checkpoint(), &mut |machine| {
+            let start = machine.meta().position.unwrap_or_default();
+            local.after(start).try_for_each(|(position, batch)| apply(machine, position, &batch))
+        })?;
+        Ok((copy, true))
+    }
+
+    fn replica_dir(&self) -> Result<ShardDir, BackupError> {
+        ShardDir::open(self.disk.clone(), shard_dir(self.request.group)).map_err(self.io_error())
+    }
+
+    /// Replays the other shards one at a time, and returns their steps with the lost shard after a log time.
+    fn collect_steps(&self, after: u64) -> Result<Vec<steps::ObservedStep>, BackupError> {
+        let mut collector = steps::Collector::new(&self.directory, self.request.group, after);
+        for group in
+            self.directory.groups().map(|shard| shard.group).filter(|group| *group != self.request.group)
+        {
+            let ledger = self.restore_base(group)?;
+            replay(
+                group,
+                &ledger,
+                (self.scratch_mark(), self.directory.skipped_in(group)),
+                &mut |machine| {
+                    for batches in self.logs.entry_batches(group) {
+                        for (position, batch) in batches? {
+                            collector.apply(machine, position, &batch).map_err(self.io_error())?;
+                        }
+                    }
+                    collector.add_open(machine.books());
+                    Ok(())
+                },
+            )?;
+            self.clear(&Self::scratch_dir(&group.to_string()))?;
+        }
+        Ok(collector.finish())
+    }
+
+    /// Applies the plan to the rebuilt ledger, and makes that the node's replica.
+    fn install(
+        &self,
+        ledger: &ShardDir,
+        plan: &reconcile::Plan,
+        local: &LocalLog,
+    ) -> Result<(), BackupError> {
+        let (group, config, last) = (self.request.group, self.request.config, local.last());
+        // The term is one in which this node has voted, and the index leaves a gap after every surviving entry.
+        let position =
+            LogPosition { term: last.term, index: last.index.max(self.logs.archive_end(group)?) + 2 };
+        let node =
+            self.directory.node(config.node_id()).ok_or_else(|| reject("this node is not in the cluster"))?;
+        let voters = [(config.node_id(), fen_raft::Peer { address: node.peer_address.clone() })].into();
+        replay(group, ledger, (SnapshotMark::at(position, &voters), Vec::new()), &mut |machine| {
+            for command in &plan.commands {
+                apply_command(machine, command, position, self.request.until).map_err(self.io_error())?;
+            }
+            if machine.books().digest() == plan.digest {
+                return Ok(());
+            }
+            Err(reject("the recovered ledger differs from the one that was calculated: nothing was changed"))
+        })?;
+        let archive = config.archive.as_ref().map_or(Path::new(""), |archive| &archive.directory);
+        let archive = fen_objects::absolute(archive).map_err(file_error(archive))?;
+        let keys = ArchiveSource { archive, cluster: self.manifest.cluster.clone() };
+        keys.write_to_node(&config.data).map_err(self.io_error())?;
+        let current = self.replica_dir()?;
+        let next = current.successor().map_err(self.io_error())?;
+        copy_checkpoint(group, ledger, &next).and_then(|()| next.activate(&current)).map_err(self.io_error())
+    }
+}
+
+fn apply_command(
+    machine: &mut ShardMachine,
+    command: &PackedCommand,
+    position: LogPosition,
+    log_time: u64,
+) -> io::Result<()> {
+    let mut packer = Packer::default();
+    packer.add(command);
+    let batch =
+        EntryBatch { timestamp: machine.shard().book().clock().get(), body: packer.finish_at(log_time) };
+    machine.apply(position, &batch, Recipient::Discard).map(drop)
+}
+
+/// Copies a ledger's checkpoint and the segments that the target lacks.
+fn copy_checkpoint(group: u32, from: &ShardDir, to: &ShardDir) -> io::Result<()> {
+    let snapshot = point_in_time::open_machine(group, from)?.state_snapshot()?;
+    let snapshot = snapshot.ok_or_else(|| io::Error::other(format!("shard {group} has no checkpoint")))?;
+    install::unpack(&*snapshot.content, to, &to.journal()?, None)
+}

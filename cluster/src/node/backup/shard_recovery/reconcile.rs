@@ -1,0 +1,294 @@
+//! Repeats a lost shard's side of the cross-shard transfers that the other shards have, with the ordinary step commands.
+//!
+//! A side cannot be repeated if it depended on something that was lost, such as a new account or a deposit within the
+//! shard. A suspense account then takes the customer's place, so that the clearing accounts balance. A rejection burns
+//! the transfer's id, so every attempt starts from a fresh copy of the ledger, until one has no rejection.
+
+use super::steps::ObservedStep;
+use crate::directory::Directory;
+use crate::entry_batch::PackedCommand;
+use crate::shard::books::ShardLedger;
+use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision, LegEnd, kind};
+use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use bytes::Bytes;
+use data_encoding::HEXLOWER;
+use fen_api::records;
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::clearing::{Step, is_clearing, step_id};
+use fen_book::home::{Home, home};
+use fen_book::{
+    AccountId, Amount, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId,
+};
+use fen_raft::GroupId;
+use std::collections::BTreeMap;
+use std::io;
+use zerocopy::{FromBytes as _, IntoBytes as _};
+
+const BALANCING: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
+
+/// A cross-shard transfer whose side on the recovered shard was repeated.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct RecoveredTransfer {
+    /// The transfer, from the real payer to the real payee.
+    pub transfer: Transfer,
+    /// Whether the payer is on the recovered shard.
+    pub is_outgoing: bool,
+    /// The account that took the customer's place, and why the customer's own was rejected.
+    pub suspense: Option<(AccountId, Status)>,
+}
+
+/// The commands that reconcile the ledger.
+pub(super) struct Plan {
+    pub(super) commands: Vec<PackedCommand>,
+    pub(super) transfers: Vec<RecoveredTransfer>,
+    /// The ledger's digest after the commands.
+    pub(super) digest: [u8; 32],
+}
+
+/// Returns the versions, grants and products that the directory delivered to a shard between two points in time. The
+/// reconciler would not send them again.
+pub(super) fn directory_updates(group: u32, earlier: &Directory, now: &Directory) -> Vec<PackedCommand> {
+    let (Some(before), Some(shard)) = (earlier.shard(GroupId(group)), now.shard(GroupId(group))) else {
+        return Vec::new();
+    };
+    let mut commands = Vec::new();
+    if shard.behaviour > before.behaviour {
+        commands.push(PackedCommand {
+            kind: kind::BEHAVE,
+            body: Bytes::copy_from_slice(&shard.behaviour.to_le_bytes()),
+        });
+    }
+    let mut since = before.grants;
+    while let Some(update) = now.access.update(since).filter(|_| since < shard.grants) {
+        let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
+        commands.push(PackedCommand { kind: kind::GRANTS, body });
+        since = update.version;
+    }
+    let products = now.products.iter().take(shard.shelved).skip(before.shelved);
+    for body in products.filter_map(|product| HEXLOWER.decode(product.command.as_bytes()).ok()) {
+        let kind = if AgreementCommand::is_one(&body) {
+            crate::shard::kind::AGREEMENTS
+        } else {
+            crate::shard::kind::LOANS
+        };
+        commands.push(PackedCommand { kind, body: Bytes::from(body) });
+    }
+    commands
+}
+
+/// Finds the commands that reconcile the ledger that `open` returns, or the reason why there are none.
+pub(super) fn plan(
+    open: &dyn Fn() -> io::Result<ShardLedger>,
+    updates: &[PackedCommand],
+    steps: &[ObservedStep],
+    suspense: &[AccountId],
+) -> io::Result<Result<Plan, String>> {
+    let mut substitutes = BTreeMap::new();
+    loop {
+        let mut attempt = Attempt {
+            books: open()?,
+            substitutes: &substitutes,
+            commands: Vec::new(),
+            transfers: Vec::new(),
+            rejected: Vec::new(),
+        };
+        for update in updates {
+            attempt.apply(update.kind, update.body.clone())?;
+        }
+        for step in steps {
+            attempt.repeat(step)?;
+        }
+        let Attempt { books, commands, transfers, rejected, .. } = attempt;
+        if rejected.is_empty() {
+            return Ok(Ok(Plan { commands, transfers, digest: books.digest() }));
+        }
+        let known = substitutes.len();
+        for (transfer, status) in &rejected {
+            let is_usable = |id: &&AccountId| {
+                home(**id) == Home::Everywhere
+                    && !is_clearing(**id)
+                    && books
+                        .shard()
+                        .book()
+                        .account(**id)
+                        .is_some_and(|account| account.ledger == transfer.ledger)
+            };
+            if let Some(account) = suspense.iter().find(is_usable) {
+                substitutes.entry(transfer.id).or_insert((*account, *status));
+            }
+        }
+        if substitutes.len() == known {
+            let (transfer, status) = rejected[0];
+            return Ok(Err(format!(
+                "transfer {} from account {} to account {} exists on another shard, but this shard rejects its side \
+                 ({status}): with --suspense, name an account of the bank in ledger {} that has no balance limits and \
+                 that this shard already had",
+                transfer.id,
+                transfer.debit_account_id,
+                transfer.credit_account_id,
+                transfer.ledger.get()
+            )));
+        }
+    }
+}
+
+struct Attempt<'a> {
+    books: ShardLedger,
+    /// The transfers that earlier attempts could not repeat.
+    substitutes: &'a BTreeMap<TransferId, (AccountId, Status)>,
+    commands: Vec<PackedCommand>,
+    transfers: Vec<RecoveredTransfer>,
+    rejected: Vec<(Transfer, Status)>,
+}
+
+fn unexpected(step: &str, id: TransferId) -> io::Error {
+    io::Error::other(format!("the recovered shard does not accept the step `{step}` of transfer {id}"))
+}
+
+/// Returns a transfer with a fixed amount.
+fn with_amount(transfer: &Transfer, amount: Amount) -> Transfer {
+    Transfer { amount, flags: transfer.flags.without(BALANCING), ..*transfer }
+}
+
+fn as_requested(transfer: &Transfer) -> Transfer {
+    Transfer {
+        flags: transfer.flags.without(TransferFlags::TO_ELSEWHERE),
+        timestamp: Timestamp::ZERO,
+        ..*transfer
+    }
+}
+
+impl Attempt<'_> {
+    /// Applies a command without advancing time, so that no reservation expires before its post.
+    fn apply(&mut self, kind: u16, body: Bytes) -> io::Result<Bytes> {
+        let mut words = vec![0_u128; body.len().div_ceil(size_of::<u128>())];
+        let aligned = &mut words.as_mut_bytes()[..body.len()];
+        aligned.copy_from_slice(&body);
+        self.commands.push(PackedCommand { kind, body });
+        self.books.apply(self.books.shard().book().clock().get(), kind, aligned)
+    }
+
+    fn has_record(&self, id: TransferId) -> io::Result<bool> {
+        Ok(self.books.shard().find_record(id).map_err(io::Error::other)?.is_some())
+    }
+
+    fn is_rejected(&self, id: TransferId) -> bool {
+        self.rejected.iter().any(|(transfer, _)| transfer.id == id)
+    }
+
+    fn repeat(&mut self, step: &ObservedStep) -> io::Result<()> {
+        match *step {
+            ObservedStep::Received { pair, transfer, amount } => self.receive(pair, &transfer, amount),
+            ObservedStep::EndedLeg { pair, end } => {
+                let results =
+                    records::unpack_results(&self.apply(kind::END, steps::encode_step(pair, &[end]))?);
+                let status = results.and_then(|results| Status::from_number(results.first()?.status));
+                // The void of a leg that was never accepted has nothing to undo.
+                let is_done = matches!(status, Some(Status::Created | Status::Exists)) || !end.posts();
+                if is_done || self.is_rejected(end.id) { Ok(()) } else { Err(unexpected("end", end.id)) }
+            }
+            ObservedStep::Sent { target, transfer, amount } => self.send(target, &transfer, amount),
+            ObservedStep::Ended(end) => self.end_reservation(end),
+        }
+    }
+
+    fn receive(&mut self, pair: (u32, u32), transfer: &Transfer, amount: Option<Amount>) -> io::Result<()> {
+        let has_one_record = transfer.flags.contains(TransferFlags::TO_ELSEWHERE);
+        if self.has_record(if has_one_record { transfer.id } else { step_id(transfer.id, Step::Leg) })? {
+            return Ok(());
+        }
+        let Some(amount) = amount else {
+            // The sender will repeat this step and get the same decision.
+            return self.apply(kind::IN, steps::encode_step(pair, &[*transfer])).map(drop);
+        };
+        let (requested, suspense) =
+            (with_amount(transfer, amount), self.substitutes.get(&transfer.id).copied());
+        let leg = suspense.map_or(requested, |(credit_account_id, _)| Transfer {
+            credit_account_id,
+            flags: requested.flags.without(TransferFlags::CLOSING_CREDIT),
+            ..requested
+        });
+        let decision =
+            LegDecision::read_from_bytes(&self.apply(kind::IN, steps::encode_step(pair, &[leg]))?).ok();
+        let status =
+            decision.and_then(|decision| decision.status()).ok_or_else(|| unexpected("in", transfer.id))?;
+        self.record(
+            RecoveredTransfer { transfer: as_requested(&requested), is_outgoing: false, suspense },
+            status,
+        );
+        Ok(())
+    }
+
+    fn send(&mut self, target: u32, transfer: &Transfer, amount: Amount) -> io::Result<()> {
+        if self.has_record(transfer.id)? || self.books.cross_shard_transfers().get(transfer.id).is_some() {
+            return Ok(());
+        }
+        let is_reservation = transfer.flags.contains(TransferFlags::PENDING);
+        let requested =
+            as_requested(&with_amount(transfer, if is_reservation { transfer.amount } else { amount }));
+        let suspense = self.substitutes.get(&transfer.id).copied();
+        let event = suspense.map_or(requested, |(debit_account_id, _)| Transfer {
+            debit_account_id,
+            flags: requested.flags.without(TransferFlags::CLOSING_DEBIT),
+            ..requested
+        });
+        let response = self
+            .apply(kind::OUT, Bytes::copy_from_slice(steps::mark_cross_shard(&event, target).as_bytes()))?;
+        let result = steps::results(&response).and_then(|results| results.first().copied());
+        let (result, disposition) = result.ok_or_else(|| unexpected("out", transfer.id))?;
+        let status = Status::from_number(result.status).ok_or_else(|| unexpected("out", transfer.id))?;
+        if status == Status::Created {
+            if disposition != Disposition::InFlight {
+                return Err(unexpected("out", transfer.id));
+            }
+            self.decide(transfer.id, amount)?;
+        }
+        self.record(RecoveredTransfer { transfer: requested, is_outgoing: true, suspense }, status);
+        Ok(())
+    }
+
+    fn decide(&mut self, id: TransferId, amount: Amount) -> io::Result<()> {
+        let decision = LegDecision::new(id, Status::Created, amount);
+        self.apply(kind::DECIDE, Bytes::copy_from_slice(decision.as_bytes())).map(drop)
+    }
+
+    /// Posts or voids a reservation under a derived id, because the client's own id was lost.
+    fn end_reservation(&mut self, end: LegEnd) -> io::Result<()> {
+        let open = self.books.cross_shard_transfers().get(end.id).copied();
+        let Some(open) = open.filter(CrossShardTransfer::is_reservation) else { return Ok(()) };
+        match open.stage() {
+            Stage::Out => self.decide(end.id, open.transfer.amount)?,
+            Stage::Reserved => {}
+            Stage::Posting | Stage::Voiding => return Ok(()),
+        }
+        let flags = if end.posts() {
+            TransferFlags::POST_PENDING_TRANSFER
+        } else {
+            TransferFlags::VOID_PENDING_TRANSFER
+        };
+        let event = Transfer {
+            id: step_id(end.id, Step::Settle),
+            pending_id: end.id,
+            amount: end.amount,
+            flags,
+            ..Transfer::default()
+        };
+        self.apply(kind::OUT, Bytes::copy_from_slice(event.as_bytes()))?;
+        let expected = if end.posts() { Stage::Posting } else { Stage::Voiding };
+        if self.books.cross_shard_transfers().get(end.id).map(CrossShardTransfer::stage) != Some(expected) {
+            return Err(unexpected("post or void", end.id));
+        }
+        let Transfer { debit_account_id, credit_account_id, ledger, code, .. } = open.transfer;
+        let transfer = Transfer { debit_account_id, credit_account_id, ledger, code, ..event };
+        self.transfers.push(RecoveredTransfer { transfer, is_outgoing: true, suspense: None });
+        Ok(())
+    }
+
+    fn record(&mut self, recovered: RecoveredTransfer, status: Status) {
+        if status == Status::Created {
+            self.transfers.push(recovered);
+        } else {
+            self.rejected.push((recovered.transfer, status));
+        }
+    }
+}

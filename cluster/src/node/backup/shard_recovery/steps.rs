@@ -1,0 +1,155 @@
+//! Derives from the other shards' logs what a lost shard did after its own log ends.
+//!
+//! | another shard's log has | so the lost shard had |
+//! |---|---|
+//! | `in`, accepted | sent the transfer |
+//! | `end` | posted or voided its reservation |
+//! | `decide`, accepted | received the transfer |
+//! | `ended` | posted or voided the leg of that shard's reservation |
+//!
+//! Each of these has a later log time than its cause, so earlier entries need no attention.
+
+use crate::directory::Directory;
+use crate::entry_batch::{self, PackedCommand};
+use crate::shard::ShardMachine;
+use crate::shard::books::ShardLedger;
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, kind};
+use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use fen_book::home::{Home, home};
+use fen_book::{AccountId, Amount, CreateTransferStatus, Transfer, TransferId};
+use fen_raft::{EntryBatch, GroupId, LogPosition, Recipient, StateMachine as _};
+use std::io;
+use zerocopy::FromBytes;
+
+/// A step of the lost shard. Pairs name the source and the target of the clearing account.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ObservedStep {
+    /// It received a transfer. Without an amount, the sender is still waiting for the decision.
+    Received { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
+    /// It ended the leg of another shard's reservation.
+    EndedLeg { pair: (u32, u32), end: LegEnd },
+    /// It sent a transfer, of which the target accepted this amount.
+    Sent { target: u32, transfer: Transfer, amount: Amount },
+    /// It ended a reservation of its own, if the id is that of one.
+    Ended(LegEnd),
+}
+
+pub(super) struct Collector<'a> {
+    directory: &'a Directory,
+    lost: u32,
+    after: u64,
+    /// The steps with their log times.
+    steps: Vec<(u64, ObservedStep)>,
+}
+
+/// Decodes records from unaligned bytes.
+fn records<T: FromBytes>(bytes: &[u8]) -> Vec<T> {
+    bytes.chunks_exact(size_of::<T>()).filter_map(|record| T::read_from_bytes(record).ok()).collect()
+}
+
+fn is_accepted(decision: &LegDecision) -> bool {
+    decision.status() == Some(CreateTransferStatus::Created)
+}
+
+impl<'a> Collector<'a> {
+    pub(super) fn new(directory: &'a Directory, lost: u32, after: u64) -> Self {
+        Self { directory, lost, after, steps: Vec::new() }
+    }
+
+    /// Returns whether the lost shard serves an account, which was on shard `then` when the transfer started.
+    fn is_lost(&self, account: AccountId, then: u32) -> bool {
+        match home(account) {
+            Home::Slot(slot) => self.directory.shard_of(slot) == Some(GroupId(self.lost)),
+            Home::Everywhere | Home::Inherited => then == self.lost,
+        }
+    }
+
+    /// Applies an entry of another shard's log, and records the steps that it proves.
+    pub(super) fn apply(
+        &mut self,
+        machine: &mut ShardMachine,
+        position: LogPosition,
+        batch: &EntryBatch,
+    ) -> io::Result<()> {
+        let time = entry_batch::log_time(&batch.body);
+        if time <= self.after {
+            return machine.apply(position, batch, Recipient::Discard).map(drop);
+        }
+        let commands = entry_batch::unpack(batch.body.clone()).map_err(io::Error::other)?;
+        // These commands remove the transfers that they refer to.
+        for command in &commands {
+            self.add_outcomes(machine.books(), command, time);
+        }
+        let responses = entry_batch::split_responses(machine.apply(position, batch, Recipient::Client)?.0);
+        for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
+            let body = command.body.get(steps::HEADER_BYTES..).unwrap_or_default();
+            if command.kind == kind::END {
+                self.steps
+                    .extend(records::<LegEnd>(body).into_iter().map(|end| (time, ObservedStep::Ended(end))));
+            } else if [kind::IN, kind::ABANDON].contains(&command.kind) {
+                let (source, target) = steps::shard_pair(&command.body);
+                for (transfer, decision) in
+                    records::<Transfer>(body).into_iter().zip(records::<LegDecision>(&response))
+                {
+                    if is_accepted(&decision) && self.is_lost(transfer.debit_account_id, source) {
+                        self.steps
+                            .push((time, ObservedStep::Sent { target, transfer, amount: decision.amount }));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
+        let open = |id: TransferId| books.cross_shard_transfers().get(id);
+        if command.kind == kind::DECIDE {
+            for decision in records::<LegDecision>(&command.body).into_iter().filter(is_accepted) {
+                if let Some(open) = open(decision.id).filter(|open| open.stage() == Stage::Out) {
+                    self.add_next_step(books, open, Some(decision.amount), time);
+                }
+            }
+        } else if command.kind == kind::ENDED {
+            for open in records::<TransferId>(&command.body).into_iter().filter_map(open) {
+                if open.stage() != Stage::Out {
+                    self.add_next_step(books, open, None, time);
+                }
+            }
+        }
+    }
+
+    /// Adds the steps that a shard is still waiting for. The lost shard may have taken them, and spent the money.
+    pub(super) fn add_open(&mut self, books: &ShardLedger) {
+        for open in books.cross_shard_transfers().iter() {
+            self.add_next_step(books, open, None, u64::MAX);
+        }
+    }
+
+    /// Records the step that an open transfer needs next from the lost shard, if any.
+    fn add_next_step(
+        &mut self,
+        books: &ShardLedger,
+        open: &CrossShardTransfer,
+        amount: Option<Amount>,
+        time: u64,
+    ) {
+        let (pair, transfer) = ((open.source(books.number()), open.target), open.transfer);
+        let step = match open.stage() {
+            Stage::Out => ObservedStep::Received { pair, transfer, amount },
+            Stage::Posting => ObservedStep::EndedLeg { pair, end: LegEnd::post(transfer.id, open.posted) },
+            Stage::Voiding => ObservedStep::EndedLeg { pair, end: LegEnd::void(transfer.id) },
+            Stage::Reserved => return,
+        };
+        if self.is_lost(transfer.credit_account_id, open.target) {
+            self.steps.push((time, step));
+        }
+    }
+
+    /// Returns the steps in the order in which to repeat them: credits first, because debits may depend on them.
+    pub(super) fn finish(mut self) -> Vec<ObservedStep> {
+        let is_debit =
+            |step: &ObservedStep| matches!(step, ObservedStep::Sent { .. } | ObservedStep::Ended(_));
+        self.steps.sort_by_key(|(time, step)| (is_debit(step), *time));
+        self.steps.into_iter().map(|(_, step)| step).collect()
+    }
+}

@@ -1,0 +1,157 @@
+//! One shard loses two or all three of its replicas under load, and is recovered while the others keep their data.
+//!
+//! The surviving replica lags, so the shard's last payments exist only on the other shards. **Guarantees:** the other
+//! shards' records are unchanged; the recovered shard has the real records up to the reported time; and the verifier finds
+//! both sides of every cross-shard transfer.
+
+use super::{Books, books_of, check_prefix, export};
+use crate::clients::BANK;
+use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun, load};
+use fen_api::wire;
+use fen_api::wire::cluster_server::Cluster;
+use fen_cluster::backup::{self, RecoveredShard, ShardRecovery};
+use fen_cluster::clock::ProposalClock as _;
+use fen_cluster::{ArchiveConfig, Config};
+use fen_raft::GroupId;
+use fen_store::disk::MemoryDisk;
+use std::path::Path;
+use std::time::Duration;
+use tokio::task::JoinHandle;
+use tonic::Request;
+
+/// The margin between the timestamps of records and log time.
+const SECOND_NS: u64 = 1_000_000_000;
+
+fn index_of(node: u64) -> usize {
+    usize::try_from(node - 1).unwrap_or(0)
+}
+
+impl TwoSiteRun {
+    /// Moves a shard to three new nodes, whose loss affects no other group's quorum. Returns the nodes.
+    async fn isolate_shard(&mut self, group: u32) -> Result<Vec<u64>, String> {
+        let pause = wire::RebalanceRequest { action: wire::RebalanceAction::Pause.into() };
+        self.operate(0, async |gateway| Cluster::rebalance(gateway, Request::new(pause)).await.map(drop))
+            .await?;
+        let mut nodes = Vec::new();
+        for _replica in 0..3 {
+            self.settle_topology().await?;
+            let node = self.start_new_node().await;
+            self.operate(0, async |gateway| {
+                Cluster::add_node(gateway, Request::new(node.clone())).await.map(drop)
+            })
+            .await?;
+            let directory = self.directories(0).next().ok_or("no node is running")?;
+            let wanted = &directory.shard(GroupId(group)).ok_or("the shard does not exist")?.wanted;
+            let from = wanted
+                .iter()
+                .copied()
+                .find(|old| !nodes.contains(old))
+                .ok_or("no replica is left to move")?;
+            let request = wire::MoveReplicaRequest { group, from, to: node.id };
+            self.operate(0, async |gateway| {
+                Cluster::move_replica(gateway, Request::new(request)).await.map(drop)
+            })
+            .await?;
+            self.supervise_for(Duration::from_secs(1)).await;
+            nodes.push(node.id);
+        }
+        self.settle_topology().await?;
+        Ok(nodes)
+    }
+
+    /// Runs the recovery on a copy of a stopped node's disk, and gives the node the result.
+    fn recover_on(
+        &mut self,
+        directory: &Path,
+        node: u64,
+        request: (u32, u64, &[u64]),
+    ) -> Result<RecoveredShard, String> {
+        let (index, (group, until, empty_nodes)) = (index_of(node), request);
+        let (data, archive) = (directory.join("node"), directory.join("archive"));
+        export(&self.sites[0].hosts[index].disk, &data).map_err(|error| error.to_string())?;
+        export(&self.archive, &archive).map_err(|error| error.to_string())?;
+        let config = Config {
+            data: data.clone(),
+            archive: Some(ArchiveConfig::at(&archive)),
+            ..self.sites[0].config(index)
+        };
+        let request =
+            ShardRecovery { config: &config, group, until, empty_nodes, suspense: &[BANK], installs: true };
+        let recovered =
+            backup::recover_shard(&directory.join("backup"), &request).map_err(|error| error.to_string())?;
+        let disk = MemoryDisk::new();
+        load(&data, &disk, Path::new("")).map_err(|error| error.to_string())?;
+        self.sites[0].hosts[index].disk = disk;
+        Ok(recovered)
+    }
+
+    pub(super) async fn recover_lost_shard(
+        &mut self,
+        directory: &Path,
+        clients: &[JoinHandle<()>],
+    ) -> Result<(), String> {
+        self.heal();
+        self.supervise_for(Duration::from_secs(6)).await;
+        self.settle_topology().await?;
+        let shards = self.directories(0).next().ok_or("no node is running")?.shards.clone();
+        let group = shards[self.rng.index(shards.len())].group;
+        let nodes = self.isolate_shard(group).await?;
+        self.sites[0].stop(index_of(nodes[2]), true).await;
+        let lag = self.rng.delay(0, 3_000);
+        self.supervise_for(lag).await;
+        let real = books_of(&self.sites[0]).await;
+        let lost = &nodes[..2 + self.rng.index(2)];
+        self.trace.fault("ShardLost", &format!("shard {group} with nodes {lost:?}"));
+        for node in lost {
+            self.sites[0].stop(index_of(*node), true).await;
+            self.sites[0].hosts[index_of(*node)].lost = Some("its disk is lost".to_owned());
+        }
+        self.sites[0].start(index_of(nodes[2])).await;
+        let mut replacements = Vec::new();
+        for node in lost {
+            let request = wire::ReplaceNodeRequest { lost: *node, node: Some(self.start_new_node().await) };
+            replacements.extend(request.node.as_ref().map(|node| node.id));
+            self.operate(0, async |gateway| {
+                Cluster::replace_node(gateway, Request::new(request.clone())).await.map(drop)
+            })
+            .await?;
+        }
+        self.supervise_for(Duration::from_secs(12)).await;
+        let node = if lost.len() == 2 { nodes[2] } else { replacements[0] };
+        self.sites[0].stop(index_of(node), false).await;
+        let (until, until_ms) = (self.sites[0].hosts[0].clock.now(), self.now_ms());
+        self.supervise_for(Duration::from_secs(5)).await;
+        let mut healthy = books_of(&self.sites[0]).await;
+        healthy.remove(&group);
+        let recovered = self.recover_on(directory, node, (group, until, &replacements))?;
+        for transfer in &recovered.transfers {
+            self.trace.cover(if transfer.suspense.is_some() {
+                "transfer put in suspense"
+            } else {
+                "transfer reconciled"
+            });
+        }
+        self.sites[0].start(index_of(node)).await;
+        self.settle_topology().await?;
+        self.recovery_point_ms =
+            until_ms.saturating_sub((until - recovered.complete_until) / 1_000_000 + CLOCK_TOLERANCE_MS);
+        self.check_after_shard_recovery(clients).await?;
+        let books = books_of(&self.sites[1]).await;
+        check_prefix(&healthy, &books)?;
+        let is_early =
+            |record: &&fen_book::Transfer| record.timestamp.get() + SECOND_NS < recovered.complete_until;
+        let early = real.get(&group).into_iter().flatten().take_while(is_early).copied().collect();
+        check_prefix(&Books::from([(group, early)]), &books)
+    }
+
+    /// Runs the two-site checks, which examine the second site, on the only one.
+    async fn check_after_shard_recovery(&mut self, clients: &[JoinHandle<()>]) -> Result<(), String> {
+        let (limits, trace) = (self.sites[0].limits.clone(), self.trace.clone());
+        let mut absent =
+            crate::sim_cluster::SimCluster::build(0, crate::sites::NODES as u64, 1, limits, trace);
+        absent.is_lost = true;
+        self.sites.insert(0, absent);
+        self.pending_restarts.clear();
+        self.check_recovered_site(clients).await.map(drop)
+    }
+}
