@@ -7,5 +7,6 @@ mod random;
 mod receivables;
 mod reservations;
 mod scripts;
+mod takings;
 mod trial_balance;
 mod twins;
