@@ -464,13 +464,24 @@ impl<'a> CommandAuthoriser<'a> {
             let moved = earlier.moved_by(&event, self.facts);
             sums.add_moved(&moved, event.flags.contains(TransferFlags::LINKED))
         };
-        self.admit(operation, records::<Transfer>(bytes).map(touched))?;
+        let payments = self.admit(operation, records::<Transfer>(bytes).map(touched));
+        combine_results([self.check_vouchers(bytes), payments].into_iter())?;
         self.check_held_funds(operation, || {
             held_funds::taken_by_transfers(
                 || records::<Transfer>(bytes),
                 |account| self.facts.unheld_funds(account),
             )
         })
+    }
+
+    /// Checks that the principal may post the journal vouchers among these transfers, if there are any.
+    fn check_vouchers(&self, bytes: &[u8]) -> Result<(), Rejection> {
+        let in_ledger =
+            |leg: Transfer| EventAttributes { ledger: leg.ledger.get(), ..EventAttributes::default() };
+        let mut legs =
+            records::<Transfer>(bytes).filter(fen_book::voucher::is_voucher).map(in_ledger).peekable();
+        let has_vouchers = self.behaviour.requires_voucher_approval() && legs.peek().is_some();
+        if has_vouchers { self.admit(Operation::PostVoucher, legs) } else { Ok(()) }
     }
 
     /// Requires approval if a reversal takes held funds. `account` finds the account that it takes them from.
@@ -565,7 +576,8 @@ impl<'a> CommandAuthoriser<'a> {
             let ledger = ledger_of_agreement(order, self.facts);
             let sums = if SumKind::of(operation) == SumKind::Lent { &mut sums.1 } else { &mut sums.0 };
             let touched = sums.add(ledger, order.act.limit_amount(), false);
-            let product = agreements::product_of_agreement(&order.act).unwrap_or(0);
+            let product = agreements::product_of_agreement(&order.act)
+                .unwrap_or_else(|| agreements::product_of_case(order, self.facts));
             let touched = EventAttributes { product, ..touched };
             self.admit(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {

@@ -130,7 +130,10 @@ impl Customer {
         let mut requests = Vec::new();
         for route in Report::ROUTES {
             let mut request = match route.form {
-                ReportParameters::Nothing => json!({"op": route.op}),
+                ReportParameters::Query(_) if route.path.contains('{') => {
+                    json!({"op": route.op, "loan_id": self.loan.to_string()})
+                }
+                ReportParameters::Nothing | ReportParameters::Query(_) => json!({"op": route.op}),
                 ReportParameters::Account => {
                     json!({"op": route.op, "account_id": self.account(1).to_string()})
                 }
@@ -138,7 +141,7 @@ impl Customer {
             };
             let report = Report::from_line(&request.to_string()).unwrap();
             let id = match report.subject() {
-                ReportSubject::Loan => self.loan,
+                ReportSubject::Loan | ReportSubject::Portfolio => self.loan,
                 ReportSubject::Receivable => self.receivable,
                 ReportSubject::Decision => self.decision,
                 ReportSubject::Account | ReportSubject::Model | ReportSubject::Product => self.account(1),
@@ -146,7 +149,9 @@ impl Customer {
             if route.form == ReportParameters::Ids {
                 request["ids"] = json!([id.to_string()]);
             }
-            let is_local = route.form == ReportParameters::Ids || report.home().is_some();
+            let is_local = route.form == ReportParameters::Ids
+                || report.home().is_some()
+                || request.get("loan_id").is_some();
             // Any shard can list the products, so that report depends on no customer.
             if report.subject() != ReportSubject::Product {
                 requests.push((request, !is_local));

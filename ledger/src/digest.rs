@@ -40,6 +40,7 @@ pub(crate) fn digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] {
     book.deposits().feed(&mut |bytes| hasher.update(bytes));
     book.purposes().feed(&mut |bytes| hasher.update(bytes));
     book.decisions().feed_under(book.behaviour(), &mut |bytes| hasher.update(bytes));
+    book.collections().register().feed(&mut |bytes| hasher.update(bytes));
     book.receivables().feed_under(book.behaviour(), &mut |bytes| hasher.update(bytes));
     book.microfinance().feed(&mut |bytes| hasher.update(bytes));
     book.batches().feed(&mut |bytes| hasher.update(bytes));

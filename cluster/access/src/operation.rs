@@ -94,6 +94,8 @@ macro_rules! all_operations {
             CreateAccounts "create_accounts" OpenAccounts AboveAmount,
             /// Creates payments and reservations.
             CreateTransfers "create_transfers" Pay AboveAmount,
+            /// Posts or reverses a manual journal voucher.
+            PostVoucher "post_voucher" Pay Always,
             /// Posts or voids a chain of reservations.
             EndReservations "end_reservations" Pay AboveAmount,
             /// Sets an account's overdraft limit, or opens an account without any limit.

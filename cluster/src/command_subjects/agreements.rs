@@ -7,6 +7,7 @@ use fen_access::check::EventAttributes;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::home::{Home, home};
 use fen_book::loan::control::{Role, control_account};
+use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Amount};
@@ -59,6 +60,19 @@ pub(super) fn contingent_loan(action: &AgreementAction, ledger: u32) -> Option<E
         ..EventAttributes::default()
     };
     (late.product_id != 0).then_some(touched)
+}
+
+/// Returns the product of the loan whose collection case a command changes, or zero.
+pub(super) fn product_of_case(order: &AgreementOrder, facts: &dyn CommandFacts) -> u128 {
+    let AgreementAction::Collections(case) = &order.act else { return 0 };
+    // Any event that names no product makes the ledger look up that of the loan.
+    let event = LoanOrder {
+        id: 0,
+        loan_id: case.loan_id,
+        effective_on: order.effective_on,
+        act: LoanAction::WriteOff,
+    };
+    facts.loan_ledger_and_product(&event, 0).1
 }
 
 /// Returns the customer that owns an account: the upper half of its id, or the id itself if it is short.

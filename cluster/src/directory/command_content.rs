@@ -166,7 +166,7 @@ pub(crate) fn report_operation(report: &Report) -> Operation {
     match report.subject() {
         ReportSubject::Account | ReportSubject::Receivable => Operation::ReadAccounts,
         ReportSubject::Loan | ReportSubject::Decision => Operation::ReadLoans,
-        ReportSubject::Model => Operation::ReadSums,
+        ReportSubject::Model | ReportSubject::Portfolio => Operation::ReadSums,
         ReportSubject::Product => Operation::ReadProducts,
     }
 }

@@ -112,6 +112,9 @@ impl Gateway {
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting(Behaviour::THIRD, call).await?;
         self.require_microfinance(&operations, call).await?;
+        if operations.iter().any(|operation| matches!(operation.act, AgreementAction::Collections(_))) {
+            self.directory_supporting(Behaviour::since(Behaviour::supports_collections), call).await?;
+        }
         let operations = self.resolve_holders(&directory, operations, call).await?;
         let content = CommandContent::Agreements(&operations);
         self.authorize_and_run(content, call, || self.apply_in_runs(&directory, &operations, call)).await

@@ -12,6 +12,7 @@
 mod access;
 mod body;
 mod customers;
+mod general_ledger;
 mod history;
 mod openapi;
 pub(super) mod operations;
@@ -113,12 +114,21 @@ fn bank_routes() -> Router<Gateway> {
     let customer = json_route(&[], customers::lookup).merge(post_route(customers::put));
     let description =
         json_route(&[], customers::lookup_description).merge(post_route(customers::put_description));
+    let notes = json_route(&[], customers::list_contact_notes).merge(post_route(customers::add_contact_note));
+    let vouchers =
+        read(parameters::DAYS, general_ledger::list_vouchers).merge(write(&[], general_ledger::post_voucher));
     let statement = read(parameters::STATEMENT_DOCUMENT, workflows::statement);
     let files =
         read(&[], workflows::list_files).merge(write(parameters::SUBMIT_FILE, workflows::submit_file));
     Router::new()
         .route("/v1/customers/{id}", customer)
         .route("/v1/customers/{id}/erase", write(&[], workflows::erase_customer))
+        .route("/v1/customers/{id}/contact-notes", notes)
+        .route("/v1/vouchers", vouchers)
+        .route("/v1/vouchers/{id}/reverse", write(&[], general_ledger::reverse_voucher))
+        .route("/v1/accounting/balance-sheet", read(parameters::DAY, general_ledger::balance_sheet))
+        .route("/v1/accounting/income-statement", read(parameters::DAYS, general_ledger::income_statement))
+        .route("/v1/accounting/journal", read(parameters::DAY, general_ledger::journal))
         .route("/v1/customers/search", post_route(customers::search))
         .route("/v1/transfers/{id}/description", description)
         .route("/v1/proposals", json_route(parameters::PROPOSALS, access::list_proposals))
@@ -456,11 +466,26 @@ async fn report(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    if let Err(invalid) = ReportQuery::of(query.as_deref(), &[]) {
-        return error_response(&invalid);
-    }
+    let parameters = parameters::of_report(route.form);
+    let query = match ReportQuery::of(query.as_deref(), &parameters) {
+        Ok(query) => query,
+        Err(invalid) => return error_response(&invalid),
+    };
     let path_id = path.iter().next().map(|(_, id)| id).unwrap_or_default();
     match route.form {
+        ReportParameters::Query(_) => {
+            let mut command = serde_json::json!({"op": route.op});
+            if !path_id.is_empty() {
+                command["loan_id"] = path_id.into();
+            }
+            for parameter in &parameters {
+                if let Some(value) = query.text(parameter.name) {
+                    let flag = value.parse::<bool>().ok().filter(|_| parameter.kind == "bool");
+                    command[parameter.name] = flag.map_or_else(|| value.into(), serde_json::Value::Bool);
+                }
+            }
+            execute_command(&gateway, &headers, &command.to_string(), |reply| single_result(&reply)).await
+        }
         ReportParameters::Ids => lookup_one(route.op, &gateway, &headers, path_id).await,
         ReportParameters::Nothing => {
             execute_command(&gateway, &headers, &format!("{{\"op\":\"{}\"}}", route.op), ok_json).await

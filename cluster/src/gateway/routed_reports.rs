@@ -67,6 +67,9 @@ impl Gateway {
             Report::LoanSecurity(ids) if locates_by_home(&directory) => {
                 return self.by_id(IdKind::Loan, ids, Report::LoanSecurity, call).await;
             }
+            Report::CollectionCases(ids) if locates_by_home(&directory) => {
+                return self.by_id(IdKind::Loan, ids, Report::CollectionCases, call).await;
+            }
             Report::Decisions(ids) if locates_by_home(&directory) => {
                 return self.by_id(IdKind::Decision, ids, Report::Decisions, call).await;
             }
@@ -91,6 +94,12 @@ impl Gateway {
             | Report::Receivables(_)
             | Report::Models(())
             | Report::LoansToWatch(())
+            | Report::OverdueLoans(_)
+            | Report::Dues(_)
+            | Report::CollectionCases(_)
+            | Report::Quality(_)
+            | Report::Rolls(_)
+            | Report::Vintages(_)
             | Report::ReferredDecisions(())
             | Report::AccountReceivables(_) => self.query_all(&query_of(report), call).await?,
         };

@@ -64,6 +64,7 @@ mod bench;
 mod books;
 mod calendar;
 mod cluster;
+mod collections;
 mod confirm;
 mod connect;
 mod console;
@@ -165,6 +166,7 @@ enum Command {
     Bench(Box<bench::Arguments>),
     Cost(cost::Arguments),
     Cluster(cluster::Arguments),
+    Collections(collections::Arguments),
     Completions(manual::Completions),
     Console(console::Arguments),
     Customer(Box<customer::Arguments>),
@@ -265,6 +267,7 @@ fn writes_private_files(command: &Command) -> bool {
             | Command::Archive(_)
             | Command::Batch(_)
             | Command::Cluster(_)
+            | Command::Collections(_)
             | Command::Console(_)
             | Command::Customer(_)
             | Command::DayEnd(_)
@@ -305,6 +308,7 @@ fn run(fen: &Fen) -> Result<Exit, Failure> {
         Command::Cost(arguments) => cost::run(arguments, fen.json),
         Command::Cluster(arguments) => cluster::run(arguments, fen.json),
         Command::Completions(arguments) => manual::completions(arguments),
+        Command::Collections(arguments) => collections::run(arguments, fen.json),
         Command::Console(arguments) => console::run(arguments, fen.json),
         Command::Customer(arguments) => customer::run(arguments, fen.json),
         Command::DayEnd(arguments) => day_end::run(arguments, fen.json),

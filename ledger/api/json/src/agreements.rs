@@ -223,6 +223,9 @@ fn operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, Fiel
         }
         WriteOperation::EndSweep => AgreementAction::EndSweep,
         WriteOperation::ReactivateDeposit => AgreementAction::Reactivate,
+        WriteOperation::AssignLoan | WriteOperation::PromiseToPay | WriteOperation::Remind => {
+            AgreementAction::Collections(crate::collections::operations::order(op, fields)?)
+        }
         WriteOperation::SetCustomer => AgreementAction::SetCustomer(Box::new(customer(fields)?)),
         WriteOperation::ClosePeriod => {
             AgreementAction::ClosePeriod { through: fields.required("through", day)? }
@@ -387,6 +390,7 @@ pub(crate) fn write_agreement(out: &mut String, order: &AgreementOrder, day: Bus
         AgreementAction::Microfinance(action) => write_microfinance(out, action),
         AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
         AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
+        AgreementAction::Collections(order) => crate::collections::operations::write_order(out, order),
         AgreementAction::CloseDeposit
         | AgreementAction::SetRule(_)
         | AgreementAction::EndRule

@@ -15,6 +15,7 @@
 
 pub mod agreement_reply;
 pub mod agreements;
+pub mod collections;
 pub mod command;
 pub mod decisions;
 pub mod deposit_terms;

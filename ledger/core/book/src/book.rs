@@ -11,6 +11,7 @@ use crate::account::Balances;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::callers::Callers;
+use crate::collections::Collections;
 use crate::day_end_item::DayEndItem;
 use crate::decision::register::Decisions;
 use crate::deposit::register::Deposits;
@@ -41,6 +42,8 @@ pub struct Book {
     pub(crate) purposes: Purposes,
     /// Credit decisions.
     pub(crate) decisions: Decisions,
+    /// Collection cases and the portfolio at each month-end.
+    pub(crate) collections: Collections,
     /// The payees on other shards of the current command's transfers.
     pub(crate) remote_payees: BTreeMap<TransferId, RemotePayee>,
     /// The current command's transfers that pay an amount due on a claim on another shard.
@@ -90,6 +93,7 @@ impl Book {
             deposits: Deposits::default(),
             purposes: Purposes::default(),
             decisions: Decisions::default(),
+            collections: Collections::default(),
             remote_payees: BTreeMap::new(),
             remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),

@@ -34,6 +34,7 @@ pub mod book;
 pub mod callers;
 pub mod clearing;
 mod codec;
+pub mod collections;
 pub mod command;
 mod command_batch;
 pub mod customer;
@@ -80,6 +81,7 @@ pub mod status;
 mod tables;
 pub mod tail;
 pub mod transfer;
+pub mod voucher;
 
 pub use account::{Account, AccountFlags, Balances};
 pub use behaviour::Behaviour;

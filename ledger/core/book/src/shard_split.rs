@@ -75,6 +75,7 @@ impl Book {
         }
         self.split_deposits(moving, side);
         let is_parent = side == Side::Parent;
+        self.split_collections(is_parent);
         self.receivables.split_discounts(|debtor| moving.holds(debtor), is_parent, today.number());
     }
 

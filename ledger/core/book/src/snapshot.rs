@@ -11,6 +11,7 @@ use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::callers::Callers;
+use crate::collections::{CollectionTables, Collections};
 use crate::decision::register::{DecisionTable, Decisions};
 use crate::deposit::register::{Deposits, Records, Steps};
 use crate::deposit::value_days::PackedTable;
@@ -122,6 +123,7 @@ impl Book {
         self.loans.register.freeze();
         self.deposits.freeze();
         self.decisions.records.freeze();
+        self.collections.freeze();
         self.receivables.freeze();
         let chunk = self.tail.open_chunk();
         let loans = self.loans.to_bytes();
@@ -151,6 +153,7 @@ impl Book {
         pages.extend(byte_pages(Table::Deposits, &self.deposits.to_bytes()));
         pages.extend(byte_pages(Table::Purposes, &self.purposes.to_bytes()));
         pages.extend(byte_pages(Table::Decisions, &self.decisions.to_bytes()));
+        pages.extend(byte_pages(Table::Collections, &self.collections.to_bytes()));
         pages.extend(byte_pages(Table::Receivables, &self.receivables.to_bytes()));
         pages.extend(byte_pages(Table::Microfinance, &self.microfinance.to_bytes()));
         if self.behaviour() > Behaviour::FIRST {
@@ -175,6 +178,7 @@ impl Book {
         self.loans.register.take_frozen(pages_max, &mut pages);
         self.deposits.take_frozen(pages_max, &mut pages);
         self.decisions.take_frozen(pages_max, &mut pages);
+        self.collections.take_frozen(pages_max, &mut pages);
         self.receivables.take_frozen(pages_max, &mut pages);
         pages
     }
@@ -187,6 +191,7 @@ impl Book {
             || self.loans.register.has_frozen()
             || self.deposits.has_frozen()
             || self.decisions.records.has_frozen()
+            || self.collections.has_frozen()
             || self.receivables.has_frozen()
     }
 }
@@ -210,6 +215,7 @@ pub struct Restore {
     microfinance: Vec<u8>,
     decisions: Vec<u8>,
     decision_records: DecisionTable,
+    collections: CollectionTables,
     receivables: ReceivableTables,
     deposit_records: Records,
     deposit_steps: Steps,
@@ -321,6 +327,9 @@ impl Restore {
             Some(Table::Microfinance) => self.microfinance.extend_from_slice(bytes),
             Some(Table::Decisions) => self.decisions.extend_from_slice(bytes),
             Some(Table::DecisionRecords) => self.decision_records.restore_page(bytes),
+            Some(table @ (Table::Collections | Table::CollectionCases | Table::MonthEndTotals)) => {
+                self.collections.restore_page(table, bytes);
+            }
             Some(Table::Receivables) => self.receivables.bytes.extend_from_slice(bytes),
             Some(Table::Claims) => self.receivables.claims.restore_page(bytes),
             Some(Table::ClaimParts) => self.receivables.parts.restore_page(bytes),
@@ -399,6 +408,7 @@ impl Restore {
             purposes: Purposes::restore(&self.purposes)?,
             microfinance: Microfinance::restore(&self.microfinance)?,
             decisions: Decisions::restore(&self.decisions, self.decision_records)?,
+            collections: Collections::restore(self.collections)?,
             remote_payees: BTreeMap::new(),
             remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),

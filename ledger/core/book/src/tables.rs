@@ -62,10 +62,16 @@ pub enum Table {
     Retirement = 90,
     /// The leaves of the indexes of retired records.
     RetiredIds = 91,
+    /// Officers, branches and promises to pay, as bytes.
+    Collections = 60,
+    /// The collection case of each loan.
+    CollectionCases = 61,
+    /// The portfolio totals of past month-ends.
+    MonthEndTotals = 62,
 }
 
 impl Table {
-    const ALL: [(u16, Table); 29] = [
+    const ALL: [(u16, Table); 32] = [
         (1, Table::Accounts),
         (2, Table::Limits),
         (3, Table::Pendings),
@@ -95,11 +101,14 @@ impl Table {
         (50, Table::Microfinance),
         (90, Table::Retirement),
         (91, Table::RetiredIds),
+        (60, Table::Collections),
+        (61, Table::CollectionCases),
+        (62, Table::MonthEndTotals),
     ];
 
     /// The tables of the open chunk, the products and the payment files. Every checkpoint contains all of
     /// their pages and reuses none from an earlier checkpoint.
-    pub const OF_OPEN_CHUNK: [Table; 12] = [
+    pub const OF_OPEN_CHUNK: [Table; 13] = [
         Table::Records,
         Table::Touches,
         Table::PartPosts,
@@ -112,6 +121,7 @@ impl Table {
         Table::Microfinance,
         Table::Receivables,
         Table::Retirement,
+        Table::Collections,
     ];
 
     /// Returns the table's number in a checkpoint.

@@ -3,12 +3,13 @@
 use fen_book::operations::{OperationArea, OperationSpec, RoutingKey, WriteOperation};
 
 /// The placeholders in [`TEMPLATE`], each with the area whose operations replace it.
-const SECTIONS: [(&str, OperationArea); 7] = [
+const SECTIONS: [(&str, OperationArea); 8] = [
     ("<loans>", OperationArea::Loans),
     ("<microfinance>", OperationArea::Microfinance),
     ("<deposits>", OperationArea::Deposits),
     ("<restrictions>", OperationArea::Restrictions),
     ("<periods>", OperationArea::Periods),
+    ("<collections>", OperationArea::Collections),
     ("<decisions>", OperationArea::CreditDecisions),
     ("<receivables>", OperationArea::Receivables),
 ];
@@ -101,6 +102,13 @@ Spending rules, holds, customers:
 
 Accounting periods:
 <periods>
+
+Collections and portfolio reports (every query also takes product_ids, officer and branch, except the lookup):
+<collections>
+  lookup_collection_cases: ids of loans
+  get_work_list: days_min, days_max, amount_min, sort days|amount, limit, after
+  get_dues: days, limit, after
+  get_portfolio_quality, get_roll_rates, get_vintage_curves: by total|product|officer|branch, as_of (a month-end), months
 
 Credit decisions:
   decide: policy (a file), id, features, account, amount, customer, shared, first_time_borrower, disburse (a product: pays out at once if approved)

@@ -13,11 +13,12 @@ use std::sync::atomic::Ordering;
 
 /// The commands used by bank staff, which are translated. All others stay in English, because their output is
 /// mostly read by programs.
-pub(super) const STAFF_COMMANDS: [&str; 29] = [
+pub(super) const STAFF_COMMANDS: [&str; 30] = [
     "account",
     "approve",
     "batch",
     "collateral",
+    "collections",
     "customer",
     "day-end",
     "deposit",

@@ -13,12 +13,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The modules of the staff commands, and those shared by all commands.
-const STAFF_MODULES: [&str; 29] = [
+const STAFF_MODULES: [&str; 30] = [
     "access/proposals",
     "account",
     "batch",
     "books",
     "confirm",
+    "collections",
     "customer",
     "day_end",
     "deposit",

@@ -200,6 +200,16 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
             .command(&format!("deposit sweep {own} --to {savings} --ceiling 1000000.00"))
         }
         Op::EndSweep => on_account("end_sweep", "").command(&format!("deposit sweep {first} --end")),
+        Op::PostVoucher => line(format!(
+            "{{\"op\":\"create_transfers\",\"events\":[{{\"id\":\"{id}\",\"debit_account_id\":\"{first}\",\"credit_account_id\":\"{second}\",\
+             \"amount\":\"1\",\"ledger\":{ledger},\"code\":9904,\"user_data_32\":1717923446}}]}}"
+        )),
+        Op::AssignLoan => on_account("assign_loan", &format!(",\"loan_id\":{},\"officer\":\"o{id}\"", subject.loan())),
+        Op::PromiseToPay => {
+            let promise = format!(",\"loan_id\":{},\"id\":{id},\"amount\":1,\"due_on\":\"2026-12-31\"", subject.loan());
+            on_account("promise_to_pay", &promise)
+        }
+        Op::Remind => on_account("remind", &format!(",\"loan_id\":{}", subject.loan())),
         Op::ReactivateDeposit => {
             on_account("reactivate_deposit", "").command(&format!("deposit reactivate {first}"))
         }
@@ -433,6 +443,10 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
         | Op::ValueTransfer
         | Op::SetSweep
         | Op::EndSweep
+        | Op::PostVoucher
+        | Op::AssignLoan
+        | Op::PromiseToPay
+        | Op::Remind
         | Op::ReactivateDeposit
         | Op::SetCustomer
         | Op::LiftCustomer

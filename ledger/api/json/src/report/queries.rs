@@ -8,7 +8,12 @@
 //! shards and merges their results.
 
 use super::models::{self, ModelReport};
+use super::request::{ReportParameters, ReportRequest};
 use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
+use crate::collections::{
+    CollectionCase, DuesQuery, LoanFilter, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves,
+    WorkList, WorkListQuery,
+};
 use crate::decisions::DecisionResponse;
 use crate::line::{Field, ids, single_field, values};
 use crate::loan_queries::{LoanPreviewResponse, LoanQuoteResponse, PreviewRequest, QuoteRequest};
@@ -47,17 +52,8 @@ pub enum ReportSubject {
     Model,
     /// Terms shared by many accounts.
     Product,
-}
-
-/// The parameters of a report.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ReportParameters {
-    /// No parameters.
-    Nothing,
-    /// `ids`. Each id has one result, which may be absent.
-    Ids,
-    /// `account_id`.
-    Account,
+    /// Totals over many loans.
+    Portfolio,
 }
 
 /// The REST route of a report. `{id}` or `{what}` in the path is the report's parameter.
@@ -316,9 +312,45 @@ reports! {
     /// The receivables of which an account is the debtor, a current holder or a former holder.
     "get_account_receivables" "/v1/accounts/{id}/receivables" Account
     AccountReceivables(account: AccountId) -> ReceivableResponse, CONCATENATE, |book| all(&book.receivables_of(*account));
+
+    /// One page of the overdue loans, most days past due or largest outstanding principal first.
+    "get_work_list" "/v1/collections/work-list" Loan
+    OverdueLoans(query: WorkListQuery) -> WorkList, BY_CURSOR, |book| vec![Some(WorkList::overdue(book, query))];
+
+    /// One page of the loans with an instalment due in the next days, earliest first.
+    "get_dues" "/v1/collections/dues" Loan
+    Dues(query: DuesQuery) -> WorkList, BY_CURSOR, |book| vec![Some(WorkList::dues(book, query))];
+
+    /// The arrears, officer, branch, reminders and promises to pay of each loan.
+    "lookup_collection_cases" "/v1/collections/cases/{id}" Loan
+    CollectionCases(ids: Vec<LoanId>) -> CollectionCase, BY_ID, |book| each(ids, |id| book.collections().case(*id));
+
+    /// Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends.
+    "get_portfolio_quality" "/v1/portfolio/quality" Portfolio
+    Quality(query: PortfolioQuery) -> PortfolioQuality, SUM_QUALITY, |book| vec![Some(PortfolioQuality::of(book, query))];
+
+    /// How loans moved between buckets of days past due within a month.
+    "get_roll_rates" "/v1/portfolio/roll-rates" Portfolio
+    Rolls(query: PortfolioQuery) -> RollRates, SUM_ROLLS, |book| vec![Some(RollRates::of(book, query))];
+
+    /// Arrears and write-offs of the loans first drawn in each month, by months on book.
+    "get_vintage_curves" "/v1/portfolio/vintages" Portfolio
+    Vintages(query: PortfolioQuery) -> VintageCurves, SUM_VINTAGES, |book| vec![Some(VintageCurves::of(book, query))];
 }
 
 impl Report {
+    /// Returns the selection of a report whose result combines many loans. Such a result cannot be filtered
+    /// afterwards, so a gateway narrows the selection to the caller's grants.
+    #[allow(clippy::wildcard_enum_match_arm, reason = "the other reports have a result for each subject")]
+    pub fn loan_filter(&mut self) -> Option<&mut LoanFilter> {
+        match self {
+            Self::OverdueLoans(query) => Some(&mut query.filter),
+            Self::Dues(query) => Some(&mut query.filter),
+            Self::Quality(query) | Self::Rolls(query) | Self::Vintages(query) => Some(&mut query.filter),
+            _ => None,
+        }
+    }
+
     /// Parses a request line forwarded by another node.
     ///
     /// # Errors
@@ -373,6 +405,26 @@ const BY_MODEL: MergeStrategy = MergeStrategy { join: by_model, is_home_shard_on
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
 const NEWEST: MergeStrategy = MergeStrategy { join: newest, is_home_shard_only: false };
+/// Takes the first page of the shards' pages.
+const BY_CURSOR: MergeStrategy =
+    MergeStrategy { join: |parts| reduce(parts, WorkList::merge), is_home_shard_only: false };
+/// Adds the rows of the shards, as do the next two.
+const SUM_QUALITY: MergeStrategy =
+    MergeStrategy { join: |parts| reduce(parts, PortfolioQuality::merge), is_home_shard_only: false };
+const SUM_ROLLS: MergeStrategy =
+    MergeStrategy { join: |parts| reduce(parts, RollRates::merge), is_home_shard_only: false };
+const SUM_VINTAGES: MergeStrategy =
+    MergeStrategy { join: |parts| reduce(parts, VintageCurves::merge), is_home_shard_only: false };
+
+/// Merges the single results of all shards into one.
+fn reduce<T: Serialize + for<'de> Deserialize<'de>>(
+    parts: ShardDocuments,
+    merge: fn(T, T) -> T,
+) -> serde_json::Result<Vec<Option<String>>> {
+    let parts = parts.into_iter().flatten().flatten().map(|json| serde_json::from_str::<T>(&json));
+    let merged = parts.collect::<Result<Vec<T>, _>>()?.into_iter().reduce(merge);
+    Ok(vec![merged.as_ref().map(serde_json::to_string).transpose()?])
+}
 
 #[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
 fn by_id(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
@@ -413,28 +465,6 @@ fn newest(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
         }
     }
     Ok(newest.into_values().map(|(_, json)| Some(json)).collect())
-}
-
-/// The parameters of a report: the fields other than `op`.
-trait ReportRequest: Sized {
-    const FORM: ReportParameters;
-
-    fn read(fields: &[Field]) -> Result<Self, FieldError>;
-
-    /// Formats the parameters as JSON fields to append after another field of a request line.
-    fn to_json_fields(&self) -> String;
-
-    fn split(self, _ids_max: usize) -> Vec<Self> {
-        vec![self]
-    }
-
-    fn ids(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn account(&self) -> Option<AccountId> {
-        None
-    }
 }
 
 impl ReportRequest for () {
@@ -498,6 +528,11 @@ mod tests {
     #[test]
     fn report_request_round_trips() {
         let ids = vec![AccountId::new(1), AccountId::MAX];
+        let filter = LoanFilter {
+            product_ids: Some(vec![1, 2]),
+            officer: Some("\"Li\" Wei".to_owned()),
+            branch: Some(String::new()),
+        };
         let reports = [
             Report::Deposits(ids.clone()),
             Report::Rules(ids),
@@ -524,6 +559,20 @@ mod tests {
             Report::ReferredDecisions(()),
             Report::Receivables(vec![0]),
             Report::AccountReceivables(AccountId::new(9)),
+            Report::OverdueLoans(WorkListQuery {
+                filter: filter.clone(),
+                days_max: Some(30),
+                after: "c-5.7".parse().ok(),
+                ..WorkListQuery::default()
+            }),
+            Report::Dues(DuesQuery { days: 7, ..DuesQuery::default() }),
+            Report::CollectionCases(vec![3]),
+            Report::Quality(PortfolioQuery { filter, months: 3, ..PortfolioQuery::default() }),
+            Report::Rolls(PortfolioQuery {
+                as_of: fen_terms::Day::parse("2026-02-28"),
+                ..Default::default()
+            }),
+            Report::Vintages(PortfolioQuery::default()),
         ];
         assert!(reports.iter().map(Report::op).eq(Report::OPS.iter().copied()));
         for report in reports {

@@ -456,6 +456,156 @@ help-fen-cluster-fence =
 
 help-fen-completions = 输出命令行补全脚本
 
+help-fen-collections = 催收逾期贷款并报告资产质量：催收清单、催收记录、还款承诺、提醒、PAR、迁徙率和账龄曲线
+    .after-help =
+        示例：
+          fen collections list --officer anna --days-min 31 --data ./books
+          fen collections show 100 --data ./books
+          fen collections promise 100 300.00 2026-04-10 --data ./books
+          fen collections remind --branch north --letters outbox --data ./books
+          fen collections quality --by branch --as-of 2026-03-31 --data ./books
+
+help-fen-collections-list = 列出逾期贷款及借款人的联系方式，逾期最久的在前
+    .after-help =
+        示例：
+          fen collections list --data ./books
+          fen collections list --branch north --days-min 31 --days-max 90 --by-amount --data ./books
+    .arg-days-min = 只看至少逾期这么多天的贷款
+    .arg-days-max = 只看至多逾期这么多天的贷款
+    .arg-product = 只看此贷款产品；可重复指定
+    .arg-officer = 只看此客户经理的贷款；"" 表示未分配
+    .arg-branch = 只看此网点的贷款；"" 表示未分配
+    .arg-amount-min = 只看未还本金不少于此金额的贷款，如 500.00
+    .arg-currency = --amount-min 的币种，ISO 4217 代码
+    .arg-by-amount = 未还本金最多的在前
+    .arg-limit = 每页的贷款笔数
+    .arg-after = { -after }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-due = 列出未来几天有应还款的贷款，最早到期的在前
+    .after-help =
+        示例：
+          fen collections due --days 3 --officer anna --data ./books
+    .arg-days = 包含营业日期之后的多少天
+    .arg-product = 只看此贷款产品；可重复指定
+    .arg-officer = 只看此客户经理的贷款；"" 表示未分配
+    .arg-branch = 只看此网点的贷款；"" 表示未分配
+    .arg-limit = 每页的贷款笔数
+    .arg-after = { -after }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-show = 查看一笔贷款的逾期情况、借款人联系方式、还款承诺和催收记录
+    .after-help =
+        示例：
+          fen collections show 100 --data ./books
+    .arg-LOAN = { -loan }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-assign = 把贷款分配给客户经理和网点
+    .after-help =
+        示例：
+          fen collections assign 100 101 --officer anna --branch north --data ./books
+    .arg-LOAN = 贷款号
+    .arg-officer = 客户经理；"" 表示取消
+    .arg-branch = 网点；"" 表示取消
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-note = 记录与借款人的一次联系。记录属于个人信息，随客户一并删除
+    .after-help =
+        示例：
+          fen collections note 100 "Stall closed for a week; will pay on Friday" --author anna --data ./books
+    .arg-LOAN = { -loan }
+    .arg-TEXT = 记录内容
+    .arg-author = 联系借款人的催收员
+    .arg-id = 此记录的编号；有了它，重复执行只记一次 [默认：新编号]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-promise = 记录借款人的还款承诺。承诺日日结时标记为履约或违约
+    .after-help =
+        示例：
+          fen collections promise 100 300.00 2026-04-10 --data ./books
+    .arg-LOAN = { -loan }
+    .arg-AMOUNT = { -loan-amount }
+    .arg-DATE = 最迟还款日
+    .arg-id = 此承诺的编号；有了它，重复执行只记一次 [默认：新编号]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-remind = 提醒所选贷款的借款人：在变更流中发布事件，并可生成提醒函
+    .after-help =
+        示例：
+          fen collections remind --days-min 7 --letters outbox --data ./books
+          fen collections remind --due-within 3 --data ./books
+
+        每笔贷款每个营业日至多产生一个提醒事件，因此可以放心重复执行。
+    .arg-days-min = 只看至少逾期这么多天的贷款
+    .arg-days-max = 只看至多逾期这么多天的贷款
+    .arg-product = 只看此贷款产品；可重复指定
+    .arg-officer = 只看此客户经理的贷款；"" 表示未分配
+    .arg-branch = 只看此网点的贷款；"" 表示未分配
+    .arg-due-within = 提醒未来 N 天到期的还款，而不是逾期款项
+    .arg-letters = 同时为每笔贷款生成 PDF 提醒函，写入此文件夹
+    .arg-language = { -language }
+    .arg-files = { -paper-files }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-quality = 查看当前或以往月末的 PAR 30、PAR 90、回收率和发生额
+    .after-help =
+        示例：
+          fen collections quality --by officer --data ./books
+          fen collections quality --as-of 2026-03-31 --months 11 --data ./books
+
+        PAR 30 是逾期超过 30 天的贷款的未还本金占全部未还本金的比例。回收率是当月收到的本息占当月首次到期本息的比例。
+    .arg-months = 同时显示此前这么多个月末
+    .arg-by = 分组方式
+    .arg-as-of = 已日结的月末，如 2026-03-31 [默认：当前]
+    .arg-product = 只看此贷款产品；可重复指定
+    .arg-officer = 只看此客户经理的贷款；"" 表示未分配
+    .arg-branch = 只看此网点的贷款；"" 表示未分配
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-roll-rates = 查看贷款在一个月内在各逾期档之间的迁徙
+    .after-help =
+        示例：
+          fen collections roll-rates --as-of 2026-03-31 --data ./books
+    .arg-months = 同时显示此前这么多个月末
+    .arg-by = 分组方式
+    .arg-as-of = 已日结的月末，如 2026-03-31 [默认：当前]
+    .arg-product = 只看此贷款产品；可重复指定
+    .arg-officer = 只看此客户经理的贷款；"" 表示未分配
+    .arg-branch = 只看此网点的贷款；"" 表示未分配
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-collections-vintages = 按账龄查看各月新放贷款的逾期和核销
+    .after-help =
+        示例：
+          fen collections vintages --by product --data ./books
+    .arg-by = 分组方式
+    .arg-as-of = 已日结的月末，如 2026-03-31 [默认：当前]
+    .arg-product = 只看此贷款产品；可重复指定
+    .arg-officer = 只看此客户经理的贷款；"" 表示未分配
+    .arg-branch = 只看此网点的贷款；"" 表示未分配
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
 help-fen-console = 打开网页控制台：给出一次性登录链接
     .arg-certificates = { -account-certificates }
 
@@ -832,6 +982,32 @@ help-fen-gl-close = 月末、季末或年末结账，此后不能再计入该期
     .arg-certificates = { -account-certificates }
     .arg-rates = 全年各日的汇率：CSV，含 currency、rate 和 date 列
     .arg-preview = 只显示将要入账的内容，不入账
+
+help-fen-gl-post = 录入有多行分录和摘要的手工记账凭证
+    .after-help =
+        示例：
+          fen gl post --debit 53=800.00 --debit 54=200.00 --credit 1=1000.00 --narrative "Rent and power for March" --id 700 --data ./books
+          fen reverse 700 --data ./books
+
+        各行在营业日期全部入账或全部不入账。`fen reverse` 加凭证编号可整笔冲正。权限启用时，两者都由第二人审批。在集群上，超过两行的凭证的账户须在同一分片。
+        退出码：0 已入账，1 被拒绝。
+    .arg-debit = 借记的账户和金额，如 53=800.00；每行指定一次
+    .arg-credit = 贷记的账户和金额；每行指定一次
+    .arg-narrative = 摘要，最多 140 个字符
+    .arg-id = 此凭证的编号；有了它，重复执行只记一次 [默认：新编号，入账后显示]
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-gl-vouchers = 列出一段期间的手工记账凭证
+    .after-help =
+        示例：
+          fen gl vouchers 2026-03-01 2026-03-31 --data ./books
+    .arg-FROM = { -from }
+    .arg-TO = { -to }
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
 
 help-fen-gl-adjust = 补记计入已日结日子的分录，如审计调整
     .after-help =

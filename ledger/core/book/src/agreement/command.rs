@@ -8,6 +8,7 @@ use super::lending::DecidedLoan;
 use super::status::AgreementStatus;
 use crate::clearing::{POSTING_STEPS, step_id};
 use crate::codec::{Reader, Writer};
+use crate::collections::CollectionOrder;
 use crate::customer::CustomerRecord;
 use crate::decision::CreditDecision;
 use crate::deposit::product::DepositProduct;
@@ -61,6 +62,7 @@ const REACTIVATE: u8 = 13;
 const VALUE_AND_CORRECT: u8 = 14;
 const RECEIVABLE: u8 = 30;
 const MICROFINANCE: u8 = 50;
+const COLLECTIONS: u8 = 60;
 
 /// An adjustment of interest that is already posted, in minor units: positive if too little was posted,
 /// negative if too much.
@@ -163,6 +165,8 @@ pub enum AgreementAction {
     EndSweep,
     /// Reactivates a dormant account after the customer has made contact, which allows payments again.
     Reactivate,
+    /// An operation on the collection case of one of the account's loans.
+    Collections(CollectionOrder),
     /// Sets the customer record, which governs all of the customer's accounts.
     SetCustomer(Box<CustomerRecord>),
     /// Closes an accounting period bank-wide: value dates up to this day are no longer accepted.
@@ -202,6 +206,7 @@ impl AgreementAction {
             | Self::EndSweep
             | Self::Microfinance(_)
             | Self::Reactivate
+            | Self::Collections(_)
             | Self::Decide(_)
             | Self::WithdrawConsent { .. }
             | Self::SetCustomer(_)
@@ -374,6 +379,7 @@ impl AgreementCommand {
             | AgreementAction::EndSweep
             | AgreementAction::Microfinance(_)
             | AgreementAction::Reactivate
+            | AgreementAction::Collections(_)
             | AgreementAction::ClosePeriod { .. }
             | AgreementAction::ReopenPeriod { .. }
             | AgreementAction::Decide(_)
@@ -453,6 +459,10 @@ impl Writer {
             }
             AgreementAction::EndSweep => self.u8(END_SWEEP),
             AgreementAction::Reactivate => self.u8(REACTIVATE),
+            AgreementAction::Collections(order) => {
+                self.u8(COLLECTIONS);
+                self.collection_order(order);
+            }
             AgreementAction::SetCustomer(record) => {
                 self.u8(SET_CUSTOMER);
                 self.customer_record(record);
@@ -496,6 +506,7 @@ impl Reader<'_> {
             MICROFINANCE => AgreementAction::Microfinance(self.microfinance()?),
             END_SWEEP => AgreementAction::EndSweep,
             REACTIVATE => AgreementAction::Reactivate,
+            COLLECTIONS => AgreementAction::Collections(self.collection_order()?),
             SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.customer_record()?)),
             CLOSE_PERIOD => AgreementAction::ClosePeriod { through: self.day()? },
             REOPEN_PERIOD => AgreementAction::ReopenPeriod { from: self.day()? },

@@ -109,6 +109,22 @@ named! {
         CustomerHasALoan = 213, "customer_has_a_loan";
         /// The customer owes a receivable or holds a part of one.
         CustomerHasAReceivable = 214, "customer_has_a_receivable";
+        /// Collections need behaviour version 6.
+        CollectionsNeedAnUpgrade = 600, "collections_need_an_upgrade";
+        /// The loan does not exist, or belongs to another account.
+        AccountHasNoSuchLoan = 601, "account_has_no_such_loan";
+        /// The name of an officer or a branch is too long, or has control characters or surrounding spaces.
+        OfficerOrBranchIsInvalid = 602, "officer_or_branch_is_invalid";
+        /// The book has reached its maximum of 65,535 combinations of officer and branch.
+        TooManyOfficers = 603, "too_many_officers";
+        /// The promised amount is zero, or larger than any loan.
+        PromisedAmountOutOfRange = 604, "promised_amount_out_of_range";
+        /// The loan has a promise with this id and a different amount or date.
+        ExistsWithDifferentPromise = 605, "exists_with_different_promise";
+        /// The promised date is before the business date, or more than 366 days after it.
+        PromisedDateOutOfRange = 606, "promised_date_out_of_range";
+        /// The loan is undrawn, repaid, sold, charged off or written off.
+        LoanHasNothingToCollect = 607, "loan_has_nothing_to_collect";
         /// An identical operation was already applied.
         Exists = 200, "exists";
         /// The operation succeeded.

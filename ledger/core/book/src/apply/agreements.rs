@@ -62,6 +62,9 @@ impl Book {
                 }
                 AgreementAction::EndSweep => self.end_sweep(operation.account_id),
                 AgreementAction::Reactivate => self.reactivate(operation.account_id),
+                AgreementAction::Collections(order) => {
+                    self.apply_collection_order(operation.account_id, order)
+                }
                 AgreementAction::SetCustomer(record) => self.set_customer(operation.account_id, record),
                 AgreementAction::ClosePeriod { through } => self.close_period(*through),
                 AgreementAction::ReopenPeriod { from } => self.reopen_period(*from),

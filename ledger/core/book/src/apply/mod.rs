@@ -8,6 +8,7 @@
 
 mod agreements;
 mod chain_ends;
+mod collections;
 mod customers;
 mod decisions;
 mod deposits;

@@ -224,6 +224,7 @@ impl Loans {
             events: self.register.events_of(slot, accounts),
             posted,
             unbilled,
+            first_unpaid_on: None,
             subsidy_held: Money::ZERO,
             behaviour: record.behaviour(),
             event_behaviours: self.register.event_behaviours_of(slot),
@@ -386,6 +387,7 @@ impl Loans {
             compact: ordinary.and_then(|ordinary| CompactState::from_lifecycle(&state_of, &ordinary, as_of)),
             unbilled: state_of.unbilled(product, as_of),
             subsidy_held: state_of.subsidy_reserved(),
+            first_unpaid_on: state_of.first_unpaid_on(),
         })
     }
 
@@ -493,6 +495,7 @@ impl Loans {
             let delta = evaluation.subsidy_held - loan.subsidy_held;
             record.set_folded(evaluation.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
             (loan.posted, loan.behaviour) = (evaluation.position, self.behaviour);
+            loan.first_unpaid_on = evaluation.first_unpaid_on;
             (loan.unbilled, loan.subsidy_held) = (evaluation.unbilled.clone(), evaluation.subsidy_held);
             let (product_id, account_id) = (loan.product_id, loan.account_id);
             self.register.insert_folded(slot, loan);
@@ -574,4 +577,6 @@ pub(crate) struct LoanEvaluation {
     pub(crate) unbilled: Unbilled,
     /// The part of the borrower's subsidy cap that the loan uses.
     pub(crate) subsidy_held: Money,
+    /// The due date of the oldest unsettled row, if the loan is open.
+    pub(crate) first_unpaid_on: Option<Day>,
 }

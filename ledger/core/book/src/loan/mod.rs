@@ -36,6 +36,7 @@ pub mod money;
 pub mod order;
 mod owed;
 mod pay;
+pub(crate) mod performance;
 pub mod portfolio;
 pub mod position;
 pub mod pricing;

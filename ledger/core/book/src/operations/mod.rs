@@ -22,6 +22,7 @@
 mod table;
 
 use crate::agreement::command::{AgreementAction, Correction};
+use crate::collections::{CollectionAction, CollectionOrder};
 use crate::loan::order::LoanAction;
 use crate::microfinance::MicrofinanceAction;
 use crate::receivables::order::{ReceivableAction, ReceivableOrder};
@@ -52,6 +53,8 @@ pub enum OperationArea {
     Restrictions,
     /// Accounting periods.
     Periods,
+    /// Collection cases of loans.
+    Collections,
     /// Credit decisions and consents.
     CreditDecisions,
     /// Receivables.
@@ -66,6 +69,7 @@ impl OperationArea {
         match self {
             Self::Loans => &["id", "loan_id", "effective_on"],
             Self::Receivables => &["id"],
+            Self::Collections => &["account_id"],
             Self::Microfinance
             | Self::Deposits
             | Self::Restrictions

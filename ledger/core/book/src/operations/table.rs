@@ -261,6 +261,29 @@ AgreementAction {
         example: r#""account_id":1,"level":2"#,
         note: "once for each account of the customer",
     }
+    /// Assigns a loan to an officer and a branch.
+    AssignLoan "assign_loan" Lend Never {
+        action: AgreementAction::Collections(CollectionOrder { act: CollectionAction::Assign { .. }, .. }) => 0,
+        area: Collections, routing: Account,
+        fields: &["loan_id", "officer", "branch"],
+        example: r#""account_id":1,"loan_id":100,"officer":"anna","branch":"north""#,
+        note: "an omitted field keeps its value, and an empty one removes it",
+    }
+    /// Records a borrower's promise to pay.
+    PromiseToPay "promise_to_pay" TakeRepayments Never {
+        action: AgreementAction::Collections(CollectionOrder { act: CollectionAction::Promise { .. }, .. }) => 0,
+        area: Collections, routing: Account,
+        fields: &["loan_id", "id", "amount", "due_on"],
+        example: r#""account_id":1,"loan_id":100,"id":600,"amount":"1000","due_on":"2026-04-01""#,
+    }
+    /// Records a reminder to a borrower, and publishes it in the change feed.
+    Remind "remind" TakeRepayments Never {
+        action: AgreementAction::Collections(CollectionOrder { act: CollectionAction::Remind, .. }) => 0,
+        area: Collections, routing: Account,
+        fields: &["loan_id"],
+        example: r#""account_id":1,"loan_id":100"#,
+        note: "at most once per loan and business day",
+    }
     /// Closes a month or quarter to further value dates.
     ClosePeriod "close_period" RunNodes Never {
         action: AgreementAction::ClosePeriod { .. } => 0,

@@ -54,6 +54,8 @@ fn of_agreement(operation: &AgreementAction) -> &'static [Act] {
         AgreementAction::Microfinance(_) => &[],
         AgreementAction::SetSweep(_) => &[Act::SetSweep],
         AgreementAction::EndSweep => &[Act::EndSweep],
+        // These move no money, and no customer state restricts them.
+        AgreementAction::Collections(_) => &[],
         AgreementAction::SetRule(_) => &[Act::SetRule],
         AgreementAction::EndRule => &[Act::EndRule],
         AgreementAction::Hold { .. } => &[Act::Hold],

@@ -48,8 +48,14 @@ impl Book {
         let Some(target) = Day::from_number(through.get()).and_then(|day| day.plus_days(1)) else {
             return reply(self, LoanStatus::DateOutOfRange, true, 0);
         };
+        // A month-end has a budget of its own, so that `loans_max` does not affect where it pauses.
+        let (was_recording, mut month_end_budget) = (self.collections.recording().is_some(), CHUNK_LOANS);
+        if !self.resume_month_end(&mut month_end_budget) {
+            return reply(self, LoanStatus::Created, false, 0);
+        }
         if self.loans.business_date.is_some_and(|today| target <= today) {
-            return reply(self, LoanStatus::DayAlreadyClosed, true, 0);
+            let status = if was_recording { LoanStatus::Created } else { LoanStatus::DayAlreadyClosed };
+            return reply(self, status, true, 0);
         }
         let skips_too_far = |today: Day| i64::from(today.days_until(target)) > DAYS_AT_ONCE_MAX;
         if self.loans.business_date.is_some_and(skips_too_far) {
@@ -61,7 +67,8 @@ impl Book {
         let requested = usize::try_from(loans_max).unwrap_or(usize::MAX);
         let mut budget = if requested == 0 { CHUNK_LOANS } else { requested.min(CHUNK_LOANS) };
         while let Some(day) = self.next_day_to_start().filter(|day| *day <= target) {
-            if budget == 0 {
+            let previous_day = day.plus_days(-1).unwrap_or(day);
+            if !self.close_collections_before(previous_day, timestamp, &mut month_end_budget) || budget == 0 {
                 assert!(timestamp <= last, "a chunk stays within its timestamp range");
                 return reply(self, LoanStatus::Created, false, loans);
             }
@@ -101,6 +108,9 @@ impl Book {
             }
         }
         assert!(timestamp <= last, "a chunk stays within its timestamp range");
+        if !self.close_collections_before(target, timestamp, &mut month_end_budget) {
+            return reply(self, LoanStatus::Created, false, loans);
+        }
         self.loans.business_date = Some(target);
         // A bank's first business day starts at midnight, as it does for a first loan.
         let starts_at_midnight = self.behaviour().starts_first_day_at_midnight();

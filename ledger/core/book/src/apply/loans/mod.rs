@@ -132,6 +132,7 @@ impl Book {
             return Outcome { timestamp, status };
         }
         self.loans.fill_defaults(operation, timestamp);
+        self.record_month_end_of(operation.loan_id);
         self.resolve_due_amount(operation);
         let planner = Planner {
             loans: &self.loans,

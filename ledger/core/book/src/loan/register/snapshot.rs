@@ -435,6 +435,7 @@ impl Loans {
         let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;
         (loan.posted, loan.unbilled) = (outlook.position, outlook.unbilled);
         loan.subsidy_held = outlook.subsidy_held;
+        loan.first_unpaid_on = outlook.first_unpaid_on;
         Some(loan)
     }
 
