@@ -12,6 +12,7 @@ mod membership_change;
 mod prepare;
 mod ready;
 mod rebalance;
+mod recover_shard;
 mod restart;
 mod seed;
 mod sites;
@@ -60,6 +61,7 @@ enum Command {
     Restore(backup::Restore),
     Seed(seed::Seed),
     Archive(archive::Archive),
+    RecoverShard(recover_shard::RecoverShard),
     Follow(sites::Follow),
     Promote(sites::promote::Promote),
     Fence(sites::fence::Fence),
@@ -346,6 +348,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Backup(options) => backup::back_up(options, json)?,
         Command::Restore(options) => backup::restore(options, json)?,
         Command::Archive(options) => archive::show(options, json)?,
+        Command::RecoverShard(options) => recover_shard::run(options, json)?,
         Command::Follow(options) => sites::follow(options, json)?,
         Command::Promote(options) => sites::promote::run(options, json)?,
         Command::Switchover(options) => sites::switchover::run(options, json)?,

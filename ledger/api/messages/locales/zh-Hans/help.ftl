@@ -439,6 +439,11 @@ help-fen-cluster-restore =
 help-fen-cluster-archive =
     .arg-key-command = { -key-command }
 
+help-fen-cluster-recover-shard =
+    .arg-key-command = { -key-command }
+    .arg-endpoint = { -endpoint }
+    .arg-certificates = { -certificates }
+
 help-fen-cluster-follow =
     .arg-key-command = { -key-command }
 
