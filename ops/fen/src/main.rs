@@ -107,6 +107,7 @@ mod receivable;
 mod relay;
 mod rule;
 mod schedule;
+mod screening;
 mod search;
 mod start;
 mod statement;
@@ -202,6 +203,7 @@ enum Command {
     Reverse(transfer::Reverse),
     Rule(rule::Arguments),
     Schedule(schedule::Arguments),
+    Screening(screening::Arguments),
     Search(search::Arguments),
     Start(start::Arguments),
     Statement(statement::Arguments),
@@ -343,6 +345,7 @@ fn run(fen: &Fen) -> Result<Exit, Failure> {
         Command::Reverse(arguments) => transfer::reverse(arguments, fen.json),
         Command::Rule(arguments) => rule::run(arguments, fen.json),
         Command::Schedule(arguments) => schedule::run(arguments),
+        Command::Screening(arguments) => screening::run(arguments, fen.json),
         Command::Search(arguments) => search::run(arguments, fen.json),
         Command::Start(arguments) => start::run(arguments),
         Command::Statement(arguments) => statement::run(arguments, fen.json),

@@ -45,6 +45,7 @@ mod rest;
 mod rest_schemas;
 mod rights;
 mod schedule;
+mod screening;
 mod search;
 mod security;
 mod statement;

@@ -1,7 +1,8 @@
 //! Requests to the customer file. They are the same for a local directory and for a cluster.
 
 use crate::details::CustomerDetails;
-use crate::sealed::BUCKETS;
+use crate::sealed::{BUCKETS, EntryKind, SealedEntry};
+use data_encoding::BASE64;
 use fen_connection::ConnectionError;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -176,6 +177,33 @@ fn response_mismatch() -> ConnectionError {
 }
 
 impl dyn CustomerFile + '_ {
+    /// Passes the details of every customer who is not erased to `visit`, in no particular order. On a cluster, this
+    /// needs the permission to take backups.
+    ///
+    /// # Errors
+    /// See [`CustomerFile::execute`].
+    pub fn for_each_customer(
+        &self,
+        visit: &mut dyn FnMut(u64, CustomerDetails),
+    ) -> Result<(), ConnectionError> {
+        let corrupt = |error: std::io::Error| {
+            ConnectionError::Unreachable(format!("cannot read the customer file: {error}"))
+        };
+        let mut cursor = Some(0);
+        while let Some(current) = cursor {
+            let page = self.export(current)?;
+            let bytes =
+                BASE64.decode(page.entries.as_bytes()).map_err(std::io::Error::other).map_err(corrupt)?;
+            for entry in SealedEntry::decode_all(&bytes).map_err(corrupt)? {
+                if entry.kind == EntryKind::Customer && !entry.is_erased() {
+                    visit(entry.number, entry.open().map_err(corrupt)?);
+                }
+            }
+            cursor = page.next;
+        }
+        Ok(())
+    }
+
     /// Looks up the names of these customers. Customers without an entry are omitted.
     ///
     /// # Errors

@@ -2059,6 +2059,35 @@ help-fen-trial-balance = 打印试算平衡表，并检查借贷是否平衡
     .arg-certificates = { -account-certificates }
     .arg-as-of = 截至此营业日期日终 [默认：当前]
 
+help-fen-screening = 按制裁名单筛查名称和客户
+    .after-help =
+        示例：
+          fen screening check "Boris Vetrov" --list sdn.xml --list consolidated.xml
+          fen screening customers --list sdn.xml --data ./books
+          fen screening compare pairs.csv
+
+help-fen-screening-check = 筛查一个名称。未通过时退出码为 1
+    .after-help =
+        示例：
+          fen screening check "Boris Vetrov" --list sdn.xml --list consolidated.xml
+    .arg-NAME = 个人或机构的名称，可使用任何文字
+    .arg-list = 联合国、OFAC 或本行的制裁名单。可重复此选项以使用多份名单
+
+help-fen-screening-customers = 筛查所有客户的名称。有客户未通过时退出码为 1
+    .after-help =
+        示例：
+          fen screening customers --list sdn.xml --data ./books
+    .arg-list = 联合国、OFAC 或本行的制裁名单。可重复此选项以使用多份名单
+    .arg-data = { -data }
+    .arg-endpoint = { -account-endpoint }
+    .arg-certificates = { -account-certificates }
+
+help-fen-screening-compare = 为成对的名称评分，每对输出一行 JSON
+    .after-help =
+        示例：
+          fen screening compare pairs.csv
+    .arg-PAIRS = 含 `query` 和 `candidate` 两列的 CSV 文件
+
 help-fen-turnover = 按币种和代码统计转账金额和笔数，可合计或按日
     .after-help =
         示例：

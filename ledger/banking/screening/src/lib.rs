@@ -1,0 +1,36 @@
+//! Sanctions screening and Verification of Payee.
+//!
+//! ```text
+//! text -> name.rs      words in ASCII, without titles and legal forms
+//!      -> spelling.rs  a spelling that ignores transliteration conventions; the similarity of two words
+//!      -> matcher.rs   the best pairing of two names' words, as a score from 0 to 1,000
+//! file -> lists.rs     the entries of a UN, OFAC or bank list
+//!      -> screener.rs  an index that finds the entries that can match; clear, review or block
+//! ```
+//!
+//! ```
+//! use fen_screening::{Name, PayeeMatch, score, verify_payee, MATCH_SCORE};
+//!
+//! assert!(score(&Name::new("Muhammad al-Hasan"), &Name::new("AL HASSAN, Mohammed")) >= MATCH_SCORE);
+//! assert_eq!(verify_payee("Ms Zoë Müller", "Muller, Zoe"), PayeeMatch::Match);
+//! ```
+//!
+//! **Invariants.** A result depends only on the names, the lists and the release: there is no floating point, clock
+//! or randomness. Scores are symmetric. The index finds every entry that a comparison with all entries would find.
+//!
+//! **Not implemented.** Dates of birth, nationalities and identity numbers are not compared. Names are not
+//! translated, and Japanese kanji are read as Chinese.
+
+mod dictionary;
+mod lists;
+mod matcher;
+mod name;
+mod screener;
+mod spelling;
+#[cfg(test)]
+mod tests;
+
+pub use lists::{ListEntry, ListError, ListFormat, ListedName, SanctionsList};
+pub use matcher::{MATCH_SCORE, PayeeMatch, SCORE_MAX, score, verify_payee};
+pub use name::Name;
+pub use screener::{ListHit, Screener, ScreeningOutcome, ScreeningResult};

@@ -1,0 +1,110 @@
+//! Reads sanctions lists. The format is detected from the content.
+//!
+//! **Invariant.** A list is read completely or rejected: a lost entry would make a sanctioned name clear.
+
+mod csv;
+mod xml;
+
+use serde::Serialize;
+use sha2::{Digest as _, Sha256};
+
+/// The format of a list's file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ListFormat {
+    /// The consolidated list of the UN Security Council, in XML.
+    UnXml,
+    /// OFAC's `sdn.xml` or `consolidated.xml`.
+    OfacXml,
+    /// OFAC's `sdn.csv`, which has no aliases, or `alt.csv`, which has only aliases.
+    OfacCsv,
+    /// A CSV file with the column `name`, and optionally `id` and `aliases`.
+    BankCsv,
+}
+
+/// A name or an alias of a listed party.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ListedName {
+    /// The name as published.
+    pub text: String,
+    /// Whether the publisher marks the alias as too common to identify the party.
+    pub is_weak: bool,
+}
+
+/// A listed person, organisation or vessel.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct ListEntry {
+    /// The publisher's reference.
+    pub id: String,
+    /// The names and aliases. There is at least one.
+    pub names: Vec<ListedName>,
+}
+
+impl ListEntry {
+    fn add_name(&mut self, text: &str, is_weak: bool) {
+        if !text.trim().is_empty() {
+            self.names.push(ListedName { text: text.trim().to_owned(), is_weak });
+        }
+    }
+}
+
+/// The reason why a list cannot be used.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ListError {
+    /// The file is not well-formed XML or CSV.
+    #[error("the list is malformed: {0}")]
+    Malformed(String),
+    /// The file is in none of the supported formats.
+    #[error(
+        "unknown list format: {0}; expected the UN's XML, OFAC's sdn.xml, sdn.csv or alt.csv, or CSV with a column `name`"
+    )]
+    UnknownFormat(String),
+    /// An entry has no name.
+    #[error("entry {0} has no name")]
+    Unnamed(String),
+    /// The file has another number of entries than it declares.
+    #[error("the list declares {declared} entries but has {found}; download it again")]
+    Incomplete {
+        /// The number that the file states.
+        declared: String,
+        /// The number of entries in the file.
+        found: usize,
+    },
+    /// There are no entries.
+    #[error("the list has no entries")]
+    Empty,
+}
+
+/// A sanctions list.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SanctionsList {
+    /// The SHA-256 hash of the file, in hexadecimal.
+    pub hash: String,
+    /// The file's format.
+    pub format: ListFormat,
+    /// The entries, in the file's order.
+    pub entries: Vec<ListEntry>,
+}
+
+impl SanctionsList {
+    /// Parses the content of a file.
+    ///
+    /// # Errors
+    /// Returns an error if any part of the file cannot be read, or if it has no entries.
+    pub fn parse(file: &[u8]) -> Result<Self, ListError> {
+        let content = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file).trim_ascii_start();
+        if content.is_empty() {
+            return Err(ListError::Empty);
+        }
+        let (format, entries) =
+            if content.starts_with(b"<") { xml::parse(content)? } else { csv::parse(file)? };
+        if let Some(entry) = entries.iter().find(|entry| entry.names.is_empty()) {
+            return Err(ListError::Unnamed(entry.id.clone()));
+        }
+        if entries.is_empty() {
+            return Err(ListError::Empty);
+        }
+        Ok(Self { hash: format!("{:x}", Sha256::digest(file)), format, entries })
+    }
+}

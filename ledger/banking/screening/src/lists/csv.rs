@@ -1,0 +1,65 @@
+//! Reads OFAC's CSV files, which have no header, and a bank's own list.
+
+use super::{ListEntry, ListError, ListFormat};
+use fen_tabular::{HeaderRow, Table, TableConfig};
+use std::fmt::Display;
+
+/// OFAC's marker for an empty cell.
+const OFAC_NULL: &str = "-0-";
+/// The number of columns of `sdn.csv`, and the one that has the name.
+const OFAC_ENTRIES: (usize, usize) = (12, 1);
+/// The same for `alt.csv`.
+const OFAC_ALIASES: (usize, usize) = (5, 3);
+
+fn malformed(error: impl Display) -> ListError {
+    ListError::Malformed(error.to_string())
+}
+
+pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListError> {
+    let first_line = String::from_utf8_lossy(file.split(|byte| *byte == b'\n').next().unwrap_or_default());
+    if first_line.starts_with(|first: char| first.is_ascii_digit()) && first_line.contains(OFAC_NULL) {
+        // OFAC ends its files with an MS-DOS end-of-file character.
+        let file = file.trim_ascii_end();
+        Ok((ListFormat::OfacCsv, parse_ofac(file.strip_suffix(b"\x1a").unwrap_or(file))?))
+    } else {
+        Ok((ListFormat::BankCsv, parse_own(file)?))
+    }
+}
+
+fn parse_ofac(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
+    let config = TableConfig { header: HeaderRow::None, delimiter: Some(b','), ..TableConfig::default() };
+    let (mut table, mut entries) = (Table::open(file, &config).map_err(malformed)?, Vec::new());
+    while let Some(row) = table.next_row().map_err(malformed)? {
+        let width = row.cells().count();
+        let layout = [OFAC_ENTRIES, OFAC_ALIASES].into_iter().find(|(columns, _)| *columns == width);
+        let (_, name) = layout
+            .ok_or_else(|| ListError::UnknownFormat(format!("line {} has {width} columns", row.line())))?;
+        let mut entry = ListEntry { id: row.cell(0).to_owned(), names: Vec::new() };
+        entry.add_name(row.cell(name).trim_start_matches(OFAC_NULL), false);
+        entries.push(entry);
+    }
+    Ok(entries)
+}
+
+fn parse_own(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
+    let config =
+        TableConfig { columns: vec!["name".to_owned()], allow_short_rows: true, ..TableConfig::default() };
+    let mut table = Table::open(file, &config).map_err(malformed)?;
+    let [name, id, aliases] = ["name", "id", "aliases"].map(|column| table.column(column).map_err(malformed));
+    let name = name?
+        .ok_or_else(|| ListError::UnknownFormat(format!("the columns are {}", table.header().join(", "))))?;
+    let (id, aliases, mut entries) = (id?, aliases?, Vec::new());
+    while let Some(row) = table.next_row().map_err(malformed)? {
+        let id = id.map(|column| row.cell(column)).filter(|id| !id.is_empty());
+        let mut entry = ListEntry {
+            id: id.map_or_else(|| format!("line {}", row.line()), str::to_owned),
+            names: Vec::new(),
+        };
+        entry.add_name(row.cell(name), false);
+        for alias in aliases.map_or("", |column| row.cell(column)).split(';') {
+            entry.add_name(alias, false);
+        }
+        entries.push(entry);
+    }
+    Ok(entries)
+}

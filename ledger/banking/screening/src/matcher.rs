@@ -1,0 +1,198 @@
+//! Scores two names by pairing their words in any order.
+//!
+//! The score is the mean similarity of the pairs, less a penalty for each word without a partner, for different
+//! numbers and for incompatible legal forms. A word that only one name has is a middle name or a patronymic and
+//! costs little. If both names have such a word, they contradict each other.
+
+use crate::name::{Name, WordRole, WordSpan};
+use crate::spelling::EQUAL;
+use serde::Serialize;
+use std::cmp::Reverse;
+
+/// The score of names that are equal apart from case, accents, punctuation, titles and word order.
+pub const SCORE_MAX: u32 = EQUAL;
+/// The lowest score at which two names match.
+pub const MATCH_SCORE: u32 = 750;
+
+/// The similarity of a name and its nickname or national variant.
+const VARIANT: u32 = 860;
+/// The similarity of a name and its initial.
+const INITIAL: u32 = 700;
+/// The deduction for words that one name writes apart and the other together.
+const JOINED: u32 = 15;
+/// The penalty if each name has a word or a number that the other lacks.
+const CONTRADICTION: u32 = 450;
+/// The penalty for a difference that makes a match unlikely by itself.
+const MAJOR: u32 = 300;
+/// The penalty for a middle name, an optional word or a generation that only one name has.
+const MINOR: u32 = 80;
+/// The penalty for an initial, a particle or a legal form that only one name has.
+const SLIGHT: u32 = 20;
+
+/// The result of Verification of Payee.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PayeeMatch {
+    /// The names are equal apart from case, accents, punctuation, titles and word order.
+    Match,
+    /// The names probably denote the same payee. Schemes show the account's name to the payer.
+    CloseMatch,
+    /// The names differ. The account's name must not be disclosed.
+    NoMatch,
+}
+
+impl PayeeMatch {
+    /// Classifies a [`score`].
+    pub fn of(score: u32) -> Self {
+        match score {
+            SCORE_MAX => Self::Match,
+            MATCH_SCORE.. => Self::CloseMatch,
+            _ => Self::NoMatch,
+        }
+    }
+}
+
+/// Compares the name that a payer entered with the name of the account holder.
+pub fn verify_payee(entered: &str, account_holder: &str) -> PayeeMatch {
+    PayeeMatch::of(score(&Name::new(entered), &Name::new(account_holder)))
+}
+
+/// Returns the similarity of two spans, unless they are different words. Initials are not considered.
+pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
+    let is_variant = one.variant_group.is_some() && one.variant_group == other.variant_group;
+    let similarity = one.spelling.similarity(&other.spelling).max(is_variant.then_some(VARIANT))?;
+    match (one.words.count_ones(), other.words.count_ones()) {
+        (1, 1) => Some(similarity),
+        // A long string allows many edits, so joined words must be closer, and two groups must be equal.
+        (1, _) | (_, 1) => (similarity >= 880).then_some(similarity - JOINED),
+        _ => (similarity == EQUAL).then_some(similarity - JOINED),
+    }
+}
+
+/// The words that have a partner so far, as a bit mask for each name, and the sums for their mean similarity.
+#[derive(Default)]
+struct Pairing {
+    paired: [u32; 2],
+    weighted_similarity: u32,
+    weight: u32,
+}
+
+impl Pairing {
+    /// Pairs two spans, unless one of their words has a partner already.
+    fn add(&mut self, spans: [&WordSpan; 2], similarity: u32, weight: u32) {
+        if self.paired[0] & spans[0].words == 0 && self.paired[1] & spans[1].words == 0 {
+            self.paired = [self.paired[0] | spans[0].words, self.paired[1] | spans[1].words];
+            self.weighted_similarity += similarity * weight;
+            self.weight += weight;
+        }
+    }
+
+    /// Pairs similar words greedily: the most similar first, or the longest first.
+    fn of_words(names: [&Name; 2], longest_first: bool) -> Self {
+        let mut candidates = Vec::new();
+        for one in &names[0].spans {
+            for other in &names[1].spans {
+                candidates.extend(span_similarity(one, other).map(|similarity| (similarity, [one, other])));
+            }
+        }
+        let length = |spans: &[&WordSpan; 2]| spans[0].words.count_ones() + spans[1].words.count_ones();
+        candidates.sort_by_key(|(similarity, spans)| {
+            Reverse((if longest_first { length(spans) } else { 0 }, *similarity))
+        });
+        let mut pairing = Self::default();
+        for (similarity, spans) in candidates {
+            let is_significant = (0..2).any(|side| names[side].significant_words(spans[side].words) > 0);
+            pairing.add(spans, similarity, if is_significant { 2 * length(&spans) } else { 1 });
+        }
+        pairing
+    }
+
+    /// Pairs the initials of one name with words of the other. "JF" counts as two initials.
+    fn add_initials(&mut self, names: [&Name; 2], side: usize) {
+        let words = |side: usize| &names[side].spans[..names[side].roles.len()];
+        for short in
+            words(side).iter().filter(|span| span.spelling.text.len() <= 2 && !span.spelling.lacks_vowels)
+        {
+            let letters = short.spelling.text.as_bytes();
+            let is_initials = letters.len() == 1 || !letters.iter().any(|letter| b"aeiouy".contains(letter));
+            let full = names[1 - side].spans.iter().find(|span| {
+                let covered = words(1 - side).iter().filter(|word| word.words & span.words != 0);
+                span.words & self.paired[1 - side] == 0
+                    && covered
+                        .filter_map(|word| word.spelling.text.bytes().next())
+                        .eq(letters.iter().copied())
+            });
+            if let Some(full) = full.filter(|_| is_initials) {
+                self.add(if side == 0 { [short, full] } else { [full, short] }, INITIAL, 2);
+            }
+        }
+    }
+}
+
+/// Returns the penalty for the words that have no partner.
+fn word_penalty(names: [&Name; 2], paired: [u32; 2]) -> u32 {
+    let is_organisation = names[0].is_organisation || names[1].is_organisation;
+    let shared = (0..2).map(|side| names[side].significant_words(paired[side])).max().unwrap_or(0);
+    let has_more = |side: usize| names[side].roles_of(!paired[side]).any(|role| role != WordRole::Particle);
+    let cost = |role: WordRole| match role {
+        WordRole::Particle => SLIGHT,
+        WordRole::Initial if is_organisation => MAJOR,
+        WordRole::Initial if shared >= 2 => SLIGHT,
+        WordRole::Optional => MINOR,
+        WordRole::Distinctive if shared >= 2 && !is_organisation => MINOR,
+        WordRole::Business if shared >= 3 => 2 * MINOR,
+        WordRole::Initial | WordRole::Distinctive | WordRole::Business => MAJOR,
+    };
+    let unpaired: u32 = (0..2).flat_map(|side| names[side].roles_of(!paired[side])).map(cost).sum();
+    unpaired + if has_more(0) && has_more(1) { CONTRADICTION } else { 0 }
+}
+
+/// Returns the penalty for different numbers and legal forms.
+fn attribute_penalty([one, other]: [&Name; 2]) -> u32 {
+    let numbers = match (one.numbers.is_empty(), other.numbers.is_empty()) {
+        _ if one.numbers == other.numbers => 0,
+        (false, false) => CONTRADICTION,
+        _ if one.numbers.iter().chain(&other.numbers).all(|number| number == "jr" || number == "sr") => MINOR,
+        _ => MAJOR,
+    };
+    let is_compatible = |form: &crate::dictionary::LegalForm| {
+        other.legal_forms.iter().any(|other| form.is_compatible(*other))
+    };
+    let forms = match (one.legal_forms.is_empty(), other.legal_forms.is_empty()) {
+        _ if one.legal_forms == other.legal_forms => 0,
+        (false, false) if !one.legal_forms.iter().any(is_compatible) => MAJOR,
+        _ => SLIGHT,
+    };
+    numbers + forms
+}
+
+fn ordered_score(names: [&Name; 2], longest_first: bool) -> u32 {
+    let mut pairing = Pairing::of_words(names, longest_first);
+    // Initials and particles alone identify nobody, unless they are the whole name.
+    let has_evidence = |side: usize| {
+        names[side].significant_words(pairing.paired[side]) > 0
+            || names[side].roles_of(!pairing.paired[side]).next().is_none()
+    };
+    if pairing.weight == 0 || !has_evidence(0) || !has_evidence(1) {
+        return 0;
+    }
+    if !names[0].is_organisation && !names[1].is_organisation {
+        pairing.add_initials(names, 0);
+        pairing.add_initials(names, 1);
+    }
+    let penalty = word_penalty(names, pairing.paired) + attribute_penalty(names);
+    (pairing.weighted_similarity / pairing.weight).saturating_sub(penalty)
+}
+
+/// Returns how likely two names are to denote the same person or organisation, from 0 to [`SCORE_MAX`]. They match
+/// from [`MATCH_SCORE`].
+pub fn score(one: &Name, other: &Name) -> u32 {
+    // A fixed order makes ties between pairings independent of the order of the arguments.
+    let is_ordered = one
+        .spans
+        .iter()
+        .map(|span| &span.spelling.text)
+        .le(other.spans.iter().map(|span| &span.spelling.text));
+    let names = if is_ordered { [one, other] } else { [other, one] };
+    ordered_score(names, false).max(ordered_score(names, true))
+}

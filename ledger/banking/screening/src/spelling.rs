@@ -1,0 +1,249 @@
+//! Compares words regardless of the convention by which they were transliterated.
+//!
+//! A word has a *sound*, in which each common digraph is one letter, and one or more *skeletons*, which keep only
+//! the classes of its consonants. Two words are similar if their skeletons differ in at most one consonant and
+//! the weighted edit distance of their sounds is small for their length. Arabic and Hebrew omit most vowels, so
+//! words in those scripts are compared by skeleton alone.
+//!
+//! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
+
+/// The similarity of equal words.
+pub(crate) const EQUAL: u32 = 1_000;
+/// The similarity of words that differ only by convention, such as Chaikovsky and Tschaikowski.
+const SAME_SOUND: u32 = 960;
+/// The similarity of words with equal consonants, if one was written without vowels.
+const SAME_CONSONANTS: u32 = 900;
+/// The cost of an edit that no convention explains.
+const TYPO: u32 = 100;
+/// The shortest skeleton that may differ by a consonant from that of a similar word.
+const FUZZY_SKELETON_MIN: usize = 4;
+
+/// Digraphs and their sounds, longest first. `S` is "sh" and `C` is "ch".
+const DIGRAPHS: [(&str, &str); 31] = [
+    ("shch", "S"),
+    ("tsch", "C"),
+    ("dzh", "j"),
+    ("sch", "S"),
+    ("tch", "C"),
+    ("chr", "kr"),
+    ("sh", "S"),
+    ("sz", "S"),
+    ("ch", "C"),
+    ("cz", "C"),
+    ("zh", "j"),
+    ("dj", "j"),
+    ("kh", "h"),
+    ("gh", "g"),
+    ("th", "t"),
+    ("dh", "d"),
+    ("ph", "f"),
+    ("ck", "k"),
+    ("ts", "z"),
+    ("tz", "z"),
+    ("ce", "se"),
+    ("ci", "si"),
+    ("ou", "u"),
+    ("oo", "u"),
+    ("ee", "i"),
+    ("ue", "u"),
+    ("oe", "o"),
+    ("c", "k"),
+    ("q", "k"),
+    ("x", "ks"),
+    ("y", "i"),
+];
+
+/// A word, prepared for comparison.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Spelling {
+    /// The word in lower-case ASCII.
+    pub(crate) text: String,
+    /// Whether the original script omits vowels.
+    pub(crate) lacks_vowels: bool,
+    sound: Vec<u8>,
+    /// The skeletons of all readings, each followed by the variants that lack one consonant.
+    keys: Vec<Vec<u8>>,
+    skeletons: Vec<Vec<u8>>,
+}
+
+fn is_vowel(letter: u8) -> bool {
+    matches!(letter, b'a' | b'e' | b'i' | b'o' | b'u')
+}
+
+fn sound_of(text: &str, lacks_vowels: bool) -> Vec<u8> {
+    let (mut sound, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
+    while let Some((&letter, after)) = rest.split_first() {
+        if let Some((digraph, replacement)) =
+            DIGRAPHS.iter().find(|(digraph, _)| rest.starts_with(digraph.as_bytes()))
+        {
+            sound.extend(replacement.bytes());
+            rest = &rest[digraph.len()..];
+            continue;
+        }
+        let ends_syllable = sound.last().is_some_and(|last| is_vowel(*last))
+            && after.first().is_none_or(|next| !is_vowel(*next));
+        match letter {
+            b'j' if ends_syllable && !lacks_vowels => sound.push(b'i'),
+            b'h' if ends_syllable && after.is_empty() && !lacks_vowels => {}
+            b'w' if !lacks_vowels => sound.push(b'v'),
+            _ => sound.push(letter),
+        }
+        rest = after;
+    }
+    sound.dedup();
+    sound
+}
+
+/// Returns the skeletons of a sound. "j", "ch" and the Arabic "w" have several readings.
+fn skeletons_of(sound: &[u8]) -> Vec<Vec<u8>> {
+    let readings = |letter: u8, all: &'static [u8]| if sound.contains(&letter) { all } else { &all[..1] };
+    let mut skeletons = Vec::new();
+    for &j in readings(b'j', b"ks-") {
+        for &ch in readings(b'C', b"shk") {
+            for &w in readings(b'w', b"f-") {
+                let class = |letter: &u8| match *letter {
+                    b'j' => j,
+                    b'C' => ch,
+                    b'w' => w,
+                    b'p' => b'b',
+                    b'd' => b't',
+                    b'g' => b'k',
+                    b'v' => b'f',
+                    b'z' | b'S' => b's',
+                    vowel if is_vowel(vowel) => b'-',
+                    other => other,
+                };
+                let mut skeleton: Vec<u8> = sound.iter().map(class).filter(|class| *class != b'-').collect();
+                skeleton.dedup();
+                if skeleton.len() > 1 && skeleton.ends_with(b"h") {
+                    skeleton.pop();
+                }
+                skeletons.push(skeleton);
+            }
+        }
+    }
+    skeletons.sort_unstable();
+    skeletons.dedup();
+    skeletons
+}
+
+fn substitution_cost(one: u8, other: u8) -> u32 {
+    match &[one.min(other), one.max(other)] {
+        _ if one == other => 0,
+        b"ou" | b"ei" | b"fv" | b"sz" | b"CS" => 20,
+        b"ae" | b"ij" | b"Ss" | b"gk" | b"gj" | b"Ch" | b"Ck" => 30,
+        b"bp" | b"dt" | b"gh" | b"uv" | b"jz" | b"kz" => 55,
+        _ if is_vowel(one) && is_vowel(other) => 60,
+        _ => TYPO,
+    }
+}
+
+/// Returns the cost of inserting the letter at `index`. A vowel next to another, or an "h", is often left out.
+fn insertion_cost(sound: &[u8], index: usize) -> u32 {
+    let is_vowel_at = |index: Option<usize>| {
+        index.and_then(|index| sound.get(index)).is_some_and(|letter| is_vowel(*letter))
+    };
+    match sound[index] {
+        vowel if is_vowel(vowel) && (is_vowel_at(index.checked_sub(1)) || is_vowel_at(Some(index + 1))) => 30,
+        b'e' => 45,
+        letter if is_vowel(letter) || letter == b'h' => 60,
+        _ => TYPO,
+    }
+}
+
+/// Returns the weighted Damerau-Levenshtein distance.
+fn distance(one: &[u8], other: &[u8]) -> u32 {
+    let width = other.len() + 1;
+    let mut costs = vec![0; (one.len() + 1) * width];
+    for row in 0..=one.len() {
+        for column in usize::from(row == 0)..=other.len() {
+            let (at, mut best) = (row * width + column, u32::MAX);
+            if row > 0 {
+                best = costs[at - width] + insertion_cost(one, row - 1);
+            }
+            if column > 0 {
+                best = best.min(costs[at - 1] + insertion_cost(other, column - 1));
+            }
+            if row > 0 && column > 0 {
+                best = best.min(costs[at - width - 1] + substitution_cost(one[row - 1], other[column - 1]));
+            }
+            if row > 1 && column > 1 && one[row - 1] == other[column - 2] && one[row - 2] == other[column - 1]
+            {
+                best = best.min(costs[at - 2 * width - 2] + 60);
+            }
+            costs[at] = best;
+        }
+    }
+    costs[costs.len() - 1]
+}
+
+/// Returns whether two words look like the male and the female form of a name: Mario and Maria, Ivanov and Ivanova.
+fn differ_in_gender(one: &str, other: &str) -> bool {
+    let is_pair = |female: &str, male: &str| {
+        female.strip_suffix('a').is_some_and(|stem| stem == male || male.strip_suffix('o') == Some(stem))
+    };
+    is_pair(one, other) || is_pair(other, one)
+}
+
+impl Spelling {
+    pub(crate) fn new(text: String, lacks_vowels: bool) -> Self {
+        let sound = sound_of(&text, lacks_vowels);
+        let skeletons = skeletons_of(&sound);
+        let mut keys = skeletons.clone();
+        for skeleton in skeletons.iter().filter(|skeleton| skeleton.len() >= FUZZY_SKELETON_MIN) {
+            keys.extend(
+                (0..skeleton.len()).map(|index| [&skeleton[..index], &skeleton[index + 1..]].concat()),
+            );
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        Self { text, lacks_vowels, sound, keys, skeletons }
+    }
+
+    /// Returns the keys under which similar words are found.
+    pub(crate) fn keys(&self) -> &[Vec<u8>] {
+        &self.keys
+    }
+
+    /// Returns the similarity of two words, up to [`EQUAL`], or `None` if they are different words.
+    pub(crate) fn similarity(&self, other: &Self) -> Option<u32> {
+        if self.text == other.text && self.lacks_vowels == other.lacks_vowels {
+            return Some(EQUAL);
+        }
+        if self.lacks_vowels != other.lacks_vowels {
+            let starts_with_vowel = |word: &Self| word.sound.first().is_some_and(|letter| is_vowel(*letter));
+            let (written, spoken) = if self.lacks_vowels { (self, other) } else { (other, self) };
+            // The transliteration of an initial vowel can be empty, so only its presence is evidence.
+            let is_possible =
+                !starts_with_vowel(written) || starts_with_vowel(spoken) || spoken.sound.starts_with(b"j");
+            let is_shared = self.skeletons.iter().any(|skeleton| other.skeletons.contains(skeleton));
+            return (is_possible && is_shared).then_some(SAME_CONSONANTS);
+        }
+        let (shorter, longer) =
+            (self.sound.len().min(other.sound.len()), self.sound.len().max(other.sound.len()));
+        if longer - shorter > 3 || !self.keys.iter().any(|key| other.keys.contains(key)) {
+            return None;
+        }
+        if self.sound == other.sound {
+            return Some(SAME_SOUND);
+        }
+        let cost_max = match longer {
+            0..=3 => 20,
+            4 => 45,
+            5 => 70,
+            6 | 7 => TYPO,
+            8 | 9 => 130,
+            _ => 170,
+        };
+        // Typing errors are rare in the first letter, and different names often differ only there.
+        let is_first_letter_wrong = self
+            .sound
+            .first()
+            .zip(other.sound.first())
+            .is_some_and(|(one, other)| substitution_cost(*one, *other) == TYPO);
+        let cost = distance(&self.sound, &other.sound) + if is_first_letter_wrong { 50 } else { 0 };
+        let length = u32::try_from(longer).unwrap_or(u32::MAX);
+        (cost <= cost_max && !differ_in_gender(&self.text, &other.text))
+            .then(|| SAME_SOUND - cost * 10 / length)
+    }
+}

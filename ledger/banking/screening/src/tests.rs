@@ -1,0 +1,154 @@
+//! Tests of the matcher, the index and the list readers. All names are fictitious.
+
+use crate::{
+    ListError, ListFormat, MATCH_SCORE, Name, PayeeMatch, SanctionsList, Screener, ScreeningOutcome, score,
+    verify_payee,
+};
+use fen_tabular::{Table, TableConfig};
+
+const UN: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
+<CONSOLIDATED_LIST dateGenerated="2026-01-01T00:00:00Z"><INDIVIDUALS><INDIVIDUAL>
+  <DATAID>1</DATAID><FIRST_NAME>TARIQ</FIRST_NAME><SECOND_NAME>SALIM</SECOND_NAME><THIRD_NAME/>
+  <REFERENCE_NUMBER>XXi.001</REFERENCE_NUMBER><NAME_ORIGINAL_SCRIPT>طارق سليم</NAME_ORIGINAL_SCRIPT>
+  <INDIVIDUAL_ALIAS><QUALITY>Low</QUALITY><ALIAS_NAME>Abu Nadir</ALIAS_NAME></INDIVIDUAL_ALIAS>
+  <INDIVIDUAL_ALIAS><QUALITY/><ALIAS_NAME/></INDIVIDUAL_ALIAS>
+</INDIVIDUAL></INDIVIDUALS><ENTITIES><ENTITY>
+  <DATAID>2</DATAID><FIRST_NAME>ZEPHYR &amp; BOREAS SHIPPING</FIRST_NAME>
+  <ENTITY_ALIAS><QUALITY>a.k.a.</QUALITY><ALIAS_NAME>Notos Lines; Euros Lines</ALIAS_NAME></ENTITY_ALIAS>
+</ENTITY></ENTITIES></CONSOLIDATED_LIST>"#;
+
+const OFAC: &str = r#"<sdnList xmlns="urn:example"><publshInformation><Record_Count>1</Record_Count></publshInformation>
+<sdnEntry><uid>7</uid><firstName>Boris</firstName><lastName>VETROV</lastName><akaList>
+  <aka><uid>8</uid><category>strong</category><lastName>WINDMANN</lastName><firstName>Bernd</firstName></aka>
+</akaList><idList><id><uid>9</uid></id></idList></sdnEntry></sdnList>"#;
+
+/// Returns the model-labelled pairs. The matcher was developed with them, so they do not measure its accuracy.
+fn pairs() -> Vec<(String, String, bool)> {
+    let mut table = Table::open(&include_bytes!("../pairs.csv")[..], &TableConfig::default()).unwrap();
+    let mut pairs = Vec::new();
+    while let Some(row) = table.next_row().unwrap() {
+        pairs.push((row.cell(0).to_owned(), row.cell(1).to_owned(), row.cell(2) == "true"));
+    }
+    pairs
+}
+
+fn screener(files: &[&str]) -> Screener {
+    Screener::new(files.iter().map(|file| SanctionsList::parse(file.as_bytes()).unwrap()).collect()).unwrap()
+}
+
+#[test]
+fn labelled_pairs_are_classified_in_both_directions() {
+    let mut wrong = Vec::new();
+    for (query, candidate, is_match) in pairs() {
+        let (one, other) = (Name::new(&query), Name::new(&candidate));
+        assert_eq!(score(&one, &other), score(&other, &one), "{query} / {candidate}");
+        assert_eq!(score(&one, &one), 1_000, "{query}");
+        if (score(&one, &other) >= MATCH_SCORE) != is_match {
+            wrong.push((query, candidate, score(&one, &other)));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn index_finds_what_comparing_all_entries_finds() {
+    let pairs = pairs();
+    let list =
+        pairs.iter().fold("name\n".to_owned(), |list, (_, candidate, _)| list + "\"" + candidate + "\"\n");
+    let screener = screener(&[&list]);
+    let mut queries: Vec<String> = pairs.into_iter().map(|(query, ..)| query).collect();
+    // Also without the first word, and with the first word as an initial.
+    for (first, rest) in queries.clone().iter().step_by(3).filter_map(|query| query.split_once(' ')) {
+        queries.extend([rest.to_owned(), format!("{} {rest}", first.chars().next().unwrap())]);
+    }
+    for (query, result) in queries.iter().zip(screener.screen_all(queries.iter().map(String::as_str))) {
+        assert_eq!(result, screener.screen_exhaustively(query), "{query}");
+    }
+}
+
+#[test]
+fn outcome_depends_on_the_score_and_the_quality_of_the_alias() {
+    let screener = screener(&[UN, OFAC]);
+    for (name, outcome, entry) in [
+        ("Salim, Tariq", ScreeningOutcome::Block, Some("XXi.001")),
+        ("طارق سليم", ScreeningOutcome::Block, Some("XXi.001")),
+        ("Tarek Saleem", ScreeningOutcome::Review, Some("XXi.001")),
+        ("Abu Nadir", ScreeningOutcome::Review, Some("XXi.001")),
+        ("Abu Nader", ScreeningOutcome::Clear, None),
+        ("Euros Lines", ScreeningOutcome::Block, Some("2")),
+        ("Zephyr and Boreas Shipping Ltd", ScreeningOutcome::Review, Some("2")),
+        ("Борис Ветров", ScreeningOutcome::Block, Some("7")),
+        ("Bernd Windman", ScreeningOutcome::Review, Some("7")),
+        ("Boris Petrov", ScreeningOutcome::Clear, None),
+        ("???", ScreeningOutcome::Review, None),
+    ] {
+        let result = screener.screen(name);
+        assert_eq!(
+            (result.outcome, result.hits.first().map(|hit| hit.entry.as_str())),
+            (outcome, entry),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn invisible_and_wide_characters_do_not_hide_a_name() {
+    let screener = screener(&[OFAC]);
+    for name in [
+        "Bo\u{200b}ris Vet\u{ad}rov",
+        "Ｂｏｒｉｓ　Ｖｅｔｒｏｖ",
+        "Bo\u{301}ris\u{a0}VETROV",
+        "Mr. B\u{43e}ris V\u{435}trov",
+    ] {
+        assert_eq!(screener.screen(name).outcome, ScreeningOutcome::Block, "{name}");
+    }
+}
+
+#[test]
+fn csv_lists_are_read() {
+    let nulls = ",-0- ".repeat(10);
+    let entries = format!("36,\"VETROV, Boris\"{nulls}\r\n37,\"NOTOS LINES\"{nulls}\r\n\x1a");
+    let aliases = "36,12,\"aka\",\"WINDMANN, Bernd\",-0- \r\n\x1a";
+    let own = "\u{feff}ID;Name;Aliases\nK-1;Boris Vetrov;\"Bernd Windmann; B. Wind\"\n";
+    for (file, format, id, names) in [
+        (entries.as_str(), ListFormat::OfacCsv, "36", vec!["VETROV, Boris", "NOTOS LINES"]),
+        (aliases, ListFormat::OfacCsv, "36", vec!["WINDMANN, Bernd"]),
+        (own, ListFormat::BankCsv, "K-1", vec!["Boris Vetrov", "Bernd Windmann", "B. Wind"]),
+    ] {
+        let list = SanctionsList::parse(file.as_bytes()).unwrap();
+        let found: Vec<&str> =
+            list.entries.iter().flat_map(|entry| &entry.names).map(|name| name.text.as_str()).collect();
+        assert_eq!((list.format, list.entries[0].id.as_str(), found), (format, id, names));
+    }
+}
+
+#[test]
+fn incomplete_lists_are_rejected() {
+    for file in [UN, OFAC] {
+        for length in 0..file.len() {
+            assert!(SanctionsList::parse(&file.as_bytes()[..length]).is_err(), "{length} bytes");
+        }
+    }
+    let parse = |file: &str| SanctionsList::parse(file.as_bytes()).unwrap_err();
+    assert!(matches!(parse(&OFAC.replace("Count>1", "Count>2")), ListError::Incomplete { found: 1, .. }));
+    assert!(matches!(parse("<html></html>"), ListError::UnknownFormat(_)));
+    assert!(matches!(parse("surname\nVetrov\n"), ListError::UnknownFormat(_)));
+    assert_eq!(parse("id,name\n4,\n"), ListError::Unnamed("4".to_owned()));
+    assert_eq!(parse("name\n"), ListError::Empty);
+    assert!(Screener::new(Vec::new()).is_err());
+}
+
+#[test]
+fn payee_is_verified() {
+    assert_eq!(verify_payee("MULLER zoe", "Ms Zoë Müller"), PayeeMatch::Match);
+    assert_eq!(verify_payee("Z. Mueller", "Zoë Müller"), PayeeMatch::CloseMatch);
+    assert_eq!(verify_payee("Northwind Trading", "Northwind Trading Ltd"), PayeeMatch::CloseMatch);
+    assert_eq!(verify_payee("Max Müller", "Zoë Müller"), PayeeMatch::NoMatch);
+    assert_eq!(verify_payee("", ""), PayeeMatch::NoMatch);
+}
+
+#[test]
+fn very_long_names_are_compared_by_their_first_words() {
+    let long = Name::new(&"lorem ipsum ".repeat(100_000));
+    assert_eq!(score(&long, &Name::new(&"lorem ipsum ".repeat(12))), 1_000);
+}

@@ -1,0 +1,194 @@
+//! `fen screening`: checks names and customers against sanctions lists, and compares pairs of names.
+
+use crate::books::LedgerArguments;
+use crate::customer;
+use crate::exit::{Exit, Failure, print_stdout};
+use crate::print::{self, Column};
+use clap::{Args, Subcommand};
+use fen_customers::DetailField;
+use fen_screening::{
+    ListHit, MATCH_SCORE, Name, PayeeMatch, SanctionsList, Screener, ScreeningOutcome, score,
+};
+use fen_tabular::{Table, TableConfig};
+use serde_json::{Value, json};
+use std::fmt::Display;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+/// Check names and customers against sanctions lists.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen screening check \"Boris Vetrov\" --list sdn.xml --list consolidated.xml
+  fen screening customers --list sdn.xml --data ./books
+  fen screening compare pairs.csv")]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    command: ScreeningCommand,
+}
+
+#[derive(Subcommand, Debug)]
+enum ScreeningCommand {
+    /// Screen one name. Exits 1 unless it is clear.
+    #[command(after_help = "Example:
+  fen screening check \"Boris Vetrov\" --list sdn.xml --list consolidated.xml")]
+    Check {
+        /// The name of a person or an organisation, in any script.
+        name: String,
+        #[command(flatten)]
+        lists: ListArguments,
+    },
+    /// Screen the names of all customers. Exits 1 unless all are clear.
+    #[command(after_help = "Example:
+  fen screening customers --list sdn.xml --data ./books")]
+    Customers {
+        #[command(flatten)]
+        lists: ListArguments,
+        #[command(flatten)]
+        books: LedgerArguments,
+    },
+    /// Score pairs of names, and print one JSON line for each.
+    #[command(after_help = "Example:
+  fen screening compare pairs.csv")]
+    Compare {
+        /// A CSV file with the columns `query` and `candidate`.
+        #[arg(value_name = "PAIRS")]
+        pairs: PathBuf,
+    },
+}
+
+#[derive(Args, Debug)]
+struct ListArguments {
+    /// A sanctions list of the UN, of OFAC or of the bank. Repeat the option for several lists.
+    #[arg(long = "list", value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+}
+
+fn file_error(path: &Path, error: impl Display) -> Failure {
+    Failure::usage(format!("{}: {error}", path.display()))
+}
+
+impl ListArguments {
+    fn load(&self) -> Result<Screener, Failure> {
+        let read = |path: &PathBuf| {
+            let file = std::fs::read(path).map_err(|error| file_error(path, error))?;
+            SanctionsList::parse(&file).map_err(|error| file_error(path, error))
+        };
+        Screener::new(self.files.iter().map(read).collect::<Result<_, _>>()?)
+            .map_err(|error| Failure::usage(error.to_string()))
+    }
+
+    /// Describes the lists by hash, so that a decision can be reproduced.
+    fn to_json(&self, screener: &Screener) -> Value {
+        let describe = |(path, list): (&PathBuf, &SanctionsList)| json!({"file": path.to_string_lossy(), "hash": list.hash, "format": list.format, "entries": list.entries.len()});
+        self.files.iter().zip(screener.lists()).map(describe).collect()
+    }
+
+    /// Formats hits as a table. Each row starts with the screened party.
+    fn table<'a>(&self, screener: &Screener, hits: impl Iterator<Item = (String, &'a ListHit)>) -> String {
+        let columns = [
+            Column::Text(text!("cli-screening-screened")),
+            Column::Text(text!("cli-screening-result")),
+            Column::Number(text!("cli-screening-score")),
+            Column::Text(text!("cli-screening-listed-name")),
+            Column::Text(text!("cli-screening-entry")),
+            Column::Text(text!("cli-screening-list")),
+        ];
+        let row = |(party, hit): (String, &ListHit)| {
+            let file = self.files.iter().zip(screener.lists()).find(|(_, list)| list.hash == hit.list);
+            let file = file.map(|(path, _)| path.display().to_string()).unwrap_or_default();
+            vec![
+                party,
+                outcome_text(hit.outcome).to_owned(),
+                hit.score.to_string(),
+                hit.name.clone(),
+                hit.entry.clone(),
+                file,
+            ]
+        };
+        let rows: Vec<Vec<String>> = hits.map(row).collect();
+        if rows.is_empty() { String::new() } else { print::table(&columns, rows) }
+    }
+}
+
+fn outcome_text(outcome: ScreeningOutcome) -> &'static str {
+    match outcome {
+        ScreeningOutcome::Clear => text!("cli-screening-clear"),
+        ScreeningOutcome::Review => text!("cli-screening-review"),
+        ScreeningOutcome::Block => text!("cli-screening-block"),
+    }
+}
+
+/// Runs the command.
+pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
+    match &arguments.command {
+        ScreeningCommand::Check { name, lists } => check(name, lists, json),
+        ScreeningCommand::Customers { lists, books } => screen_customers(lists, books, json),
+        ScreeningCommand::Compare { pairs } => compare(pairs),
+    }
+}
+
+fn check(name: &str, lists: &ListArguments, json: bool) -> Result<Exit, Failure> {
+    let screener = lists.load()?;
+    let result = screener.screen(name);
+    print_stdout(&if json {
+        json!({"outcome": result.outcome, "hits": result.hits, "lists": lists.to_json(&screener)}).to_string()
+            + "\n"
+    } else {
+        let table = lists.table(&screener, result.hits.iter().map(|hit| (name.to_owned(), hit)));
+        translate_line!("cli-screening-outcome", outcome = outcome_text(result.outcome)) + &table
+    })?;
+    Ok(if result.outcome == ScreeningOutcome::Clear { Exit::Done } else { Exit::Rejected })
+}
+
+fn screen_customers(lists: &ListArguments, books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
+    let screener = lists.load()?;
+    let _ledger = books.open()?;
+    let (mut names, mut customers) = (Vec::new(), 0_u64);
+    customer::file_of(books)?.for_each_customer(&mut |customer, details| {
+        let texts = [DetailField::Name, DetailField::OtherName].map(|field| details.get(field));
+        let count = names.len();
+        names.extend(
+            texts.into_iter().filter(|text| !text.is_empty()).map(|text| (customer, text.to_owned())),
+        );
+        customers += u64::from(names.len() > count);
+    })?;
+    names.sort_unstable();
+    let results = names.iter().zip(screener.screen_all(names.iter().map(|(_, name)| name.as_str())));
+    let alerts: Vec<_> = results.filter(|(_, result)| result.outcome != ScreeningOutcome::Clear).collect();
+    print_stdout(&if json {
+        let alerts = alerts.iter().map(|((customer, name), result)| {
+            json!({"customer": customer.to_string(), "name": name, "outcome": result.outcome, "hits": result.hits})
+        });
+        json!({"customers": customers, "alerts": alerts.collect::<Value>(), "lists": lists.to_json(&screener)}).to_string() + "\n"
+    } else {
+        let hits = alerts.iter().flat_map(|((customer, name), result)| {
+            result.hits.iter().map(move |hit| (format!("{customer} {name}"), hit))
+        });
+        let unreadable = alerts.iter().filter(|(_, result)| result.hits.is_empty());
+        let unreadable: String = unreadable
+            .map(|((customer, _), _)| translate_line!("cli-screening-no-letters", customer = customer))
+            .collect();
+        lists.table(&screener, hits)
+            + &unreadable
+            + &translate_line!("cli-screening-summary", customers, alerts = alerts.len())
+    })?;
+    Ok(if alerts.is_empty() { Exit::Done } else { Exit::Rejected })
+}
+
+fn compare(path: &Path) -> Result<Exit, Failure> {
+    let config =
+        TableConfig { columns: vec!["query".to_owned(), "candidate".to_owned()], ..TableConfig::default() };
+    let file = File::open(path).map_err(|error| file_error(path, error))?;
+    let mut table = Table::open(file, &config).map_err(|error| file_error(path, error))?;
+    let [query, candidate] = ["query", "candidate"].map(|column| {
+        let position = table.column(column).map_err(|error| file_error(path, error))?;
+        position.ok_or_else(|| file_error(path, translate!("cli-screening-missing-column", column)))
+    });
+    let (query, candidate) = (query?, candidate?);
+    while let Some(row) = table.next_row().map_err(|error| file_error(path, error))? {
+        let score = score(&Name::new(row.cell(query)), &Name::new(row.cell(candidate)));
+        let line = json!({"match": score >= MATCH_SCORE, "score": score, "payee": PayeeMatch::of(score)});
+        print_stdout(&(line.to_string() + "\n"))?;
+    }
+    Ok(Exit::Done)
+}
