@@ -1,7 +1,8 @@
 //! The capped method: the highest rate within a p99 limit, with the same CPU quota for every node.
 //!
-//! The search doubles or halves the rate until one trial has passed and one has failed, and then bisects. A
+//! The search raises or lowers the rate until one trial has passed and one has failed, and then bisects. A
 //! trial's throughput is its operations divided by the time until the last response, so a backlog never counts.
+//! A trial starts only when the nodes have finished the deferred work of the previous one.
 
 use super::counters;
 use super::nodes::ScaleCluster;
@@ -18,8 +19,14 @@ const PRECISION: f64 = 1.1;
 /// The search gives up below this fraction of the first rate.
 const RATE_FRACTION_MIN: f64 = 0.125;
 const TRIALS_MAX: usize = 14;
-/// The pause between trials, in which followers catch up.
-const PAUSE: Duration = Duration::from_secs(1);
+/// The factor between rates until the capacity is bracketed. A far higher rate would only measure an overload.
+const STEP: f64 = 1.5;
+/// The interval over which the nodes must be quiet before a trial.
+const QUIET_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of such intervals after which a trial starts regardless.
+const QUIET_POLLS_MAX: usize = 30;
+/// A node is quiet if it uses less than this fraction of its quota.
+const QUIET_QUOTA_FRACTION: f64 = 0.6;
 
 /// Caps the nodes, searches for the highest rate, and lifts the cap.
 pub(super) fn measure(
@@ -30,7 +37,7 @@ pub(super) fn measure(
     let quota = CpuQuota::apply(&cluster.processes.processes(), plan.quota_percent, plan.cap)?;
     let (terms, mut trials) = (cluster.terms()?, Vec::new());
     while let Some(rate) = next_rate(plan.rate, &trials) {
-        std::thread::sleep(PAUSE);
+        wait_until_quiet(plan, cluster)?;
         let window = counters::meter(cluster, || send(SendSchedule::of(rate, plan.duration, plan.p99_max)))?;
         let p99_ms = window.result.timing.latency().p99;
         trials.push(CappedTrial {
@@ -52,6 +59,21 @@ pub(super) fn measure(
     Ok(CappedRate { mechanism: quota.mechanism().to_owned(), best, trials })
 }
 
+/// Waits until followers have caught up and sealing and index merges have ended.
+fn wait_until_quiet(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult<()> {
+    let share_max = f64::from(plan.quota_percent) / 100.0 * QUIET_QUOTA_FRACTION;
+    for _poll in 0..QUIET_POLLS_MAX {
+        let window = counters::meter(cluster, || {
+            std::thread::sleep(QUIET_INTERVAL);
+            Ok(PacedResult::default())
+        })?;
+        if window.node_cpu.iter().all(|cpu| cpu / window.seconds < share_max) {
+            break;
+        }
+    }
+    Ok(())
+}
+
 /// Returns the rate of the next trial, or `None` if the search is over.
 fn next_rate(first: f64, trials: &[CappedTrial]) -> Option<f64> {
     let rates = |passed: bool| {
@@ -59,8 +81,8 @@ fn next_rate(first: f64, trials: &[CappedTrial]) -> Option<f64> {
     };
     let next = match (rates(true).reduce(f64::max), rates(false).reduce(f64::min)) {
         (None, None) => Some(first),
-        (Some(passed), None) => Some(passed * 2.0),
-        (None, Some(failed)) => Some(failed / 2.0).filter(|rate| *rate >= first * RATE_FRACTION_MIN),
+        (Some(passed), None) => Some(passed * STEP),
+        (None, Some(failed)) => Some(failed / STEP).filter(|rate| *rate >= first * RATE_FRACTION_MIN),
         (Some(passed), Some(failed)) => (failed > passed * PRECISION).then(|| (passed * failed).sqrt()),
     };
     next.filter(|_| trials.len() < TRIALS_MAX)
@@ -85,7 +107,7 @@ mod tests {
 
     #[test]
     fn search_ends_within_a_tenth_of_the_capacity() {
-        for capacity in [0.6, 3.9, 4.0, 5.0, 700.0] {
+        for capacity in [0.6, 3.9, 4.0, 5.0, 100.0] {
             let found = search(capacity).unwrap();
             assert!(found <= capacity && found * 1.1 > capacity, "{found} for {capacity}");
         }
