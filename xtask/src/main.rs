@@ -38,6 +38,8 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
                              runs the regression seeds, then seeds from S (default: random), and prints a summary
        cargo xtask sim --sites SEED | --sites --seeds N
                              simulates two sites and the loss of the primary
+       cargo xtask sim --recovery SEED | --recovery --seeds N
+                             simulates splits and node changes, followed by a recovery
        cargo xtask sim --scripts [SEED]
                              runs the golden scripts on three nodes, killing leaders between lines
        cargo xtask sim --planted
