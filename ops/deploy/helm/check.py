@@ -49,13 +49,15 @@ console_address = "127.0.0.1:7301"
 log_mb_max = 4096
 """
 RELAY = '[[webhook]]\nname = "shop"\nurl = "https://shop.example/fen"\nsecret = "/etc/fen/secrets/shop"\n'
+STORE = ["--set", "objectStorage.endpoint=https://s3.example,objectStorage.secret=s3,objectStorage.keySecret=s3-key"]
 OBJECT_STORAGE = [
-    *("--set", "objectStorage.secret=s3,archive.url=s3://bank/archive,backup.enabled=true,backup.url=s3://bank/backup"),
+    *STORE,
+    *("--set", "archive.url=s3://bank/archive,backup.enabled=true,backup.url=s3://bank/backup"),
     *("--set", "backup.secret=key,backup.test.schedule=@weekly,zones.enabled=true"),
     *("--set", "relay.enabled=true,relay.secret=hooks", "--set-string", f"relay.config={RELAY}"),
 ]
 RESTORED = ["--set", "restore.claim=old,restore.secret=key,restore.until=2026-12-20T14:30:05Z,restore.archive.claim=old-archive"]
-STANDBY = ["--set", "restore.url=s3://old/backup,restore.standby=north,restore.archive.url=s3://old/archive,objectStorage.secret=s3"]
+STANDBY = [*STORE, "--set", "restore.url=s3://old/backup,restore.standby=north,restore.archive.url=s3://old/archive"]
 VALUES = [
     [],
     REPLACED,
@@ -117,7 +119,9 @@ def check_rules(texts: list[str]) -> None:
     expect(full.count("connections_max = 4096") == 5, "every node has the lines of `config`")
     backup = next(one for one in documents(stored, "CronJob") if one["metadata"]["name"] == "fen-backup")
     for pod in (pod_template(stored)["spec"], backup["spec"]["jobTemplate"]["spec"]["template"]["spec"]):
-        expect(pod["containers"][0]["envFrom"] == [{"secretRef": {"name": "s3"}}], "s3:// URLs come with credentials")
+        container = pod["containers"][0]
+        expect({"secretRef": {"name": "s3"}} in container["envFrom"], "s3:// URLs come with credentials")
+        expect("/etc/fen/object-key" in json.dumps(container["volumeMounts"]), "s3:// URLs come with a key")
     for text, command in ((restored, "restore"), (standby, "follow")):
         expect(not documents(text, "Job"), "a restored cluster is not initialised")
         expect(pod_template(text)["spec"]["initContainers"][0]["args"][5] == command, f"the pods run `{command}` first")
@@ -139,6 +143,8 @@ def check(fen: Path) -> None:
         for resources in texts:
             for data in (one["data"] for one in documents(resources, "ConfigMap")):
                 for name, text in data.items():
+                    if not name.endswith(".toml"):
+                        continue
                     if name in ("relay.toml", "standby.toml"):
                         tomllib.loads(text)
                         continue

@@ -57,9 +57,11 @@ hosts: []
 # Keys that the chart sets are rejected here; use the values `hosts` and `archive` instead.
 config: ""
 
-# Credentials for every s3:// URL below.
+# The store behind every s3:// URL below. Such a URL requires all three values.
 objectStorage:
+  endpoint: ""                # for example https://s3.bank.example
   secret: ""                  # a secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, ...
+  keySecret: ""               # a secret with the key `archive.key`, used to encrypt the objects
 
 # The log archive. Together with a backup, it allows point-in-time recovery.
 archive:

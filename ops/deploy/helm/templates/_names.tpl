@@ -44,7 +44,21 @@ parentheses here and elsewhere. */}}
 {{- define "fen.objectStorage" -}}
 {{- with (.Values.objectStorage).secret -}}
 envFrom:
+  - configMapRef: { name: {{ include "fen.name" $ }}-object-storage }
   - secretRef: { name: {{ . }} }
+{{- end }}
+{{- end }}
+
+{{/* The volume with the key that encrypts objects, and its mount. */}}
+{{- define "fen.objectKeyVolume" -}}
+{{- with (.Values.objectStorage).keySecret -}}
+- { name: object-key, secret: { secretName: {{ . }}, defaultMode: 0440 } }
+{{- end }}
+{{- end }}
+
+{{- define "fen.objectKeyMount" -}}
+{{- if (.Values.objectStorage).keySecret -}}
+- { name: object-key, mountPath: /etc/fen/object-key, readOnly: true }
 {{- end }}
 {{- end }}
 

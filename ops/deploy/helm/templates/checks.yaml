@@ -5,6 +5,10 @@
 {{- $locations := dict "archive" .Values.archive "backup" .Values.backup "restore" $restore "restore.archive" ($restore.archive | default dict) }}
 {{- range $key, $location := $locations }}
   {{- if and $location.claim $location.url }}{{ fail (printf "%s: set claim or url, not both" $key) }}{{ end }}
+  {{- $store := $.Values.objectStorage | default dict }}
+  {{- if and $location.url (not (and $store.endpoint $store.secret $store.keySecret)) }}
+    {{- fail (printf "%s.url needs objectStorage.endpoint, objectStorage.secret and objectStorage.keySecret" $key) }}
+  {{- end }}
 {{- end }}
 {{- if and .Values.backup.enabled (not (or .Values.backup.claim .Values.backup.url)) }}
   {{- fail "backup.enabled needs backup.claim or backup.url" }}

@@ -40,3 +40,14 @@ data:
     archive = {{ include "fen.sourceArchive" $ | quote }}
     nodes = [{{ range $place, $_ := $.Values.nodes }}"{{ $name }}-{{ $place }}.toml", {{ end }}]
   {{- end }}
+{{- if (.Values.objectStorage).secret }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-object-storage
+  labels: {{- include "fen.labels" . | nindent 4 }}
+data:
+  AWS_ENDPOINT_URL: {{ .Values.objectStorage.endpoint | quote }}
+  FEN_ARCHIVE_KEY_FILE: /etc/fen/object-key/archive.key
+{{- end }}

@@ -70,6 +70,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/fen }
             - { name: temporary, mountPath: /tmp }
+            {{- include "fen.objectKeyMount" . | nindent 12 }}
             - { name: configuration, mountPath: /etc/fen/nodes }
             {{- if $restore.claim }}
             - { name: source-backup, mountPath: /mnt/source-backup, readOnly: true }
@@ -116,6 +117,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/fen }
             - { name: temporary, mountPath: /tmp }
+            {{- include "fen.objectKeyMount" . | nindent 12 }}
             - { name: configuration, mountPath: /etc/fen/node.toml, subPathExpr: $(POD).toml }
             # Each pod sees only its own node's key, regardless of what else the secret contains.
             - { name: certificates, mountPath: /etc/fen/certificates/authority.pem, subPath: authority.pem, readOnly: true }
@@ -131,6 +133,7 @@ spec:
             {{- end }}
       volumes:
         - { name: temporary, emptyDir: {} }
+        {{- include "fen.objectKeyVolume" . | nindent 8 }}
         - { name: configuration, configMap: { name: {{ $name }} } }
         - { name: certificates, secret: { secretName: {{ .Values.certificates.nodes }}, defaultMode: 0440 } }
         {{- if .Values.archive.claim }}

@@ -84,9 +84,11 @@ spec:
           {{- $arguments = concat $arguments (list "--key" "/etc/fen/backup/backup.key") }}
           {{- $_ := set $mounts "key" "/etc/fen/backup" }}
           {{- end }}
+          {{- if (.Values.objectStorage).keySecret }}{{ $_ := set $mounts "object-key" "/etc/fen/object-key" }}{{ end }}
           {{- $secret := .Values.certificates.backup | default .Values.certificates.operator }}
           {{- $order := dict "context" . "arguments" $arguments "secret" $secret "mounts" $mounts "usesObjectStorage" true }}
           {{- include "fen.order" $order | nindent 10 }}
+            {{- include "fen.objectKeyVolume" . | nindent 12 }}
             {{- with .Values.backup.claim }}
             - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
             {{- end }}

@@ -51,6 +51,7 @@ spec:
               volumeMounts: &mounts
                 - { name: data, mountPath: /var/lib/fen }
                 - { name: temporary, mountPath: /tmp }
+                {{- include "fen.objectKeyMount" . | nindent 16 }}
                 - { name: configuration, mountPath: /etc/fen/test }
                 {{- if .Values.backup.claim }}
                 - { name: backups, mountPath: /backup, readOnly: true }
@@ -94,6 +95,7 @@ spec:
                     {{- end }}
                     resources: { requests: { storage: {{ .Values.backup.test.size | default .Values.storage.size }} } }
             - { name: temporary, emptyDir: {} }
+            {{- include "fen.objectKeyVolume" . | nindent 12 }}
             - { name: configuration, configMap: { name: {{ $name }} } }
             {{- with .Values.backup.claim }}
             - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
