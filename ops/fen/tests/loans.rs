@@ -240,3 +240,38 @@ fn example_product_rejects_loans_outside_its_terms() {
     assert_eq!(rejection(json!({"account_id": "9"})), "account_not_found");
     assert_eq!(rejection(json!({"amount": "0"})), "amount_must_not_be_zero");
 }
+
+#[test]
+fn loan_is_quoted_previewed_repriced_waived_and_settled() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().to_str().unwrap();
+    let fen = |line: &str, input: &str| {
+        let arguments: Vec<&str> = line.split(' ').chain(["--data", data]).collect();
+        let output = run(&arguments, input.as_bytes());
+        (code(&output), out(&output) + &err(&output))
+    };
+    let setup = [
+        json!({"op": "create_accounts", "events": [{"id": 1, "ledger": 156, "code": 1}]}),
+        example("microloan"),
+        json!({"op": "disburse", "id": 1, "loan_id": 5, "product_id": 101, "account_id": 1, "amount": "1000000",
+            "effective_on": "2026-01-15", "daily_rate": "0.05", "periods": 5}),
+    ];
+    assert_eq!(fen("exec", &setup.map(|line| line.to_string() + "\n").concat()).0, 0);
+    for (line, exit, expected) in [
+        ("loan quote 5 --on 2026-01-25", 0, "10,050.00 CNY settles loan 5 on 2026-01-25"),
+        ("loan quote 5 --on 2026-01-14", 1, "must not precede"),
+        ("loan reschedule 5 --periods 8 --preview", 0, "2026-09-15"),
+        ("loan reschedule 5 --periods 40 --preview", 1, "rejected"),
+        ("loan reprice 101 --reference 3 --from 2026-01-20", 1, "no floating rate"),
+        ("loan reprice 101 --daily-rate 0.03 --from 2026-01-20", 0, "from 2026-01-20"),
+        // Five days at 5.00, and five at 3.00.
+        ("loan quote 5 --on 2026-01-25 --json", 0, r#""payoff":"1004000""#),
+        ("loan waive 5 1000.00 --kind principal", 0, "Waived 1,000.00 CNY of principal"),
+        ("loan settle 5 9000.01", 1, "rejected"),
+        ("loan settle 5 6000.00", 0, "Settled loan 5 for 6,000.00 CNY"),
+        ("loan 5 --json", 0, r#""state":"closed""#),
+    ] {
+        let (code, text) = fen(line, "");
+        assert!(code == exit && text.contains(expected), "{line}: {code} {text}");
+    }
+}
