@@ -5,6 +5,7 @@
 //! not changed since [`Collections::recorded_through`]. So [`Collections::next_to_measure`] returns the same loan
 //! whatever is retired.
 
+use super::lending::LoanRef;
 use super::register::Collections;
 use crate::loan::loans::Loans;
 use crate::loan::register::{LoanSlot, to_usize};
@@ -40,7 +41,7 @@ impl Collections {
             }
             let slot = LoanSlot::try_from(index).ok().filter(|_| index < records.len())?;
             let has_changed = |began_at| records.is_resident(index) && loans.changed_at(slot) > began_at;
-            if !self.record(slot).has_ended() || began_at.is_some_and(has_changed) {
+            if !self.record(LoanRef::Scheduled(slot)).has_ended() || began_at.is_some_and(has_changed) {
                 return Some(slot);
             }
             index = index.saturating_add(1);
