@@ -21,6 +21,7 @@ mod measures;
 mod month_end;
 mod order;
 mod register;
+mod retirement;
 mod view;
 
 pub(crate) use lending::AllLoans;

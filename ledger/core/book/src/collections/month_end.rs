@@ -9,7 +9,7 @@ use super::measures::{CaseRecord, LoanTally, Month, Tallies, month_number, month
 use super::register::{Collections, MonthEndPass, PromiseState, TotalRecord};
 use crate::loan::order::LoanId;
 use crate::loan::performance::Holding;
-use crate::loan::register::{LoanSlot, to_usize};
+use crate::loan::register::LoanSlot;
 use crate::quantity::Timestamp;
 use fen_terms::Day;
 
@@ -107,14 +107,14 @@ impl Collections {
     /// Continues the month-end that is being recorded, if any. Returns `false` if the budget ran out first.
     pub(crate) fn continue_pass(&mut self, book: AllLoans<'_>, budget: &mut usize) -> bool {
         let register = &book.loans.register;
-        while let Some(pass) = self.pass.as_mut().filter(|pass| to_usize(pass.next_slot) < register.len()) {
+        while let Some(pass) = &self.pass
+            && let Some(slot) = self.next_to_measure(book.loans, pass.next_slot, pass.month.began_at)
+            && let Some(pass) = &mut self.pass
+        {
+            pass.next_slot = slot;
             let Some(remaining) = budget.checked_sub(1) else { return false };
-            let slot = pass.next_slot;
             (*budget, pass.next_slot) = (remaining, slot.saturating_add(1));
-            // A retired loan has not changed for three month-ends, so skipping it changes no result. Only
-            // the first month must read it, for its vintage.
-            let may_count = pass.month.began_at.is_none() || register.records.is_resident(to_usize(slot));
-            if may_count && !register.has_moved_away(slot) {
+            if !register.has_moved_away(slot) {
                 self.include(book, slot);
             }
         }

@@ -5,13 +5,15 @@ use super::lending::{AllLoans, LoanRef};
 use super::measures::{CaseRecord, LoanTally, Measure, Month, TakingsRecord, Tallies};
 use super::order::{CollectionAction, CollectionOrder, is_valid_label};
 use crate::agreement::status::AgreementStatus as Status;
+use crate::behaviour::Behaviour;
 use crate::codec::{Reader, Writer};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::register::{LoanSlot, to_usize};
 use crate::microfinance::register::LoanKey;
-use crate::pages::{PageCopy, PagedTable, per_page};
+use crate::pages::{PageCopy, PagedTable, Tiered, TieredTable, per_page};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
+use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
 use fen_terms::{Day, named};
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,7 +83,7 @@ pub(super) struct TotalRecord {
     pub(super) reserved: [u8; 12],
 }
 
-type CaseTable = PagedTable<CaseRecord, { per_page::<CaseRecord>() }>;
+type CaseTable = TieredTable<CaseRecord, { per_page::<CaseRecord>() }>;
 type TotalTable = PagedTable<TotalRecord, { per_page::<TotalRecord>() }>;
 
 /// A month-end that is being recorded.
@@ -99,7 +101,7 @@ pub(super) struct MonthEndPass {
 #[derive(Default)]
 pub struct Collections {
     /// The case records, by loan slot. The table may be shorter than the loan register.
-    records: CaseTable,
+    pub(super) records: CaseTable,
     /// The case records of takings loans, by location.
     pub(super) takings: BTreeMap<LoanKey, TakingsRecord>,
     /// The totals of the recorded months, oldest first.
@@ -129,6 +131,10 @@ pub(crate) struct CollectionTables {
 }
 
 impl CollectionTables {
+    pub(crate) fn tiered_table(&mut self) -> (Table, &mut dyn Tiered) {
+        (Table::CollectionCases, &mut self.records)
+    }
+
     pub(crate) fn restore_page(&mut self, table: Table, bytes: &[u8]) {
         if table == Table::CollectionCases {
             self.records.restore_page(bytes);
@@ -297,8 +303,7 @@ impl Collections {
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
-        let remaining = pages_max.saturating_sub(pages.len());
-        pages.extend(self.records.take_frozen(remaining).into_iter().map(to_page(Table::CollectionCases)));
+        self.records.take_frozen(Table::CollectionCases, pages_max, pages);
         let remaining = pages_max.saturating_sub(pages.len());
         pages.extend(self.totals.take_frozen(remaining).into_iter().map(to_page(Table::MonthEndTotals)));
     }
@@ -306,7 +311,7 @@ impl Collections {
     /// Passes the complete state to a callback as bytes. Equal books produce equal bytes on every replica.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
-        self.records.values().for_each(|record| sink(record.as_bytes()));
+        self.records.feed(first_hashed_page(Behaviour::NEWEST), sink);
         self.totals.values().for_each(|total| sink(total.as_bytes()));
     }
 

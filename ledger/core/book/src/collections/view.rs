@@ -10,7 +10,6 @@ use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::performance::Holding;
 use crate::loan::product::ProductId;
-use crate::loan::register::to_usize;
 use crate::quantity::{AccountId, LedgerCode};
 use core::fmt;
 use core::str::FromStr;
@@ -404,19 +403,20 @@ impl<'a> CollectionsView<'a> {
         let (book, today, mut current) = (self.book, self.book.loans.today(), Tallies::new());
         let (mut pass, mut measured) = (self.register.pass.clone(), BTreeMap::new());
         if let Some(pass) = &mut pass {
-            let register = &book.loans.register;
-            for slot in (pass.next_slot..).take_while(|slot| to_usize(*slot) < register.len()) {
+            let (slots, first) =
+                (self.register.slots_to_measure(book.loans, pass.month.began_at), pass.next_slot);
+            for slot in slots.filter(|slot| *slot >= first) {
                 let loan = LoanRef::Scheduled(slot);
-                if !register.has_moved_away(slot) && self.is_selected(selection, loan) {
+                if self.is_selected(selection, loan) {
                     measured
                         .extend(pass.measure(book, slot, &self.register.record(loan)).map(|now| (slot, now)));
                 }
             }
         }
         let month = Month { first: month_start(today), as_of: today, began_at: self.register.last_ended_at };
-        for loan in
-            book.active().take_while(|_| with_current).filter(|loan| self.is_selected(selection, *loan))
-        {
+        let scheduled = self.register.slots_to_measure(book.loans, month.began_at).map(LoanRef::Scheduled);
+        let loans = scheduled.chain(book.takings().map(LoanRef::Takings));
+        for loan in loans.take_while(|_| with_current).filter(|loan| self.is_selected(selection, *loan)) {
             match loan {
                 LoanRef::Scheduled(slot) => {
                     let before = measured.get(&slot).copied().unwrap_or_else(|| self.register.record(loan));
