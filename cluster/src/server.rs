@@ -29,9 +29,9 @@ use crate::node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
     leadership_transfer, log_notices, reconciler, standby, zone,
 };
+use crate::shard::copy_start::CopyStart;
 use crate::shard::proposer::Proposer;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
-use crate::shard::snapshot::install::CopyStart;
 use crate::shard::{ShardMachine, read_meta, shard_dir};
 use fen_lookup::Lookup;
 use fen_net::{

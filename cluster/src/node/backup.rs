@@ -46,7 +46,7 @@ use sha2::{Digest, Sha256};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use storage::Storage;
+use storage::BackupStorage;
 use thiserror::Error;
 
 /// The format version of the manifest.
@@ -122,13 +122,13 @@ fn hash_of(bytes: &[u8]) -> String {
 #[derive(Clone, Debug)]
 pub struct BackupDirectory {
     path: PathBuf,
-    storage: Storage,
+    storage: BackupStorage,
     keys: Option<Arc<Keys>>,
 }
 
 impl From<&Path> for BackupDirectory {
     fn from(path: &Path) -> Self {
-        Self { path: path.to_owned(), storage: Storage::at(path), keys: None }
+        Self { path: path.to_owned(), storage: BackupStorage::at(path), keys: None }
     }
 }
 

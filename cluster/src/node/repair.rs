@@ -14,6 +14,7 @@
 use crate::error::ServeError;
 use crate::node::router::Router;
 use crate::peer_request::ShardQuestion;
+use crate::shard::copy_start::CopyStart;
 use crate::shard::proposer::Proposer;
 use crate::shard::reads::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 use crate::shard::shard_dir::ShardDir;
@@ -260,7 +261,7 @@ impl SnapshotFetcher<'_> {
         (source, to): (GroupId, GroupId),
         shard_dir: ShardDir,
         at_least: u64,
-        start: install::CopyStart,
+        start: CopyStart,
     ) -> io::Result<NodeId> {
         let mut replicas = other_replicas(self.router, source);
         if self.router.proposer(source).is_some() {
@@ -346,11 +347,12 @@ impl SnapshotFetcher<'_> {
         group: GroupId,
         state_snapshot: Arc<dyn StateSnapshotContent>,
         (shard_dir, journal): (ShardDir, Arc<Journal>),
-        copy: Option<install::CopyStart>,
+        copy: Option<CopyStart>,
     ) -> io::Result<()> {
         let install = move || {
             let next = shard_dir.successor()?;
-            install::unpack(&*state_snapshot, &next, &journal, copy.as_ref())?;
+            let copy = copy.as_ref().map(|copy| copy as &dyn install::SnapshotRewrite);
+            install::unpack(&*state_snapshot, &next, &journal, copy)?;
             next.activate(&shard_dir)
         };
         self.executor.run_blocking(install).await.flatten()?;

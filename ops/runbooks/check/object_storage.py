@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Tests s3:// URLs against a real S3 server: object_storage.py FEN WEED
 
-Starts SeaweedFS (the program `weed`, from conda-forge) and a cluster on loopback. Takes a backup, archives the log, follows it with a
-standby and moves old history, all in one bucket. Kills the server in between. Then switches sites and restores a point in time.
+Starts SeaweedFS (the program `weed`, from conda-forge) and a cluster on loopback. Takes a backup, archives the log, follows it
+with a standby and moves old history, all in one bucket. Kills the server in between. Then switches sites and restores a point
+in time.
 
 The processes get no environment but what this script sets, so they cannot use anybody's credentials, endpoint or proxy.
 """
@@ -61,7 +62,7 @@ class Drill:
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         names = [f"{server}.port{grpc}" for server in ("master", "volume", "filer", "s3") for grpc in ("", ".grpc")]
         ports = free_ports(len(names) + 6)
-        self.server_ports, self.node_ports = dict(zip(names, ports)), ports[len(names) :]
+        self.server_ports, self.node_ports = dict(zip(names, ports, strict=False)), ports[len(names) :]
         (directory / "archive.key").write_text("5a" * 32)
         (directory / "other.key").write_text("a5" * 32)
         self.environment = {
@@ -160,7 +161,8 @@ class Drill:
 
     def fail(self, reason: str, *words: str, **variables: str) -> None:
         result = self.run(*words, node=0, lines="", **variables)
-        require(result.returncode != 0 and reason in result.stderr, f"fen {' '.join(words)} should report {reason!r}: {result.stderr}")
+        is_rejected = result.returncode != 0 and reason in result.stderr
+        require(is_rejected, f"fen {' '.join(words)} should report {reason!r}: {result.stderr}")
 
     def execute(self, node: int, command: dict[str, Any]) -> str:
         return self.run("exec", node=node, lines=json.dumps(command) + "\n").stdout
@@ -168,7 +170,8 @@ class Drill:
     def pay(self, first: int, count: int = 1) -> None:
         event = {"debit_account_id": 1, "credit_account_id": 2, "amount": 1, "ledger": 156, "code": 1}
         events = [{"id": number, **event} for number in range(first, first + count)]
-        require(self.execute(PRIMARY, {"op": "create_transfers", "events": events}).count('"created"') == count, "a payment failed")
+        response = self.execute(PRIMARY, {"op": "create_transfers", "events": events})
+        require(response.count('"created"') == count, "a payment failed")
 
     def has_credits(self, node: int, amount: int) -> bool:
         return f'"credits_posted":"{amount}"' in self.execute(node, {"op": "lookup_accounts", "ids": ["2"]})
@@ -222,7 +225,8 @@ def run_drill(drill: Drill) -> None:
     require(moved["members"][0]["moved"] == 1, f"no segment was moved: {moved}")
     require(not list(drill.directory.glob("data-1/shards/1/journal/**/*.seg")), "the moved segment is still on the node")
     drill.configure(STANDBY)
-    (drill.directory / "north.toml").write_text(f'site = "north"\nbackup = "{BACKUPS}"\narchive = "{ARCHIVE}"\nnodes = ["2.toml"]\n')
+    site = f'site = "north"\nbackup = "{BACKUPS}"\narchive = "{ARCHIVE}"\nnodes = ["2.toml"]\n'
+    (drill.directory / "north.toml").write_text(site)
     drill.succeed("cluster", "follow", "north.toml")
     drill.start_node(STANDBY)
     drill.restorable_until()
@@ -230,7 +234,7 @@ def run_drill(drill: Drill) -> None:
     drill.kill("server")
     drill.pay(paid + 1)
     drill.fail(BACKUPS, "cluster", "backup", BACKUPS, "--endpoint", drill.address(PRIMARY))
-    wait_until("the standby reports the outage", lambda: "cannot replicate" in drill.run("cluster", "status", node=STANDBY).stdout)
+    wait_until("the outage is reported", lambda: "cannot replicate" in drill.run("cluster", "status", node=STANDBY).stdout)
     drill.start_server()
     wait_until("the standby has the payment that was made during the outage", lambda: drill.has_credits(STANDBY, paid + 1))
     until = drill.restorable_until()

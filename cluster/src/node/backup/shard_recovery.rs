@@ -102,7 +102,7 @@ impl LocalLog {
     }
 }
 
-struct Job<'a> {
+struct ShardRecoveryJob<'a> {
     request: &'a ShardRecovery<'a>,
     backup_dir: &'a BackupDirectory,
     manifest: Manifest,
@@ -135,8 +135,14 @@ pub fn recover_shard(
     }
     let logs = ArchivedLogs::open_without(&backup_dir, &manifest, &target, Some(request.group))?;
     let disk = fen_objects::with_remote_history(Arc::new(disk));
-    let mut job =
-        Job { request, backup_dir: &backup_dir, manifest, logs, directory: Directory::default(), disk };
+    let mut job = ShardRecoveryJob {
+        request,
+        backup_dir: &backup_dir,
+        manifest,
+        logs,
+        directory: Directory::default(),
+        disk,
+    };
     job.directory = job.directory_at(request.until)?;
     job.check_replicas()?;
     job.clear(Path::new(SCRATCH))?;
@@ -145,7 +151,7 @@ pub fn recover_shard(
     recovered
 }
 
-impl Job<'_> {
+impl ShardRecoveryJob<'_> {
     fn io_error(&self) -> impl FnOnce(io::Error) -> BackupError {
         file_error(&self.request.config.data)
     }
@@ -315,7 +321,7 @@ impl Job<'_> {
 
     /// Replays the other shards one at a time, and returns their steps with the lost shard after a log time.
     fn collect_steps(&self, after: u64) -> Result<Vec<steps::ObservedStep>, BackupError> {
-        let mut collector = steps::Collector::new(&self.directory, self.request.group, after);
+        let mut collector = steps::StepCollector::new(&self.directory, self.request.group, after);
         for group in
             self.directory.groups().map(|shard| shard.group).filter(|group| *group != self.request.group)
         {
@@ -343,7 +349,7 @@ impl Job<'_> {
     fn install(
         &self,
         ledger: &ShardDir,
-        plan: &reconcile::Plan,
+        plan: &reconcile::ReconciliationPlan,
         local: &LocalLog,
     ) -> Result<(), BackupError> {
         let (group, config, last) = (self.request.group, self.request.config, local.last());

@@ -9,19 +9,19 @@ use std::sync::Arc;
 
 /// Paths include the directory or URL, so that errors can name them.
 #[derive(Clone)]
-pub(super) struct Storage {
+pub(super) struct BackupStorage {
     root: PathBuf,
     /// For a URL: the bucket, or the reason why it cannot be opened.
     bucket: Option<Result<Arc<dyn Bucket>, String>>,
 }
 
-impl std::fmt::Debug for Storage {
+impl std::fmt::Debug for BackupStorage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Storage({})", self.root.display())
+        write!(f, "BackupStorage({})", self.root.display())
     }
 }
 
-impl Storage {
+impl BackupStorage {
     pub(super) fn at(root: &Path) -> Self {
         let open = || fen_objects::open_bucket(root).map_err(|error| error.to_string());
         Self { root: root.to_owned(), bucket: fen_objects::is_url(root).then(open) }

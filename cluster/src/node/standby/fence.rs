@@ -76,7 +76,7 @@ pub(super) fn put(
             .map(|()| fence.clone())
             .map_err(|source| ArchiveError::Io { file: path.display().to_string(), source }),
         // An empty file is left by a writer that crashed.
-        Err(error) if !log_archive::read_file(disk, &path)?.is_some_and(|bytes| bytes.is_empty()) => {
+        Err(error) if log_archive::read_file(disk, &path)?.is_none_or(|bytes| !bytes.is_empty()) => {
             Err(error)
         }
         Ok(Some(_)) | Err(_) => write(disk, &path, fence, writer).map(|()| fence.clone()),

@@ -1,13 +1,12 @@
 //! Installs a snapshot of another replica's shard (`snapshot.rs`) in place of the local ledger.
 
 use crate::shard;
-use crate::shard::machine::followed::{followed_in, set_copied_at, set_followed};
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::{Contents, HEAD_BYTES, PagePart, SegmentPart, contents_length_of};
 use bytes::Bytes;
 use fen_ledger::checkpoint;
 use fen_raft::{SnapshotMark, SnapshotPart, StateSnapshotContent};
-use fen_store::checkpoint::{CheckpointError, PAGE_BYTES};
+use fen_store::checkpoint::{CheckpointError, PAGE_BYTES, PageId};
 use fen_store::journal::{Journal, JournalError};
 use std::io;
 
@@ -49,27 +48,12 @@ pub(crate) fn read_contents(bytes: Bytes) -> io::Result<Contents> {
     Contents::decode(bytes).ok_or_else(|| invalid_snapshot("malformed contents list"))
 }
 
-/// The start of a new shard's log, whose state is a copy of another shard's.
-pub(crate) struct CopyStart {
-    pub(crate) mark: SnapshotMark,
-    /// On a standby: the entry of the followed log at which the parent must be.
-    pub(crate) followed: Option<u64>,
-}
-
-impl CopyStart {
-    /// Turns the parent's page of log positions into the new shard's.
-    fn rewrite(&self, page: &mut [u8], parent_header: &[u8]) -> io::Result<()> {
-        let Some(start) = self.mark.position else { return Ok(()) };
-        if followed_in(page) != self.followed {
-            return Err(io::Error::other(
-                "the parent shard is not at the entry at which the primary copied it",
-            ));
-        }
-        let own = shard::read_meta(parent_header)?.position.map_or(0, |position| position.index);
-        set_copied_at(page, self.followed.unwrap_or(own));
-        set_followed(page, self.followed.map(|_| start.index));
-        Ok(())
-    }
+/// Turns a snapshot of one shard into the start of another shard's log.
+pub(crate) trait SnapshotRewrite {
+    /// Returns the mark that replaces the snapshot's.
+    fn mark(&self) -> &SnapshotMark;
+    /// Changes a page of the snapshot with this header, or rejects the snapshot.
+    fn rewrite(&self, id: PageId, page: &mut [u8], header: &[u8]) -> io::Result<()>;
 }
 
 /// Durably writes a snapshot's checkpoint into an empty shard directory, and adds the missing segments to the
@@ -79,7 +63,7 @@ pub(crate) fn unpack(
     content: &dyn StateSnapshotContent,
     target_dir: &ShardDir,
     journal: &Journal,
-    copy: Option<&CopyStart>,
+    copy: Option<&dyn SnapshotRewrite>,
 ) -> io::Result<()> {
     let mut head = vec![0; HEAD_BYTES];
     content.read(0, &mut head)?;
@@ -89,7 +73,7 @@ pub(crate) fn unpack(
     let contents = read_contents(Bytes::from(listing))?;
     let mut header = contents.header.to_vec();
     if let Some(copy) = copy {
-        shard::set_meta(&mut header, &copy.mark)?;
+        shard::set_meta(&mut header, copy.mark())?;
     }
     let mut store = target_dir.store()?;
     let tables = contents.pages.iter().map(|page| page.id.table);
@@ -101,8 +85,8 @@ pub(crate) fn unpack(
             return Err(invalid_snapshot("page does not match its hash"));
         }
         // A wrong copy is rejected here, before any of its segments enters the journal.
-        if let Some(copy) = copy.filter(|_| *id == shard::TIME_PAGE) {
-            copy.rewrite(&mut page, &contents.header)?;
+        if let Some(copy) = copy {
+            copy.rewrite(*id, &mut page, &contents.header)?;
         }
         draft.put(*id, &page).map_err(from_checkpoint_error)?;
         offset += PAGE_BYTES as u64;

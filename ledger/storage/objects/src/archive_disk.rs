@@ -10,7 +10,7 @@
 //! read. A directory may still hold unencrypted files from before it had a key; a bucket may not.
 
 use crate::bucket::{Bucket, open_bucket};
-use crate::memory_file::{Drafts, MemoryFile, read_all};
+use crate::memory_file::{BufferedFile, Drafts, read_all};
 use crate::{KEY_FILE_VARIABLE, archive_keys, invalid_input, is_url, required_keys};
 use fen_encryption::Keys;
 use fen_encryption::keys::{SEAL_OVERHEAD_BYTES, is_sealed};
@@ -24,9 +24,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// Opens the log archive at a location, with the keys that the environment names. Does not access the location.
 pub fn open_archive(location: &Path) -> io::Result<Arc<dyn Disk>> {
     let (backend, keys) = if is_url(location) {
-        (Backend::Bucket(open_bucket(location)?), Some(required_keys()?))
+        (ArchiveBackend::Bucket(open_bucket(location)?), Some(required_keys()?))
     } else {
-        (Backend::Directory(Arc::new(RealDisk::shared(location))), archive_keys()?)
+        (ArchiveBackend::Directory(Arc::new(RealDisk::shared(location))), archive_keys()?)
     };
     Ok(Arc::new(ArchiveDisk::new(backend, keys)))
 }
@@ -44,13 +44,13 @@ pub fn create_exclusive(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Resul
 }
 
 #[derive(Clone)]
-pub(crate) enum Backend {
+pub(crate) enum ArchiveBackend {
     Directory(Arc<dyn Disk>),
     Bucket(Arc<dyn Bucket>),
 }
 
 pub(crate) struct ArchiveDisk {
-    backend: Backend,
+    backend: ArchiveBackend,
     keys: Option<Arc<Keys>>,
     drafts: Drafts,
     /// The directories that were created in a bucket, which stores no empty ones.
@@ -79,7 +79,7 @@ fn starts_sealed(file: &dyn File) -> io::Result<bool> {
 }
 
 impl ArchiveDisk {
-    pub(crate) fn new(backend: Backend, keys: Option<Keys>) -> Self {
+    pub(crate) fn new(backend: ArchiveBackend, keys: Option<Keys>) -> Self {
         Self { backend, keys: keys.map(Arc::new), drafts: Drafts::default(), directories: Mutex::default() }
     }
 
@@ -99,39 +99,39 @@ impl ArchiveDisk {
 impl Disk for ArchiveDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let stored = match &self.backend {
-            Backend::Directory(disk) => {
+            ArchiveBackend::Directory(disk) => {
                 let file = disk.open(path)?;
                 if !starts_sealed(&*file)? {
                     return Ok(file);
                 }
                 read_all(&*file)?
             }
-            Backend::Bucket(bucket) => bucket.get(path)?,
+            ArchiveBackend::Bucket(bucket) => bucket.get(path)?,
         };
-        Ok(Arc::new(MemoryFile::of(self.decrypt(path, stored)?)))
+        Ok(Arc::new(BufferedFile::of(self.decrypt(path, stored)?)))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        if let (Backend::Directory(disk), None) = (&self.backend, &self.keys) {
+        if let (ArchiveBackend::Directory(disk), None) = (&self.backend, &self.keys) {
             return disk.create(path);
         }
         if writer_of(path).is_some() {
             return Ok(self.drafts.create(path));
         }
         let (backend, keys, path) = (self.backend.clone(), self.keys.clone(), path.to_owned());
-        Ok(Arc::new(MemoryFile::with_commit(Box::new(move |bytes| {
+        Ok(Arc::new(BufferedFile::with_commit(Box::new(move |bytes| {
             let sealed = seal(keys.as_deref(), &path, bytes)?;
             match &backend {
-                Backend::Directory(disk) => create_exclusive(&**disk, &path, &sealed),
-                Backend::Bucket(bucket) => bucket.put_new(&path, &sealed),
+                ArchiveBackend::Directory(disk) => create_exclusive(&**disk, &path, &sealed),
+                ArchiveBackend::Bucket(bucket) => bucket.put_new(&path, &sealed),
             }
         }))))
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         match &self.backend {
-            Backend::Directory(disk) => disk.create_dir(path),
-            Backend::Bucket(_) => {
+            ArchiveBackend::Directory(disk) => disk.create_dir(path),
+            ArchiveBackend::Bucket(_) => {
                 self.directories.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned());
                 Ok(())
             }
@@ -140,8 +140,8 @@ impl Disk for ArchiveDisk {
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
         let names = match &self.backend {
-            Backend::Directory(disk) => return disk.list(directory),
-            Backend::Bucket(bucket) => bucket.list(directory)?,
+            ArchiveBackend::Directory(disk) => return disk.list(directory),
+            ArchiveBackend::Bucket(bucket) => bucket.list(directory)?,
         };
         if names.is_empty()
             && !self.directories.lock().unwrap_or_else(PoisonError::into_inner).contains(directory)
@@ -155,20 +155,20 @@ impl Disk for ArchiveDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        if let (Backend::Directory(disk), None) = (&self.backend, &self.keys) {
+        if let (ArchiveBackend::Directory(disk), None) = (&self.backend, &self.keys) {
             return disk.rename(from, to);
         }
         let draft = self.drafts.take(from).ok_or(io::ErrorKind::NotFound)?;
         let sealed = seal(self.keys.as_deref(), to, &draft.bytes())?;
         match &self.backend {
-            Backend::Directory(disk) => {
+            ArchiveBackend::Directory(disk) => {
                 match log_archive::put(&**disk, to, &sealed, writer_of(from).unwrap_or(0)) {
                     Ok(()) => Ok(()),
                     Err(ArchiveError::Io { source, .. }) => Err(source),
                     Err(error) => Err(io::Error::other(error.to_string())),
                 }
             }
-            Backend::Bucket(bucket) => bucket.put(to, &sealed),
+            ArchiveBackend::Bucket(bucket) => bucket.put(to, &sealed),
         }
     }
 
@@ -177,17 +177,17 @@ impl Disk for ArchiveDisk {
             return Ok(());
         }
         match &self.backend {
-            Backend::Directory(disk) => disk.remove(path),
-            Backend::Bucket(_) if writer_of(path).is_some() => Ok(()),
-            Backend::Bucket(bucket) => bucket.remove(path),
+            ArchiveBackend::Directory(disk) => disk.remove(path),
+            ArchiveBackend::Bucket(_) if writer_of(path).is_some() => Ok(()),
+            ArchiveBackend::Bucket(bucket) => bucket.remove(path),
         }
     }
 
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
         match (&self.backend, &self.keys) {
-            (Backend::Directory(disk), None) => disk.sync_dir(directory),
+            (ArchiveBackend::Directory(disk), None) => disk.sync_dir(directory),
             // The rename or the sync has made the file durable.
-            (Backend::Directory(_), Some(_)) | (Backend::Bucket(_), _) => Ok(()),
+            (ArchiveBackend::Directory(_), Some(_)) | (ArchiveBackend::Bucket(_), _) => Ok(()),
         }
     }
 }

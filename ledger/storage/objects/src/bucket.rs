@@ -32,7 +32,7 @@ pub fn open_bucket(url: &Path) -> io::Result<Arc<dyn Bucket>> {
 
 #[cfg(feature = "s3")]
 fn connect(name: &str, prefix: &str) -> io::Result<Arc<dyn Bucket>> {
-    let settings = crate::s3::Settings::read(&|variable| std::env::var(variable).ok())?;
+    let settings = crate::s3::S3Settings::read(&|variable| std::env::var(variable).ok())?;
     Ok(Arc::new(crate::s3::S3Bucket::open(&settings, name, prefix)?))
 }
 

@@ -26,7 +26,7 @@ const SEALED_BLOCK_BYTES: u64 = BLOCK_BYTES + SEAL_OVERHEAD_BYTES;
 
 /// Wraps a node's data directory, so that it follows the URLs that [`set_history_url`] records.
 pub fn with_remote_history(disk: Arc<dyn Disk>) -> Arc<dyn Disk> {
-    Arc::new(HistoryDisk::new(disk, Box::new(Remote::open)))
+    Arc::new(HistoryDisk::new(disk, Box::new(HistoryBucket::open)))
 }
 
 /// Returns whether a journal's `archive` directory continues in a bucket.
@@ -36,7 +36,7 @@ pub fn has_history_url(archive: &Path) -> bool {
 
 /// Makes a journal's `archive` directory continue in a bucket. The URL cannot be changed afterwards.
 pub fn set_history_url(archive: &Path, url: &Path) -> io::Result<()> {
-    Remote::open(url)?.bucket.list(Path::new(""))?;
+    HistoryBucket::open(url)?.bucket.list(Path::new(""))?;
     let (path, url) = (archive.with_extension(URL_EXTENSION), url.to_string_lossy());
     match fs::read_to_string(&path) {
         Ok(recorded) if recorded == url => return Ok(()),
@@ -55,7 +55,7 @@ pub fn set_history_url(archive: &Path, url: &Path) -> io::Result<()> {
 }
 
 /// The bucket of one journal, and its keys.
-pub(crate) struct Remote {
+pub(crate) struct HistoryBucket {
     pub(crate) bucket: Arc<dyn Bucket>,
     pub(crate) keys: Keys,
 }
@@ -64,7 +64,7 @@ fn block_name(name: &Path, block: u64, size: u64) -> String {
     format!("{}#{block}/{size}", name.display())
 }
 
-impl Remote {
+impl HistoryBucket {
     fn open(url: &Path) -> io::Result<Self> {
         Ok(Self { bucket: open_bucket(url)?, keys: required_keys()? })
     }
@@ -86,7 +86,7 @@ impl Remote {
 }
 
 struct RemoteFile {
-    remote: Arc<Remote>,
+    remote: Arc<HistoryBucket>,
     name: PathBuf,
     /// The length of the object.
     stored_size: u64,
@@ -136,13 +136,13 @@ impl File for RemoteFile {
     }
 }
 
-type Connect = Box<dyn Fn(&Path) -> io::Result<Remote> + Send + Sync>;
+type Connect = Box<dyn Fn(&Path) -> io::Result<HistoryBucket> + Send + Sync>;
 
 pub(crate) struct HistoryDisk {
     local: Arc<dyn Disk>,
     connect: Connect,
     /// By archive directory.
-    remotes: Mutex<BTreeMap<PathBuf, Arc<Remote>>>,
+    remotes: Mutex<BTreeMap<PathBuf, Arc<HistoryBucket>>>,
     drafts: Drafts,
 }
 
@@ -160,7 +160,7 @@ impl HistoryDisk {
     }
 
     /// Returns the bucket in which a directory continues, if any.
-    fn remote(&self, directory: &Path) -> io::Result<Option<Arc<Remote>>> {
+    fn remote(&self, directory: &Path) -> io::Result<Option<Arc<HistoryBucket>>> {
         if !directory.ends_with(ARCHIVE) {
             return Ok(None);
         }
@@ -178,7 +178,7 @@ impl HistoryDisk {
         Ok(Some(remote))
     }
 
-    fn remote_of_file(&self, path: &Path) -> io::Result<Option<Arc<Remote>>> {
+    fn remote_of_file(&self, path: &Path) -> io::Result<Option<Arc<HistoryBucket>>> {
         path.parent().map_or(Ok(None), |directory| self.remote(directory))
     }
 }

@@ -10,12 +10,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub(crate) type Commit = Box<dyn Fn(&[u8]) -> io::Result<()> + Send + Sync>;
 
 #[derive(Default)]
-pub(crate) struct MemoryFile {
+pub(crate) struct BufferedFile {
     bytes: Mutex<Vec<u8>>,
     commit: Option<Commit>,
 }
 
-impl MemoryFile {
+impl BufferedFile {
     pub(crate) fn of(bytes: Vec<u8>) -> Self {
         Self { bytes: Mutex::new(bytes), commit: None }
     }
@@ -29,7 +29,7 @@ impl MemoryFile {
     }
 }
 
-impl File for MemoryFile {
+impl File for BufferedFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let (bytes, start) = (self.bytes(), usize::try_from(offset).map_err(io::Error::other)?);
         let source =
@@ -63,16 +63,16 @@ impl File for MemoryFile {
 
 /// Temporary files that wait for their rename. Only then is the name known to which their encryption is bound.
 #[derive(Default)]
-pub(crate) struct Drafts(Mutex<BTreeMap<PathBuf, Arc<MemoryFile>>>);
+pub(crate) struct Drafts(Mutex<BTreeMap<PathBuf, Arc<BufferedFile>>>);
 
 impl Drafts {
-    pub(crate) fn create(&self, path: &Path) -> Arc<MemoryFile> {
-        let file = Arc::new(MemoryFile::default());
+    pub(crate) fn create(&self, path: &Path) -> Arc<BufferedFile> {
+        let file = Arc::new(BufferedFile::default());
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned(), file.clone());
         file
     }
 
-    pub(crate) fn take(&self, path: &Path) -> Option<Arc<MemoryFile>> {
+    pub(crate) fn take(&self, path: &Path) -> Option<Arc<BufferedFile>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(path)
     }
 }

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 use tokio::runtime::Runtime;
-use transport::Transport;
+use transport::HyperTransport;
 
 /// About six seconds of retries for a server that is down. The archiver and the standby then retry in their next round.
 const RETRY: RetryConfig = RetryConfig {
@@ -30,7 +30,7 @@ const RETRY: RetryConfig = RetryConfig {
 };
 
 /// The connection settings, from the standard environment variables.
-pub(crate) struct Settings {
+pub(crate) struct S3Settings {
     endpoint: String,
     region: String,
     access_key: String,
@@ -39,7 +39,7 @@ pub(crate) struct Settings {
     authority: Option<PathBuf>,
 }
 
-impl Settings {
+impl S3Settings {
     pub(crate) fn read(environment: &dyn Fn(&str) -> Option<String>) -> io::Result<Self> {
         let optional = |name: &str| environment(name).filter(|value| !value.is_empty());
         let header = |name: &str| match optional(name) {
@@ -106,7 +106,7 @@ fn run<T: Send + 'static>(
 }
 
 impl S3Bucket {
-    pub(crate) fn open(settings: &Settings, name: &str, prefix: &str) -> io::Result<Self> {
+    pub(crate) fn open(settings: &S3Settings, name: &str, prefix: &str) -> io::Result<Self> {
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(name)
             .with_endpoint(settings.endpoint.as_str())
@@ -116,7 +116,7 @@ impl S3Bucket {
             .with_checksum_algorithm(Checksum::SHA256)
             .with_disable_bulk_delete(true)
             .with_retry(RETRY)
-            .with_http_connector(Transport::new(settings.authority.as_deref())?);
+            .with_http_connector(HyperTransport::new(settings.authority.as_deref())?);
         if let Some(token) = &settings.token {
             builder = builder.with_token(token.as_str());
         }
@@ -190,7 +190,7 @@ mod tests {
         let environment = |name: &str| {
             variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
         };
-        Settings::read(&environment).err().map(|error| error.to_string()).unwrap_or_default()
+        S3Settings::read(&environment).err().map(|error| error.to_string()).unwrap_or_default()
     }
 
     #[test]

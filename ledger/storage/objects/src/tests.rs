@@ -2,9 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use crate::archive_disk::{ArchiveDisk, Backend};
+use crate::archive_disk::{ArchiveBackend, ArchiveDisk};
 use crate::bucket::{Bucket, parse_url};
-use crate::history::{HistoryDisk, Remote};
+use crate::history::{HistoryBucket, HistoryDisk};
 use crate::memory_file::read_all;
 use crate::probe::bucket_mount;
 use crate::{create_exclusive, probe};
@@ -68,7 +68,7 @@ fn keys(digit: &str) -> Keys {
 #[test]
 fn archive_files_are_encrypted_and_bound_to_their_path() {
     let bucket = Arc::new(MemoryBucket::default());
-    let disk = ArchiveDisk::new(Backend::Bucket(bucket.clone()), Some(keys("1")));
+    let disk = ArchiveDisk::new(ArchiveBackend::Bucket(bucket.clone()), Some(keys("1")));
     let (path, other) = (Path::new("c/1/reached"), Path::new("c/2/reached"));
     put(&disk, path, b"a customer's key", 7).unwrap();
     assert_eq!(read(&disk, path).unwrap(), b"a customer's key");
@@ -79,15 +79,15 @@ fn archive_files_are_encrypted_and_bound_to_their_path() {
         bucket.put(other, foreign).unwrap();
         assert_eq!(read(&disk, other).unwrap(), b"");
     }
-    let stranger = ArchiveDisk::new(Backend::Bucket(bucket), Some(keys("2")));
+    let stranger = ArchiveDisk::new(ArchiveBackend::Bucket(bucket), Some(keys("2")));
     assert!(read(&stranger, path).unwrap_err().to_string().contains("FEN_ARCHIVE_KEY_FILE"));
 }
 
 #[test]
 fn a_directory_keeps_its_unencrypted_files_and_needs_the_key_for_the_others() {
     let directory: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-    let plain = ArchiveDisk::new(Backend::Directory(directory.clone()), None);
-    let encrypted = ArchiveDisk::new(Backend::Directory(directory), Some(keys("1")));
+    let plain = ArchiveDisk::new(ArchiveBackend::Directory(directory.clone()), None);
+    let encrypted = ArchiveDisk::new(ArchiveBackend::Directory(directory), Some(keys("1")));
     put(&plain, Path::new("old"), b"before", 1).unwrap();
     put(&encrypted, Path::new("new"), b"after", 1).unwrap();
     assert_eq!(read(&encrypted, Path::new("old")).unwrap(), b"before");
@@ -97,8 +97,8 @@ fn a_directory_keeps_its_unencrypted_files_and_needs_the_key_for_the_others() {
 
 #[test]
 fn the_probe_accepts_only_storage_with_conditional_writes() {
-    let directory = || Backend::Directory(Arc::new(MemoryDisk::new()));
-    let bucket = Backend::Bucket(Arc::new(MemoryBucket::default()));
+    let directory = || ArchiveBackend::Directory(Arc::new(MemoryDisk::new()));
+    let bucket = ArchiveBackend::Bucket(Arc::new(MemoryBucket::default()));
     for (backend, keys) in [(directory(), None), (directory(), Some(keys("1"))), (bucket, Some(keys("1")))] {
         let (disk, fence) = (ArchiveDisk::new(backend, keys), Path::new("c/fence"));
         disk.create_dir(Path::new("c")).unwrap();
@@ -112,7 +112,7 @@ fn the_probe_accepts_only_storage_with_conditional_writes() {
         assert_eq!(disk.list(Path::new("c")).unwrap(), ["fence"]);
     }
     let careless = Arc::new(MemoryBucket { ignores_conditions: true, ..MemoryBucket::default() });
-    let disk = ArchiveDisk::new(Backend::Bucket(careless), Some(keys("1")));
+    let disk = ArchiveDisk::new(ArchiveBackend::Bucket(careless), Some(keys("1")));
     assert_eq!(
         probe(&disk, Path::new("c"), 1).unwrap_err(),
         "the storage does not support conditional writes"
@@ -148,7 +148,7 @@ fn old_history_is_read_from_the_bucket_at_any_offset() {
     let (archive, shared) = (Path::new("1/journal/archive"), bucket.clone());
     let disk = HistoryDisk::new(
         local.clone(),
-        Box::new(move |_url| Ok(Remote { bucket: shared.clone(), keys: keys("1") })),
+        Box::new(move |_url| Ok(HistoryBucket { bucket: shared.clone(), keys: keys("1") })),
     );
     disk.create_dir(archive).unwrap();
     put(&disk, &archive.join("earlier"), b"on the disk", 1).unwrap();

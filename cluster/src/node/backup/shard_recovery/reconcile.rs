@@ -38,7 +38,7 @@ pub struct RecoveredTransfer {
 }
 
 /// The commands that reconcile the ledger.
-pub(super) struct Plan {
+pub(super) struct ReconciliationPlan {
     pub(super) commands: Vec<PackedCommand>,
     pub(super) transfers: Vec<RecoveredTransfer>,
     /// The ledger's digest after the commands.
@@ -82,10 +82,10 @@ pub(super) fn plan(
     updates: &[PackedCommand],
     steps: &[ObservedStep],
     suspense: &[AccountId],
-) -> io::Result<Result<Plan, String>> {
+) -> io::Result<Result<ReconciliationPlan, String>> {
     let mut substitutes = BTreeMap::new();
     loop {
-        let mut attempt = Attempt {
+        let mut attempt = ReconciliationAttempt {
             books: open()?,
             substitutes: &substitutes,
             commands: Vec::new(),
@@ -98,9 +98,9 @@ pub(super) fn plan(
         for step in steps {
             attempt.repeat(step)?;
         }
-        let Attempt { books, commands, transfers, rejected, .. } = attempt;
+        let ReconciliationAttempt { books, commands, transfers, rejected, .. } = attempt;
         if rejected.is_empty() {
-            return Ok(Ok(Plan { commands, transfers, digest: books.digest() }));
+            return Ok(Ok(ReconciliationPlan { commands, transfers, digest: books.digest() }));
         }
         let known = substitutes.len();
         for (transfer, status) in &rejected {
@@ -132,7 +132,7 @@ pub(super) fn plan(
     }
 }
 
-struct Attempt<'a> {
+struct ReconciliationAttempt<'a> {
     books: ShardLedger,
     /// The transfers that earlier attempts could not repeat.
     substitutes: &'a BTreeMap<TransferId, (AccountId, Status)>,
@@ -158,7 +158,7 @@ fn as_requested(transfer: &Transfer) -> Transfer {
     }
 }
 
-impl Attempt<'_> {
+impl ReconciliationAttempt<'_> {
     /// Applies a command without advancing time, so that no reservation expires before its post.
     fn apply(&mut self, kind: u16, body: Bytes) -> io::Result<Bytes> {
         let mut words = vec![0_u128; body.len().div_ceil(size_of::<u128>())];

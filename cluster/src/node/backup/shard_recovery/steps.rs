@@ -34,7 +34,7 @@ pub(super) enum ObservedStep {
     Ended(LegEnd),
 }
 
-pub(super) struct Collector<'a> {
+pub(super) struct StepCollector<'a> {
     directory: &'a Directory,
     lost: u32,
     after: u64,
@@ -51,7 +51,7 @@ fn is_accepted(decision: &LegDecision) -> bool {
     decision.status() == Some(CreateTransferStatus::Created)
 }
 
-impl<'a> Collector<'a> {
+impl<'a> StepCollector<'a> {
     pub(super) fn new(directory: &'a Directory, lost: u32, after: u64) -> Self {
         Self { directory, lost, after, steps: Vec::new() }
     }

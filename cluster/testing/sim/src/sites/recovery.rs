@@ -1,6 +1,6 @@
 //! Combines changes of the topology with a recovery, all from one backup that was taken before the changes.
 //!
-//! A seed draws up to three [`TopologyChange`]s, with faults between them, and one [`Recovery`]. The recovery often
+//! A seed draws up to three changes, with faults between them, and one recovery. The recovery often
 //! starts while the last change is still in progress. **Guarantees**, beyond those of the two-site simulation: each
 //! recovered shard's records are a prefix of the real shard's, field by field; a switchover loses nothing; and a restore
 //! contains what was acknowledged before its point in time and nothing that was requested after it.
@@ -40,7 +40,7 @@ use topology::TopologyChange;
 const SETTLING_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Recovery {
+enum RecoveryKind {
     Failover,
     Switchover,
     Restore,
@@ -49,7 +49,7 @@ enum Recovery {
 }
 
 /// The records of each shard, in order.
-type Books = BTreeMap<u32, Vec<Transfer>>;
+type ShardRecords = BTreeMap<u32, Vec<Transfer>>;
 
 fn records_of(machine: &ShardMachine) -> Vec<Transfer> {
     let chunk = machine.shard().book().tail().open_chunk();
@@ -58,8 +58,8 @@ fn records_of(machine: &ShardMachine) -> Vec<Transfer> {
 }
 
 /// Reads each shard from the replica that has applied most.
-async fn books_of(site: &SimCluster) -> Books {
-    let mut books = Books::new();
+async fn books_of(site: &SimCluster) -> ShardRecords {
+    let mut books = ShardRecords::new();
     for (node, _) in site.hosts.iter().filter_map(|host| host.running.as_ref()) {
         for proposer in node.context().router.proposers() {
             let records =
@@ -74,8 +74,8 @@ async fn books_of(site: &SimCluster) -> Books {
 }
 
 /// Reads the shards from the disks of nodes that have not started yet.
-fn books_on_disks(site: &SimCluster) -> std::io::Result<Books> {
-    let (host, mut books) = (&site.hosts[0], Books::new());
+fn books_on_disks(site: &SimCluster) -> std::io::Result<ShardRecords> {
+    let (host, mut books) = (&site.hosts[0], ShardRecords::new());
     let disk = Arc::new(host.disk.image());
     for name in disk.list(Path::new("shards"))? {
         let group: u32 = name.parse().map_err(std::io::Error::other)?;
@@ -90,7 +90,7 @@ fn books_on_disks(site: &SimCluster) -> std::io::Result<Books> {
 }
 
 /// Cuts a promoted site's books at the takeover, whose feed position counts each shard's records.
-fn cut_at_takeover(mut books: Books, feed: &str) -> Result<Books, String> {
+fn cut_at_takeover(mut books: ShardRecords, feed: &str) -> Result<ShardRecords, String> {
     let cut = |position: &str| {
         let (group, position) = position.split_once(':')?;
         let (group, count): (u32, usize) = (group.parse().ok()?, position.split('.').next()?.parse().ok()?);
@@ -113,7 +113,7 @@ fn export(disk: &MemoryDisk, to: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-fn check_prefix(recovered: &Books, real: &Books) -> Result<(), String> {
+fn check_prefix(recovered: &ShardRecords, real: &ShardRecords) -> Result<(), String> {
     for (group, records) in recovered {
         let real = real.get(group).ok_or_else(|| format!("the recovered shard {group} never existed"))?;
         if let Some((number, record)) =
@@ -256,7 +256,7 @@ impl TwoSiteRun {
         self.check_recovered_site(clients).await.map(drop)
     }
 
-    fn check_nothing_after(&self, recovered: &Books, until_ms: u64) -> Result<(), String> {
+    fn check_nothing_after(&self, recovered: &ShardRecords, until_ms: u64) -> Result<(), String> {
         let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
         let mut first_requests = BTreeMap::new();
         for sent in &history.transfers {
@@ -278,10 +278,11 @@ async fn run_in(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, Strin
     let client = |number| SimClient::new(seed, number, sim.client_context.clone());
     let clients: Vec<_> = (1..=3).map(|number| tokio::spawn(client(number).run(u64::MAX))).collect();
     let recovery =
-        [Recovery::Failover, Recovery::Switchover, Recovery::Restore, Recovery::Shard][sim.rng.index(4)];
+        [RecoveryKind::Failover, RecoveryKind::Switchover, RecoveryKind::Restore, RecoveryKind::Shard]
+            [sim.rng.index(4)];
     let pause = sim.rng.delay(100, 1_000);
     sim.supervise_for(pause).await;
-    if matches!(recovery, Recovery::Restore | Recovery::Shard) {
+    if matches!(recovery, RecoveryKind::Restore | RecoveryKind::Shard) {
         sim.take_backup(directory).await;
     } else {
         sim.start_standby_in(directory).await?;
@@ -303,10 +304,10 @@ async fn run_in(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, Strin
     sim.supervise_for(Duration::from_millis(delay_ms)).await;
     trace.log(&format!("recovery: {recovery:?}"));
     match recovery {
-        Recovery::Failover => sim.recover_by_failover(&clients).await?,
-        Recovery::Switchover => sim.recover_by_switchover(&clients).await?,
-        Recovery::Shard => sim.recover_lost_shard(directory, &clients).await?,
-        Recovery::Restore => sim.recover_by_restore(directory, requested_ms + delay_ms, &clients).await?,
+        RecoveryKind::Failover => sim.recover_by_failover(&clients).await?,
+        RecoveryKind::Switchover => sim.recover_by_switchover(&clients).await?,
+        RecoveryKind::Shard => sim.recover_lost_shard(directory, &clients).await?,
+        RecoveryKind::Restore => sim.recover_by_restore(directory, requested_ms + delay_ms, &clients).await?,
     }
     let history = sim.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
     Ok(history.transfers.iter().filter(|order| order.response.is_some()).count() as u64)

@@ -49,9 +49,9 @@ pub(super) fn check_endpoint(endpoint: &str, allows_http: bool) -> io::Result<()
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Transport(Client<HttpsConnector<TcpConnector>, HttpRequestBody>);
+pub(super) struct HyperTransport(Client<HttpsConnector<TcpConnector>, HttpRequestBody>);
 
-impl Transport {
+impl HyperTransport {
     /// Creates a client that trusts the CA certificates in a file, or those of the system.
     pub(super) fn new(authority: Option<&Path>) -> io::Result<Self> {
         let certificates: Vec<CertificateDer<'static>> = match authority {
@@ -101,14 +101,14 @@ fn http_error(kind: HttpErrorKind, mut error: &(dyn Error + 'static)) -> HttpErr
 }
 
 #[async_trait]
-impl HttpService for Transport {
+impl HttpService for HyperTransport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let response = tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(request)).await;
         response.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))?
     }
 }
 
-impl HttpConnector for Transport {
+impl HttpConnector for HyperTransport {
     fn connect(&self, _options: &ClientOptions) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(self.clone()))
     }

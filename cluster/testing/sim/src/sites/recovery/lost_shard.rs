@@ -4,7 +4,7 @@
 //! shards' records are unchanged; the recovered shard has the real records up to the reported time; and the verifier finds
 //! both sides of every cross-shard transfer.
 
-use super::{Books, books_of, check_prefix, export};
+use super::{ShardRecords, books_of, check_prefix, export};
 use crate::clients::BANK;
 use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun, load};
 use fen_api::wire;
@@ -141,7 +141,7 @@ impl TwoSiteRun {
         let is_early =
             |record: &&fen_book::Transfer| record.timestamp.get() + SECOND_NS < recovered.complete_until;
         let early = real.get(&group).into_iter().flatten().take_while(is_early).copied().collect();
-        check_prefix(&Books::from([(group, early)]), &books)
+        check_prefix(&ShardRecords::from([(group, early)]), &books)
     }
 
     /// Runs the two-site checks, which examine the second site, on the only one.

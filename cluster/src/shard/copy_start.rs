@@ -1,0 +1,35 @@
+//! The start of a shard that a split creates from a snapshot of its parent.
+
+use super::machine::followed::{followed_in, set_copied_at, set_followed};
+use super::machine::{TIME_PAGE, read_meta};
+use super::snapshot::install::SnapshotRewrite;
+use fen_raft::SnapshotMark;
+use fen_store::checkpoint::PageId;
+use std::io;
+
+/// The start of a new shard's log. A preliminary copy has a mark without a position.
+pub(crate) struct CopyStart {
+    pub(crate) mark: SnapshotMark,
+    /// On a standby: the entry of the followed log at which the parent must be.
+    pub(crate) followed: Option<u64>,
+}
+
+impl SnapshotRewrite for CopyStart {
+    fn mark(&self) -> &SnapshotMark {
+        &self.mark
+    }
+
+    /// Turns the parent's page of log positions into the new shard's.
+    fn rewrite(&self, id: PageId, page: &mut [u8], header: &[u8]) -> io::Result<()> {
+        let Some(start) = self.mark.position.filter(|_| id == TIME_PAGE) else { return Ok(()) };
+        if followed_in(page) != self.followed {
+            return Err(io::Error::other(
+                "the parent shard is not at the entry at which the primary copied it",
+            ));
+        }
+        let own = read_meta(header)?.position.map_or(0, |position| position.index);
+        set_copied_at(page, self.followed.unwrap_or(own));
+        set_followed(page, self.followed.map(|_| start.index));
+        Ok(())
+    }
+}
