@@ -18,6 +18,7 @@
 mod audit_cache;
 pub mod books;
 pub(crate) mod caller;
+pub(crate) mod copy_start;
 pub mod cross_shard_transfer;
 pub(crate) mod customer_records;
 pub(crate) mod id_entries;
