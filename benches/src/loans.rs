@@ -65,6 +65,16 @@ impl Bank {
     /// Creates a bank with one product, whose instalments are either collected at day-end or repaid by the
     /// borrowers.
     pub fn new(auto_debit: bool) -> Self {
+        Self::with_product(auto_debit, Percent::new(3, 2))
+    }
+
+    /// Creates a bank that neither collects instalments nor charges penalty interest, so that day-end does
+    /// not visit its overdue loans daily.
+    pub fn without_penalties() -> Self {
+        Self::with_product(false, None)
+    }
+
+    fn with_product(auto_debit: bool, penalty_multiple: Option<Percent>) -> Self {
         let mut bank = Self { book: Book::new(), clock: 1_000_000_000, last_id: 0 };
         let shop = Account { id: SHOP, ledger: YUAN, code: DEPOSIT, ..Account::default() };
         bank.apply(&Command::CreateAccounts(&[shop]));
@@ -74,7 +84,6 @@ impl Bank {
             rounding: Some(Rounding { mode: RoundingMode::HalfUp, to: Money::new(1), instalment_to: None }),
             ..SpecifiedTerms::default()
         };
-        let penalty_multiple = Percent::new(3, 2);
         let product = Product {
             id: PRODUCT,
             ledger: YUAN,

@@ -225,7 +225,9 @@ impl Bank {
 
     /// Writes a file into the commands' working directory.
     pub(crate) fn write(&self, name: &str, text: &str) {
-        std::fs::write(self.nodes.directory().join(name), text).unwrap();
+        let path = self.nodes.directory().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
     }
 
     /// Logs a browser in with a link and stores its form token.

@@ -1,5 +1,7 @@
 //! Runs every script on every ledger implementation, and checks that some script reaches each status.
 
+mod portfolio_reports;
+
 use fen_book::loan::status::LoanStatus;
 use fen_book::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 use fen_model::ModelLedger;

@@ -1,0 +1,111 @@
+//! A book that is driven by lines of `fen exec`.
+
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::day_end::DayEndReply;
+use fen_book::snapshot::Restore;
+use fen_book::{Behaviour, Book, BusinessDate, Command, Prefetch, Reply, Timestamp};
+use fen_json::command::{ExecCommand, parse_command};
+use fen_json::loans::LoanEvent;
+use fen_json::report::Report;
+use fen_terms::Day;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+pub(super) struct Bank {
+    pub(super) book: Book,
+    clock: u64,
+    /// The pages of all checkpoints so far, newest version of each.
+    pages: BTreeMap<(u16, u32), Vec<u8>>,
+}
+
+impl Bank {
+    pub(super) fn new() -> Self {
+        let mut book = Book::new();
+        book.behave(Behaviour::NEWEST);
+        Self { book, clock: 1_000, pages: BTreeMap::new() }
+    }
+
+    fn apply(&mut self, command: &Command<'_>) -> Reply {
+        self.clock += u64::try_from(self.book.stamp_count(command)).unwrap();
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
+    }
+
+    /// Executes a write with one event, and returns its status.
+    #[allow(clippy::wildcard_enum_match_arm, reason = "the tests use only these commands")]
+    pub(super) fn run(&mut self, line: &Value) -> &'static str {
+        let text = line.to_string();
+        let reply = match parse_command(&fen_json::parse(&text).unwrap()).expect(&text) {
+            ExecCommand::CreateAccounts(events) => self.apply(&Command::CreateAccounts(&events)),
+            ExecCommand::CreateTransfers(events) => self.apply(&Command::CreateTransfers(&events)),
+            ExecCommand::PutProducts(mut products) => {
+                self.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(products.remove(0))).encode()))
+            }
+            ExecCommand::Loans(_, events) => {
+                let orders = events.into_iter().map(LoanEvent::into_command).collect();
+                self.apply(&Command::Loans(&LoanCommand::Orders(orders).encode()))
+            }
+            ExecCommand::Agreements(_, orders) => {
+                self.apply(&Command::Agreements(&AgreementCommand::Orders(orders).encode()))
+            }
+            other => panic!("unexpected command: {other:?}"),
+        };
+        match reply {
+            Reply::Accounts(outcomes) => outcomes[0].status.name(),
+            Reply::Transfers(outcomes) => outcomes[0].status.name(),
+            Reply::Loans(LoanReply::Product(outcome)) => outcome.status.name(),
+            Reply::Loans(LoanReply::Orders(outcomes)) => outcomes[0].status.name(),
+            Reply::Agreements(outcomes) => outcomes[0].status.name(),
+            other => panic!("unexpected reply: {other:?}"),
+        }
+    }
+
+    /// Runs one chunk of day-end.
+    pub(super) fn close_chunk(&mut self, through: Day) -> DayEndReply {
+        let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max: 0 };
+        let Reply::Loans(LoanReply::DayEnd(reply)) = self.apply(&Command::Loans(&command.encode())) else {
+            panic!("expected a day-end reply")
+        };
+        assert_eq!(reply.outcome.status.name(), "created");
+        reply
+    }
+
+    pub(super) fn close(&mut self, through: Day) {
+        while !self.close_chunk(through).is_done {}
+    }
+
+    /// Takes an incremental checkpoint, and returns the bank that it restores.
+    pub(super) fn restarted(&mut self) -> Self {
+        let frozen = self.book.freeze();
+        let rewritten = fen_book::snapshot::Table::OF_OPEN_CHUNK.map(fen_book::snapshot::Table::number);
+        self.pages.retain(|(table, _), _| !rewritten.contains(table));
+        let mut pages = frozen.pages;
+        while self.book.has_frozen() {
+            pages.extend(self.book.take_frozen(1));
+        }
+        self.pages.extend(pages.into_iter().map(|page| ((page.table.number(), page.page), page.bytes)));
+        let mut restore = Restore::of(&frozen.header).unwrap();
+        for ((table, page), bytes) in &self.pages {
+            restore.page(*table, *page, bytes).unwrap();
+        }
+        let restored = Self { book: restore.finish().unwrap(), clock: self.clock, pages: self.pages.clone() };
+        assert!(restored.state() == self.state(), "a checkpoint must hold all of the collections");
+        restored
+    }
+
+    fn state(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        self.book.collections().register().feed(&mut |part| bytes.extend_from_slice(part));
+        bytes
+    }
+}
+
+/// Runs a query on each shard and merges the results, as a gateway does.
+pub(super) fn query(shards: &[Bank], request: &Value) -> Value {
+    let report = Report::from_line(&request.to_string()).unwrap();
+    let documents = |shard: &Bank| -> Vec<Option<String>> {
+        report.answer(&shard.book).documents().into_iter().map(|found| found.map(|found| found.0)).collect()
+    };
+    let merged = report.join(shards.iter().map(documents).collect()).unwrap().remove(0);
+    serde_json::from_str(&merged.unwrap().0).unwrap()
+}

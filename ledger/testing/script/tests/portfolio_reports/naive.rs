@@ -1,0 +1,192 @@
+//! The reports, calculated from their definitions over the loan views that were captured at each month-end.
+
+use fen_book::Book;
+use fen_book::loan::row::RowKind;
+use fen_book::loan::view::{LoanState, LoanView};
+use fen_book::microfinance::view::TakingsSummary;
+use fen_terms::Day;
+use std::collections::BTreeMap;
+
+/// Sums by a textual key. A key whose sum is zero is absent.
+pub(super) type Sums = BTreeMap<String, i128>;
+
+pub(super) fn add(sums: &mut Sums, key: String, amount: i128) {
+    let sum = sums.get(&key).copied().unwrap_or(0) + amount;
+    if sum == 0 {
+        sums.remove(&key);
+    } else {
+        sums.insert(key, sum);
+    }
+}
+
+/// A loan at the end of a month.
+#[derive(Clone, Default, Debug)]
+pub(super) struct Captured {
+    pub(super) product: u128,
+    pub(super) officer: String,
+    pub(super) branch: String,
+    /// The bucket of an open loan, or how it left the portfolio.
+    pub(super) state: &'static str,
+    pub(super) days: u32,
+    /// Zero unless the loan is open.
+    pub(super) principal: i128,
+    pub(super) overdue: i128,
+    is_restructured: bool,
+    vintage: String,
+    drawn: i128,
+    lost: i128,
+    paid: i128,
+    /// The instalments by due date, or `None` for a takings loan.
+    instalments: Option<Vec<(Day, i128)>>,
+    left_on: Option<Day>,
+}
+
+impl Captured {
+    pub(super) fn is_open(&self) -> bool {
+        !["", "repaid", "written_off", "sold"].contains(&self.state)
+    }
+
+    fn group(&self, by: &str) -> String {
+        match by {
+            "product" => self.product.to_string(),
+            "officer" => self.officer.clone(),
+            "branch" => self.branch.clone(),
+            _ => String::new(),
+        }
+    }
+
+    fn at_risk(&self, days: u32) -> i128 {
+        if self.days > days { self.principal } else { 0 }
+    }
+}
+
+fn bucket(days: u32) -> &'static str {
+    let limits = [(0, "current"), (30, "1-30"), (60, "31-60"), (90, "61-90"), (180, "91-180")];
+    limits.into_iter().find(|(last, _)| days <= *last).map_or("over 180", |(_, name)| name)
+}
+
+fn of_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> Captured {
+    let state = match view.state {
+        _ if view.given_up.is_some() => "written_off",
+        LoanState::Active => bucket(view.standing.days_past_due),
+        LoanState::Sold => "sold",
+        LoanState::Closed | LoanState::Overpaid => "repaid",
+        LoanState::Approved | LoanState::Cancelled | LoanState::WrittenOff | LoanState::ChargedOff => {
+            panic!("unexpected state: {view:?}")
+        }
+    };
+    let is_open = view.state == LoanState::Active;
+    let first_due = view.rows.iter().filter(|row| row.kind != RowKind::Arrears);
+    Captured {
+        product: view.product_id,
+        state,
+        days: view.standing.days_past_due,
+        principal: if is_open { view.outstanding.principal.get() } else { 0 },
+        overdue: view.overdue.total().get(),
+        is_restructured: view.watched_until.is_some(),
+        vintage: first_drawn_on.to_string()[..7].to_owned(),
+        drawn: view.drawn.get(),
+        lost: view.given_up.map_or(0, |loss| loss.parts.principal.get()),
+        paid: view.paid.principal.get() + view.paid.interest.get(),
+        instalments: Some(
+            first_due.map(|row| (row.due_on, (row.due.principal + row.due.interest).get())).collect(),
+        ),
+        left_on: view.given_up.map(|loss| loss.on).or(sold_on),
+        ..Captured::default()
+    }
+}
+
+fn of_takings(loan: &TakingsSummary) -> Captured {
+    Captured {
+        product: loan.product_id,
+        state: if loan.owed.is_zero() { "repaid" } else { bucket(loan.days_past_due) },
+        days: loan.days_past_due,
+        principal: loan.principal.get(),
+        overdue: loan.overdue.get(),
+        vintage: loan.disbursed_on.to_string()[..7].to_owned(),
+        drawn: loan.amount.get(),
+        paid: loan.repaid.get(),
+        ..Captured::default()
+    }
+}
+
+/// What the test knows about a loan from the commands that it sent.
+#[derive(Clone)]
+pub(super) struct Known {
+    pub(super) drawn_on: Day,
+    pub(super) sold_on: Option<Day>,
+    pub(super) officer: String,
+    pub(super) branch: String,
+}
+
+pub(super) type Snapshot = BTreeMap<u128, Captured>;
+
+pub(super) fn capture(book: &Book, known: &BTreeMap<u128, Known>) -> Snapshot {
+    let takings: BTreeMap<u128, TakingsSummary> = book.takings_loans().map(|loan| (loan.id, loan)).collect();
+    let capture = |(id, known): (&u128, &Known)| {
+        let loan = match book.loans().view(*id, book.accounts()) {
+            Some(view) => of_view(&view, known.drawn_on, known.sold_on),
+            None => of_takings(&takings[id]),
+        };
+        (*id, Captured { officer: known.officer.clone(), branch: known.branch.clone(), ..loan })
+    };
+    known.iter().map(capture).collect()
+}
+
+/// Returns what fell due from `first` to `last`.
+fn due(before: &Captured, now: &Captured, (first, last): (Day, Day)) -> i128 {
+    let Some(instalments) = &now.instalments else {
+        return (now.paid + now.overdue) - (before.paid + before.overdue);
+    };
+    if !before.state.is_empty() && !before.is_open() && !now.is_open() {
+        return 0;
+    }
+    let counts = |day: Day| {
+        day >= first && (day <= last || now.state == "repaid") && now.left_on.is_none_or(|left| day < left)
+    };
+    instalments.iter().filter(|(day, _)| counts(*day)).map(|(_, amount)| amount).sum()
+}
+
+/// Adds the figures of all three reports for one month. `label` names the month.
+pub(super) fn add_month(
+    sums: &mut Sums,
+    by: &str,
+    (previous, current): (&Snapshot, &Snapshot),
+    (label, days): (&str, (Day, Day)),
+) {
+    for (id, now) in current {
+        let before = previous.get(id).cloned().unwrap_or_default();
+        let prefix = format!("{label} {}", now.group(by));
+        let had_left = ["written_off", "sold"].contains(&before.state) && !now.is_open();
+        let quality = [
+            ("loans", i128::from(now.is_open())),
+            ("principal", now.principal),
+            ("par_30", now.at_risk(30)),
+            ("par_90", now.at_risk(90)),
+            ("restructured", if now.is_restructured { now.principal } else { 0 }),
+            ("due", due(&before, now, days)),
+            ("collected", if had_left { 0 } else { now.paid - before.paid }),
+            ("disbursed", now.drawn - before.drawn),
+            ("written_off", now.lost - before.lost),
+        ];
+        for (name, amount) in quality {
+            add(sums, format!("quality {prefix} {name}"), amount);
+        }
+        if before.is_open() {
+            for (name, amount) in [("loans", 1), ("principal", before.principal)] {
+                add(sums, format!("roll {prefix} {} {} {name}", before.state, now.state), amount);
+            }
+        }
+        let vintage = [
+            ("loans", 1),
+            ("disbursed", now.drawn),
+            ("principal", now.principal),
+            ("par_30", now.at_risk(30)),
+            ("par_90", now.at_risk(90)),
+            ("written_off", now.lost),
+        ];
+        for (name, amount) in vintage.into_iter().filter(|_| label != "now") {
+            add(sums, format!("vintage {prefix} {} {name}", now.vintage), amount);
+        }
+    }
+}
