@@ -187,3 +187,81 @@ pub fn list(
     }
     Ok(vouchers)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_accounting::voucher::VoucherLine;
+    use fen_book::AccountId;
+    use fen_customers::CustomerReply;
+    use fen_ledger::{Ledger, Timestamp};
+
+    /// A customer file that accepts every text and keeps none.
+    struct Forgetful;
+
+    impl CustomerFile for Forgetful {
+        fn execute(&self, _request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+            Ok(CustomerReply::Done { missing: Vec::new() })
+        }
+    }
+
+    #[test]
+    fn voucher_is_posted_and_reversed_as_a_whole() {
+        let ledger = Ledger::in_memory(Timestamp::new(1_000));
+        let books: &dyn Connection = &ledger;
+        let run = |line: Value| {
+            assert!(books.execute_line(&line.to_string()).unwrap().contains("created"), "{line}")
+        };
+        let pay = |id: u32, from: u32, to: u32| {
+            let transfer = json!({"id": id, "debit_account_id": from, "credit_account_id": to, "amount": 30, "ledger": 156, "code": 1});
+            run(json!({"op": "create_transfers", "events": [transfer]}));
+        };
+        // Accounts 2 and 3 cannot be overdrawn.
+        for (id, flags) in [
+            (1, vec![]),
+            (2, vec!["debits_must_not_exceed_credits"]),
+            (3, vec!["debits_must_not_exceed_credits"]),
+        ] {
+            run(
+                json!({"op": "create_accounts", "events": [{"id": id, "ledger": 156, "code": 1, "flags": flags}]}),
+            );
+        }
+        let balances = || {
+            [2, 3].map(|id| {
+                let account = books.account(AccountId::new(id)).unwrap().unwrap();
+                account.credits_posted.get() - account.debits_posted.get()
+            })
+        };
+        let voucher = |id, lines: [(u128, PostingSide, u128); 3]| {
+            let lines = lines.map(|(account, side, amount)| VoucherLine {
+                account: AccountId::new(account),
+                side,
+                amount,
+            });
+            Voucher { id, ledger: 156, lines: lines.to_vec(), narrative: "Bonus".to_owned() }
+        };
+        let status = |voucher: &Voucher| post(books, Some(&Forgetful), voucher).unwrap().status;
+        let (debit, credit) = (PostingSide::Debit, PostingSide::Credit);
+
+        let unfunded = voucher(70, [(1, debit, 70), (2, debit, 30), (3, credit, 100)]);
+        assert_eq!((status(&unfunded), balances()), ("exceeds_credits".to_owned(), [0, 0]));
+        let bonus = voucher(71, [(1, debit, 100), (2, credit, 30), (3, credit, 70)]);
+        assert_eq!([status(&bonus), status(&bonus)], ["created", "exists"]);
+        assert_eq!(
+            status(&Voucher { narrative: "Other".to_owned(), ..bonus }),
+            "exists_with_different_voucher"
+        );
+        assert_eq!(balances(), [30, 70]);
+
+        pay(80, 2, 1);
+        assert_eq!(
+            (reverse(books, 71).unwrap().1.status, balances()),
+            ("exceeds_credits".to_owned(), [0, 70])
+        );
+        pay(81, 1, 2);
+        for expected in ["created", "exists"] {
+            assert_eq!((reverse(books, 71).unwrap().1.status, balances()), (expected.to_owned(), [0, 0]));
+        }
+        assert!(reverse(books, 80).is_err(), "a payment is not a voucher");
+    }
+}

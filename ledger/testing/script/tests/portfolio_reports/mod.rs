@@ -149,7 +149,7 @@ impl History {
     }
 
     fn split(&mut self) {
-        let [mut staying, mut moving] = [Slots::default(); 2];
+        let [mut staying, mut moving] = [Slots::NONE; 2];
         for slot in 0..SLOTS {
             if slot % 2 == 0 { staying.add(slot) } else { moving.add(slot) }
         }
