@@ -135,6 +135,9 @@ fn run_reads(api: &Api<'_>) {
         ("400", "lookupTakingsLoan lookupLoanSecurity"),
         ("1", "getAccountTakingsLoans getAccountSecurity"),
         ("200", "lookupReceivable"),
+        ("17", "lookupCollectionCase"),
+        ("?limit=5&product_ids=102", "getWorkList getDues"),
+        ("?by=officer&months=1", "getPortfolioQuality getRollRates getVintageCurves"),
         ("300", "lookupDecision"),
         (
             "",
@@ -177,11 +180,20 @@ fn run_customers(api: &Api<'_>) {
     assert!(api.get("teller", "getStatementDocument", "1001?format=csv").to_string().contains("Ada Quill"));
     assert_eq!(api.error_code("officer-1", "getStatementDocument", "1001", &none), "permission_denied");
     api.ok("teller", "searchCustomers", "", &json!({"text": "Quill"}));
+    let note = api.example("addContactNote");
+    api.ok("teller", "addContactNote", "1005", &note);
+    assert_eq!(api.get("teller", "listContactNotes", "1005")["notes"], json!([note]));
+    assert_eq!(
+        api.get("teller", "lookupCustomer", "1005").as_object().unwrap().len(),
+        3,
+        "notes have their own route"
+    );
 
     assert_eq!(api.error_code("teller", "eraseCustomer", "1005", &none), "permission_denied");
     assert_eq!(api.error_code("lender-1", "eraseCustomer", "1001", &none), "invalid_request", "it has funds");
     api.get("lender-1", "eraseCustomer", "1005");
     assert_eq!(api.error_code("teller", "lookupCustomer", "1005", &none), "not_found");
+    assert_eq!(api.error_code("teller", "listContactNotes", "1005", &none), "not_found");
 
     api.ok("teller", "putPaymentDescription", "5", &json!({"debit_account_id": "1000", "text": "Rent"}));
     assert_eq!(api.get("teller", "lookupPaymentDescription", "5")["text"], "Rent");
@@ -215,6 +227,41 @@ fn run_payment_files(api: &Api<'_>) {
     );
     assert_eq!(api.get("teller", "listPaymentFiles", "")["files"].as_array().unwrap().len(), 2);
     assert_eq!(balance(), "500");
+}
+
+fn run_financial_statements(api: &Api<'_>) {
+    api.bank.write("node-1/batches/chart.toml", include_str!("../../examples/gl/small-bank.toml"));
+    let amount = |value: &Value| value.as_str().unwrap().parse::<i128>().unwrap();
+    let sheet = api.get("teller", "getBalanceSheet", "?date=2026-04-03")["statements"][0].clone();
+    let [assets, liabilities, equity] = [0, 1, 2].map(|section| amount(&sheet["sections"][section]["total"]));
+    assert_eq!(assets, liabilities + equity + amount(&sheet["result"]));
+    let income = api.get("teller", "getIncomeStatement", "?from=2026-01-01&to=2026-04-03");
+    assert_eq!(income["statements"][0]["result"], sheet["result"]);
+    assert_ne!(api.get("teller", "getJournal", "?date=2026-04-03")["lines"][0]["name"], Value::Null);
+}
+
+fn run_vouchers(api: &Api<'_>) {
+    let voucher = api.example("postVoucher");
+    let listed = || api.get("teller", "listVouchers", "?from=2026-04-01&to=2026-04-30")["vouchers"].clone();
+    let approve = |proposal: String| {
+        let approval = json!({"hash": api.get("releaser", "lookupProposal", &proposal)["hash"]});
+        api.ok("releaser", "approveProposal", &proposal, &approval);
+    };
+    assert_eq!(api.error_code("lender-1", "postVoucher", "", &voucher), "permission_denied");
+    let proposal = api.propose("teller", "postVoucher", &voucher);
+    assert_eq!(listed(), json!([]));
+    approve(proposal);
+    assert_eq!(api.ok("teller", "postVoucher", "", &voucher)["status"], "exists");
+    let mut other = voucher.clone();
+    other["narrative"] = json!("Something else");
+    assert_eq!(api.ok("teller", "postVoucher", "", &other)["status"], "exists_with_different_voucher");
+    let mut expected = voucher;
+    (expected["booked_on"], expected["reversed"]) = (json!("2026-04-04"), json!(false));
+    assert_eq!(listed(), json!([expected]));
+
+    approve(api.call("teller", "reverseVoucher", "700", &Value::Null).1["error"]["proposal"].to_string());
+    assert_eq!(api.get("teller", "reverseVoucher", "700")["status"], "exists");
+    assert_eq!(listed()[0]["reversed"], true);
 }
 
 fn run_approvals(api: &Api<'_>) {
@@ -261,12 +308,14 @@ async fn description_matches_what_the_node_accepts_and_returns() {
     assert_readers_match(&api);
     run_write_examples(&api);
     run_reads(&api);
+    run_financial_statements(&api);
     for name in ["grantRole", "revokeRole"] {
         api.ok("officer-1", name, "", &api.example(name));
     }
     bank.enforce_grants("officer-1").await;
     run_customers(&api);
     run_payment_files(&api);
+    run_vouchers(&api);
     run_approvals(&api);
 
     for (_, _, operation) in api.description.operations() {

@@ -46,6 +46,7 @@ mod args;
 mod audit;
 mod batch;
 mod book;
+mod collections;
 mod deposits;
 mod events;
 mod file;

@@ -150,6 +150,7 @@ impl Runner<'_> {
             verb if self.loan_line(verb, &mut args)? => {}
             verb if self.agreement_line(verb, &mut args)? => {}
             verb if self.microfinance_line(verb, &mut args)? => {}
+            verb if self.collections_line(verb, &mut args)? => {}
             verb if self.deposit_line(verb, &mut args)? => {}
             verb => self.query_line(verb, &mut args)?,
         }

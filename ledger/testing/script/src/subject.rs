@@ -12,6 +12,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, Book, Command, Position, QueryFilter, Reply, Timestamp,
     Transfer, TransferId,
 };
+use fen_json::report::{Report, ReportAnswers};
 use fen_model::ModelLedger;
 use fen_terms::Day;
 
@@ -102,6 +103,10 @@ pub trait Subject {
     /// Returns a loan's security.
     fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
         panic!("this ledger implementation does not support security (loan {id})")
+    }
+    /// Runs a report of the query table.
+    fn report(&mut self, report: Report) -> ReportAnswers {
+        panic!("this ledger implementation does not support reports ({report:?})")
     }
     /// Returns an account's deposit as of the business date.
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
