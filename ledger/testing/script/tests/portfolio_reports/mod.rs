@@ -312,7 +312,7 @@ fn events_between_chunks_do_not_change_a_month_end() {
     };
     for loan in 1..=200 {
         assert_eq!(bank.run(&disburse(loan)), "created");
-        if (2..199).contains(&loan) {
+        if loan == 198 {
             assert_eq!(bank.run(&json!({"op": "write_off", "id": 1_000 + loan, "loan_id": loan})), "created");
         }
     }
@@ -323,7 +323,7 @@ fn events_between_chunks_do_not_change_a_month_end() {
     let request = json!({"op": "get_portfolio_quality", "as_of": month_end.to_string(), "by": "officer"});
     let rows = |bank: &Bank| query(std::slice::from_ref(bank), &request)["rows"].clone();
     let at_pause = rows(&bank);
-    assert_eq!((&at_pause[0]["loans"], &at_pause[0]["par_90"]), (&json!(3), &json!("270000")));
+    assert_eq!((&at_pause[0]["loans"], &at_pause[0]["par_90"]), (&json!(199), &json!("17910000")));
     // The pass has measured loan 1, and has not reached the others.
     for line in [
         json!({"op": "repay", "id": 2_000, "loan_id": 1, "amount": 100}),
