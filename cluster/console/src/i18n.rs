@@ -82,10 +82,14 @@ impl MessageCatalog {
 /// name.
 pub(crate) fn rejection(status: &str) -> (&'static str, String) {
     let messages = MessageCatalog::current();
-    let message = messages.language.by_code("status", status).map_or_else(
-        || fill!(messages.errors.rejected_with_status, status = status.replace('_', " ")),
-        str::to_owned,
-    );
+    let message = messages
+        .language
+        .by_code("status", status)
+        .or_else(|| messages.language.by_code("cli-status", status))
+        .map_or_else(
+            || fill!(messages.errors.rejected_with_status, status = status.replace('_', " ")),
+            str::to_owned,
+        );
     let field = rejection_fields::FIELDS.iter().find(|(name, _)| *name == status);
     (field.map_or("", |(_, field)| field), message)
 }

@@ -3,6 +3,8 @@
 /// Pairs of a status and the name of a form field.
 pub(super) const FIELDS: &[(&str, &str)] = &[
     ("exceeds_credits", "amount"),
+    ("promised_date_out_of_range", "due_on"),
+    ("promised_amount_out_of_range", "amount"),
     ("exceeds_debits", "amount"),
     ("exceeds_holds", "amount"),
     ("payee_not_allowed", "to"),

@@ -296,6 +296,10 @@ impl Bank<'_> {
                 "share": "13", "final_on": final_on, "minimum_divisor": 18, "period_days": 60, "yearly_takings": "28000000",
             })
         })?;
+        send("assign_loan", &|vendor, account, loan| {
+            let (officer, branch) = vendor.officer();
+            json!({"account_id": account, "loan_id": loan, "officer": officer, "branch": branch})
+        })?;
         send("add_guarantee", &|vendor, account, loan| {
             let guarantor = Customer(SAVERS.start + vendor.0 - VENDORS.start).account().get().to_string();
             json!({"account_id": account, "loan_id": loan, "guarantor_account_id": guarantor, "amount": "800000"})

@@ -1,6 +1,6 @@
 //! The work list: overdue loans or upcoming instalments, with contact details, and reminders in bulk.
 
-use super::promise_state;
+use super::{loans_with_letters, promise_state};
 use crate::components::tabs;
 use crate::error::Error;
 use crate::i18n::fill;
@@ -72,7 +72,10 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     let is_dues = shows_dues(&query);
     let view = |name: &str| address(PATH, &query, &[("view", name), ("after", "")]);
     let filter = loan_filter::fields(&session, &query).await;
-    let table = table(&session, &list, &contacts, is_dues);
+    let reminded: Vec<&CollectionCase> =
+        list.loans.iter().filter(|case| case.reminded_on.is_some()).collect();
+    let letters = loans_with_letters(&session, &reminded).await;
+    let table = table(&session, &list, &contacts, &letters, is_dues);
     let body = html! {
         (tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
         form method="get" action=(PATH) { (selection_fields(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
@@ -116,7 +119,13 @@ fn selection_fields(session: &Session, query: &PageQuery) -> Markup {
     }
 }
 
-fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_dues: bool) -> Markup {
+fn table(
+    session: &Session,
+    list: &WorkList,
+    contacts: &[CustomerDetails],
+    letters: &[u128],
+    is_dues: bool,
+) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().collections);
     let columns = [
         TableColumn::Text(strings.borrower),
@@ -148,21 +157,24 @@ fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_du
             html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
             html! { (money(case.ledger, case.principal.0)) },
             html! { (case.officer) @if !case.branch.is_empty() { br; small.quiet { (case.branch) } } },
-            follow_up(session, case),
+            follow_up(session, case, letters.contains(&case.loan_id.0)),
         ]
     };
     layout::list(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
 }
 
 /// Renders a case's latest promise and reminder.
-fn follow_up(session: &Session, case: &CollectionCase) -> Markup {
+fn follow_up(session: &Session, case: &CollectionCase, has_letter: bool) -> Markup {
     let strings = &session.messages().collections;
     html! {
         @if let Some(promise) = case.promises.last() {
             div { (promise_state(promise)) " " small.quiet.day { (promise.due_on.0) } }
         }
         @if let Some(day) = &case.reminded_on {
-            div { small { a href=(format!("/console/loans/{}/reminder.pdf", id(case.loan_id.0))) { (fill!(strings.reminded_on, day = day.0)) } } }
+            @let text = fill!(strings.reminded_on, day = day.0);
+            div { small {
+                @if has_letter { (show::link(&format!("/console/loans/{}/reminder.pdf", id(case.loan_id.0)), &text)) } @else { (text) }
+            } }
         }
     }
 }

@@ -90,6 +90,9 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
         (facts(&terms))
         (layout::content(&html! {
             (offered(session, commands, &subject, &[]))
+            @if loan.state == "active" {
+                a href=(format!("/console/collections/{}", id(loan.id.0))) { (session.messages().collections.open_case) }
+            }
             a href=(format!("/console/loans/{}/security", id(loan.id.0))) { (strings.security) }
             a href=(format!("/console/accounts/{}", id(loan.account_id.0))) { (strings.sales_and_repayments) }
         }))
