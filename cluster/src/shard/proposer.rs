@@ -5,6 +5,7 @@
 //! therefore never waits, and many clients share their round trips. The queue is bounded; when it is full,
 //! the response is an immediate `Busy`.
 
+mod backlog;
 mod check;
 
 use crate::clock::ProposalClock;
@@ -62,6 +63,7 @@ struct QueuedCommand {
     /// The calling principal, recorded in history.
     principal: Option<LoggedIdentity>,
     waiter: Waiter,
+    queued_at: Instant,
 }
 
 impl QueuedCommand {
@@ -261,7 +263,7 @@ impl Proposer {
             _step_guard: step,
             _new_ids: new_ids,
         };
-        match self.queue.try_send(QueuedCommand { command, principal, waiter }) {
+        match self.queue.try_send(QueuedCommand { command, principal, waiter, queued_at: Instant::now() }) {
             Ok(()) => {
                 let response = receiver.await;
                 let response =
@@ -372,6 +374,13 @@ async fn run_batcher(
         // Wait before packing, so that the entry batch fills up while earlier ones are in flight.
         let Ok(batch_permit) = in_flight.clone().acquire_owned().await else { return };
         if first.is_abandoned() {
+            continue;
+        }
+        // Steps from other shards complete transfers that were already admitted.
+        if !steps::kind::is_from_another_shard(first.command.kind)
+            && backlog::should_shed(first.queued_at.elapsed(), first.command.body.len(), queue.len())
+        {
+            drop(first.waiter.reply.send(Err(ServeError::Busy)));
             continue;
         }
         // Reject commands admitted before the disk filled up. Otherwise the state machine would block until
@@ -547,6 +556,7 @@ async fn pulse(
                 .try_send(QueuedCommand {
                     command,
                     principal: None,
+                    queued_at: Instant::now(),
                     waiter: Waiter {
                         reply: response,
                         _memory_permit: None,
