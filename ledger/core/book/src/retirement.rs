@@ -27,7 +27,7 @@ use std::sync::Arc;
 
 /// The number of days after its last change on which a loan without outstanding amounts may be retired. Decisions
 /// and the ids of loan events leave memory at the same age.
-pub const RETIREMENT_DAYS: i32 = 90;
+pub const RETIREMENT_DAYS: i64 = 90;
 
 /// The version of the layout in [`Table::Retirement`].
 const LAYOUT_VERSION: u8 = 1;
