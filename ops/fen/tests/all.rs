@@ -43,6 +43,7 @@ mod reports;
 mod resaved_files;
 mod rest;
 mod rest_schemas;
+mod retirement;
 mod rights;
 mod schedule;
 mod screening;
