@@ -20,7 +20,7 @@ use crate::command::Command;
 use crate::command_batch::{Batch, EventPosition, run};
 use crate::loan::money::Money;
 use crate::microfinance::takings::TakingsLoan;
-use crate::microfinance::takings_account::Refund;
+use crate::microfinance::takings_account::{Refund, TakingsAccount};
 use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE, TIMESTAMPS_PER_SALE};
 use crate::outcome::Outcome;
 use crate::plan::{Effect, Overlay, Spending, TransferPlan, TransferRequest, View};
@@ -195,7 +195,7 @@ impl Book {
     #[cold]
     fn repay_from_sale(&mut self, plan: &TransferPlan) {
         let (slot, sale) = (plan.credit, &plan.record);
-        let Some(index) = self.microfinance.account(slot).and_then(|account| account.active()) else {
+        let Some(index) = self.microfinance.account(slot).and_then(TakingsAccount::active) else {
             return;
         };
         let loan = self.microfinance.loan((slot, index));
