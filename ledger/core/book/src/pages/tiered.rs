@@ -238,7 +238,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
                 count if count == PER_PAGE => {}
                 _ => {
                     self.table.pages[page] =
-                        StoredPage::Sparse(Box::new(SparsePage::new(residency, &records)))
+                        StoredPage::Sparse(Box::new(SparsePage::new(residency, &records)));
                 }
             }
         }
