@@ -39,9 +39,7 @@ impl Book {
         for (holder, amount) in &due {
             // A posting needs a timestamp for itself and for each account that it opens. If they are not
             // available, it is included in the next day's.
-            if last.get().saturating_sub(timestamp.get())
-                < 2 + u64::from(self.moved_holder(*holder).is_some())
-            {
+            if last.get().saturating_sub(timestamp.get()) < self.moved_holder(*holder).map_or(2, |_| 3) {
                 break;
             }
             if *amount == 0 || self.post_discount(*holder, *amount, timestamp, prefetch) {

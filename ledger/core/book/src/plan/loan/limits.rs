@@ -119,7 +119,7 @@ impl Planner<'_> {
             None
         };
         let exposure = versions.exposure + Money::new(versions.elsewhere[0]);
-        let borrowers = i128::from(versions.borrowers) + versions.elsewhere[1];
+        let borrowers = i128::from(versions.borrowers).saturating_add(versions.elsewhere[1]);
         if owed.is_none() && limits.borrowers.is_some_and(|limit| borrowers >= i128::from(limit)) {
             return Err(Status::ExceedsBorrowers);
         }
