@@ -34,9 +34,9 @@ fn matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
     columns.extend(names.iter().map(|name| TableColumn::Number(name)));
     let row = |from: &str| -> Vec<Markup> {
         let outgoing = || moves.iter().filter(move |row| row.from == from);
-        let cell = |to: &&str| match outgoing().find(|row| row.to == *to) {
-            Some(row) => badge(tone(from, to), &percent(row.percent.as_deref())),
-            None => html! {},
+        let cell = |to: &&str| {
+            let found = outgoing().find(|row| row.to == *to);
+            found.map(|row| badge(tone(from, to), &percent(row.percent.as_deref()))).unwrap_or_default()
         };
         let principal: i128 = outgoing().map(|row| row.principal.0).sum();
         let head = [html! { span.day { (bucket_name(from)) } }, html! { (money(ledger, principal)) }];
