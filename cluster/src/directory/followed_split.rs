@@ -70,7 +70,7 @@ impl Directory {
     pub(super) fn follow_split(&mut self, event: SplitEvent) {
         match event {
             SplitEvent::Release { group, parent } if group >= self.next_shard() => {
-                self.expect_split(group, parent)
+                self.expect_split(group, parent);
             }
             SplitEvent::Open(group) => self.open_shard(group),
             SplitEvent::Done(group) => {

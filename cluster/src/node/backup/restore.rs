@@ -308,7 +308,7 @@ impl RestoreJob<'_> {
             for log in logs.lineage(group) {
                 let skipped = self.skipped_commands.get(&log.0).cloned().unwrap_or_default();
                 logs.apply(log, &next, (bootstrap_mark.clone(), skipped), &mut |bytes| {
-                    self.report_progress(bytes)
+                    self.report_progress(bytes);
                 })?;
             }
         }
