@@ -210,7 +210,7 @@ mod tests {
         let ledger = Ledger::in_memory(Timestamp::new(1_000));
         let books: &dyn Connection = &ledger;
         let run = |line: Value| {
-            assert!(books.execute_line(&line.to_string()).unwrap().contains("created"), "{line}")
+            assert!(books.execute_line(&line.to_string()).unwrap().contains("created"), "{line}");
         };
         let pay = |id: u32, from: u32, to: u32| {
             let transfer = json!({"id": id, "debit_account_id": from, "credit_account_id": to, "amount": 30, "ledger": 156, "code": 1});
