@@ -92,7 +92,7 @@ impl Writer {
                 self.tagged_ids(4, &[*loan_id, guarantor.get(), amount.get()]);
             }
             Action::ReleaseGuarantee { loan_id, guarantor } => {
-                self.tagged_ids(5, &[*loan_id, guarantor.get()])
+                self.tagged_ids(5, &[*loan_id, guarantor.get()]);
             }
             Action::CallGuarantee { id, loan_id, guarantor } => {
                 self.tagged_ids(6, &[*id, *loan_id, guarantor.get()]);
