@@ -50,12 +50,10 @@ fn of_agreement(operation: &AgreementAction) -> &'static [Act] {
         AgreementAction::CloseDeposit => &[Act::CloseDeposit],
         AgreementAction::Reactivate => &[Act::Reactivate],
         AgreementAction::ValueTransfer { .. } => &[Act::ValueTransfer],
-        // The book's tests in `microfinance` combine these with payments, holds and reversals.
-        AgreementAction::Microfinance(_) => &[],
         AgreementAction::SetSweep(_) => &[Act::SetSweep],
         AgreementAction::EndSweep => &[Act::EndSweep],
-        // These move no money, and no customer state restricts them.
-        AgreementAction::Collections(_) => &[],
+        // Collections move no money. The book's tests combine microfinance with payments, holds and reversals.
+        AgreementAction::Collections(_) | AgreementAction::Microfinance(_) => &[],
         AgreementAction::SetRule(_) => &[Act::SetRule],
         AgreementAction::EndRule => &[Act::EndRule],
         AgreementAction::Hold { .. } => &[Act::Hold],
