@@ -66,8 +66,9 @@ fn split(name: &str) -> Vec<RawWord> {
         let ascii = any_ascii_char(character).to_ascii_lowercase();
         let letters: String = ascii.chars().filter(char::is_ascii_alphanumeric).collect();
         // A full stop joins single letters, as in "S.A.", and separates anything else, as in "J.Smith".
-        let is_abbreviation =
-            character == '.' && characters.get(index + 2).is_none_or(|next| !next.is_alphabetic());
+        let is_abbreviation = character == '.'
+            && characters.get(index + 1).is_some_and(|next| next.is_alphabetic())
+            && characters.get(index + 2).is_none_or(|next| !next.is_alphabetic());
         let is_silent = ascii.is_empty() || ascii == "'" || ascii == "`";
         if is_syllable(character) {
             // The official romanisation of Korean differs from the one that passports use.
@@ -84,10 +85,7 @@ fn split(name: &str) -> Vec<RawWord> {
             word.lacks_vowels = false;
             words.push(RawWord::default());
         } else if character.is_alphanumeric() {
-            if word.text.ends_with(|last: char| last.is_ascii_digit()) != character.is_numeric()
-                && !word.text.is_empty()
-                && character.is_numeric()
-            {
+            if character.is_numeric() && word.text.ends_with(|last: char| last.is_ascii_alphabetic()) {
                 words.push(RawWord { text: letters, lacks_vowels: false });
                 continue;
             }
@@ -96,9 +94,7 @@ fn split(name: &str) -> Vec<RawWord> {
             if character != '\u{627}' || !word.text.is_empty() {
                 word.text.push_str(&letters);
             }
-        } else if !is_silent
-            && !(is_abbreviation && characters.get(index + 1).is_some_and(|next| next.is_alphabetic()))
-        {
+        } else if !is_silent && !is_abbreviation {
             words.push(RawWord::default());
         }
     }

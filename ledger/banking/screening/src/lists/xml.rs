@@ -28,13 +28,13 @@ impl ListReader {
             ("sdnEntry", "firstName") => self.name.words.insert(0, text.to_owned()),
             ("INDIVIDUAL" | "ENTITY", "NAME_ORIGINAL_SCRIPT") => self.entry.add_name(text, false),
             ("INDIVIDUAL" | "ENTITY", "DATAID") if self.entry.id.is_empty() => {
-                text.clone_into(&mut self.entry.id)
+                text.clone_into(&mut self.entry.id);
             }
             ("INDIVIDUAL" | "ENTITY", "REFERENCE_NUMBER") | ("sdnEntry", "uid") if !text.is_empty() => {
                 text.clone_into(&mut self.entry.id);
             }
             ("INDIVIDUAL_ALIAS" | "ENTITY_ALIAS", "ALIAS_NAME") | ("aka", "lastName") => {
-                self.alias.words.push(text.to_owned())
+                self.alias.words.push(text.to_owned());
             }
             ("aka", "firstName") => self.alias.words.insert(0, text.to_owned()),
             ("INDIVIDUAL_ALIAS" | "ENTITY_ALIAS", "QUALITY") | ("aka", "category") => {
