@@ -339,7 +339,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
     let mut rng = Rng(seed);
     // Unusual events are frequent in some scenarios and rare in most.
     let rarity = rng.choose(&[40, 400, 4_000]);
-    let mut fixtures = [Fixture::new(0), Fixture::new(1 + u32::try_from(rng.below(3)).unwrap())];
+    let mut fixtures = vec![Fixture::new(0), Fixture::new(1 + u32::try_from(rng.below(3)).unwrap())];
     let behaviour = if seed.is_multiple_of(2) { Behaviour::NEWEST } else { Behaviour::FIRST };
     for fixture in &mut fixtures {
         fixture.book.behave(behaviour);
