@@ -88,7 +88,7 @@ responses! {
         coverage: Option<String> as decimal = coverage_of(security),
         /// The part of the principal that the product exempts from provisioning.
         recognised: Minor,
-        /// The reduction of the provision that the last day-end posted.
+        /// The posted reduction of the provision.
         provision_relief: Minor,
         guarantees: Vec<GuaranteeResponse>,
         pledges: Vec<PledgeResponse>,

@@ -172,7 +172,9 @@ fn write_loan(writer: &mut Writer, loan: &TakingsLoan) {
     writer.u128(loan.product_id);
     writer.u32(loan.product_version);
     writer.u64(loan.amortisation.discount);
-    writer.list(&loan.periods, |writer, paid| write_money(writer, &[paid.amount, paid.amount_days]));
+    writer.list(&loan.periods, |writer, paid| {
+        write_money(writer, &[paid.amount, paid.amount_days, paid.amount_days_squared]);
+    });
     write_money(writer, &[loan.repaid, loan.repaid_unidentified, loan.fee_earned, loan.provision]);
     writer.optional(loan.repaid_at_write_off, |writer, repaid| write_money(writer, &[repaid]));
     writer.day(loan.as_of);
@@ -190,7 +192,11 @@ fn read_loan(reader: &mut Reader<'_>) -> Option<TakingsLoan> {
         product_version: reader.u32()?,
         amortisation: Amortisation::with_discount(&terms, disbursed_on, reader.u64()?),
         periods: reader.list(usize::MAX, |reader| {
-            Some(PeriodPaid { amount: read_money(reader)?, amount_days: read_money(reader)? })
+            Some(PeriodPaid {
+                amount: read_money(reader)?,
+                amount_days: read_money(reader)?,
+                amount_days_squared: read_money(reader)?,
+            })
         })?,
         repaid: read_money(reader)?,
         repaid_unidentified: read_money(reader)?,

@@ -1,14 +1,15 @@
 //! The effective annual cost of a takings loan: the internal rate of return of its cash flows.
 //!
-//! The repayments of a period count on their average date. The amount still owed is projected at a daily pace
-//! until the final date, on which the rest is paid.
+//! The repayments of a period count as two equal payments with the same average date and spread, so a loan need
+//! not store each of them. The amount still owed is projected at a daily pace until the final date, on which the
+//! rest is paid.
 
-use super::takings::{PeriodPaid, TakingsLoan, times};
+use super::takings::{PeriodPaid, TakingsLoan};
 use crate::loan::money::Money;
 use fen_terms::{AnnualCost, Day};
 
-/// The number of projected days that are combined into one cash flow.
-const PROJECTION_DAYS: i32 = 7;
+/// The number of projected days that are combined like a period.
+const PROJECTION_DAYS: i32 = 30;
 
 /// Cash flows by days since disbursement.
 struct CashFlows(Vec<(i128, i128)>);
@@ -18,32 +19,43 @@ impl CashFlows {
         Self(vec![(0, (-Money::from_minor(loan.terms.amount.get())).get())])
     }
 
-    /// Adds repayments on their average date, divided between the two days around it.
+    /// Adds half of the repayments one standard deviation before their average date, and half after it.
     fn add(&mut self, paid: PeriodPaid) {
-        let (amount, amount_days) = (paid.amount.get(), paid.amount_days.get());
-        if let (Some(day), Some(later)) = (amount_days.checked_div(amount), amount_days.checked_rem(amount)) {
-            self.0.extend([(day, amount.saturating_sub(later)), (day.saturating_add(1), later)]);
-        }
+        let amount = paid.amount.get();
+        let average =
+            |sum: Money, scale: i128| sum.get().saturating_mul(scale).checked_div(amount).unwrap_or(0);
+        // Both are in thousandths of a day.
+        let mean = average(paid.amount_days, 1_000);
+        let variance = average(paid.amount_days_squared, 1_000_000).saturating_sub(mean.saturating_mul(mean));
+        let deviation = variance.max(0).isqrt().min(mean);
+        let half = amount / 2;
+        self.add_between_days(half, mean.saturating_sub(deviation));
+        self.add_between_days(amount.saturating_sub(half), mean.saturating_add(deviation));
+    }
+
+    /// Divides a payment between the two days around a time in thousandths of a day.
+    fn add_between_days(&mut self, amount: i128, time: i128) {
+        let (day, later) = (time / 1_000, amount.saturating_mul(time % 1_000) / 1_000);
+        self.0.extend([(day, amount.saturating_sub(later)), (day.saturating_add(1), later)]);
     }
 
     /// Adds daily payments of `pace` after day `first` until `owed` is repaid, and any rest on day `last`.
     fn project(&mut self, mut owed: Money, pace: Money, (first, last): (i32, i32)) {
-        let mut week = PeriodPaid::default();
+        let mut month = PeriodPaid::default();
         for day in first.saturating_add(1)..=last {
             let amount = pace.min(owed);
             owed -= amount;
-            week.amount += amount;
-            week.amount_days += times(amount, day);
+            month.add(amount, day);
             if day % PROJECTION_DAYS == 0 {
-                self.add(core::mem::take(&mut week));
+                self.add(core::mem::take(&mut month));
             }
         }
-        self.add(week);
+        self.add(month);
         self.0.push((i128::from(last.max(first)), owed.get()));
     }
 
     fn cost(mut self, disbursed_on: Day) -> Option<AnnualCost> {
-        self.0.retain(|(_, amount)| *amount != 0);
+        // The disbursement must precede any repayment on its day.
         self.0.sort_unstable();
         let dated = |(day, amount)| Some((disbursed_on.plus_days(i64::try_from(day).ok()?)?, amount));
         AnnualCost::of(&self.0.into_iter().map(dated).collect::<Option<Vec<_>>>()?)

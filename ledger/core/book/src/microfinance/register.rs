@@ -5,6 +5,7 @@ use super::security::{Collateral, Group, ItemKey, LoanSecurity, pro_rata};
 use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
 use crate::accounts::slot_to_index;
+use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
@@ -95,6 +96,30 @@ impl Microfinance {
     pub(crate) fn first_wake(&self) -> Option<Day> {
         let loans = self.calendar.first().map(|(day, _)| *day);
         loans.into_iter().chain(self.stale.first().map(|(day, _)| *day)).min()
+    }
+
+    /// If a change releases a part of a loan's provision, takes the same part of its relief off that release, so
+    /// that the relief never exceeds the provision. Returns the amount.
+    pub(crate) fn take_relief_off(
+        &self,
+        id: LoanId,
+        change: &mut Position,
+        provision: &dyn Fn() -> Money,
+    ) -> Money {
+        let relief = self.secured.get(&id).map_or(Money::ZERO, |security| security.relief);
+        if relief.is_zero() || !change[Role::Provision].is_positive() {
+            return Money::ZERO;
+        }
+        let reduction = pro_rata(relief, change[Role::Provision], provision());
+        change[Role::Provision] -= reduction;
+        change[Role::ProvisionExpense] += reduction;
+        reduction
+    }
+
+    pub(crate) fn reduce_relief(&mut self, id: LoanId, reduction: Money) {
+        if let Some(security) = self.secured.get_mut(&id) {
+            security.relief -= reduction;
+        }
     }
 
     /// Returns the amount pledged from an item for loans that are still owed.

@@ -19,6 +19,20 @@ pub(crate) struct PeriodPaid {
     pub(crate) amount: Money,
     /// The sum of each repayment times its days since disbursement, which gives their average date.
     pub(crate) amount_days: Money,
+    /// The same with the square of the days, which gives their spread around that date.
+    pub(crate) amount_days_squared: Money,
+}
+
+impl PeriodPaid {
+    /// Adds a repayment, or removes one if the amount is negative.
+    pub(crate) fn add(&mut self, amount: Money, days: i32) {
+        self.amount += amount;
+        self.amount_days = (self.amount_days + times(amount, days)).or_zero();
+        self.amount_days_squared = (self.amount_days_squared + times(times(amount, days), days)).or_zero();
+        if self.amount.is_zero() {
+            *self = Self::default();
+        }
+    }
 }
 
 /// A takings loan.
@@ -53,7 +67,7 @@ pub(crate) fn percent_of(amount: Money, percent: Percent) -> Money {
 }
 
 /// Multiplies an amount by a number of days.
-pub(crate) fn times(amount: Money, days: i32) -> Money {
+fn times(amount: Money, days: i32) -> Money {
     Money::new(amount.get().saturating_mul(i128::from(days)))
 }
 
@@ -182,8 +196,7 @@ impl TakingsLoan {
         if self.periods.len() <= period {
             self.periods.resize(period.saturating_add(1), PeriodPaid::default());
         }
-        self.periods[period].amount += amount;
-        self.periods[period].amount_days += times(amount, self.disbursed_on.days_until(on));
+        self.periods[period].add(amount, self.disbursed_on.days_until(on));
         self.repaid += amount;
     }
 
@@ -195,12 +208,7 @@ impl TakingsLoan {
         for period in [first].into_iter().chain((0..self.periods.len()).rev()) {
             let Some(paid) = self.periods.get_mut(period) else { continue };
             let part = rest.min(paid.amount);
-            paid.amount -= part;
-            paid.amount_days = if paid.amount.is_zero() {
-                Money::ZERO
-            } else {
-                (paid.amount_days - times(part, days)).or_zero()
-            };
+            paid.add(-part, days);
             rest -= part;
         }
         self.repaid -= amount;

@@ -127,7 +127,7 @@ pub struct SecurityView {
     pub secured: Money,
     /// The part of the principal that the product's cover policy exempts from provisioning.
     pub recognised: Money,
-    /// The reduction of the provision that the last day-end posted.
+    /// The posted reduction of the provision.
     pub provision_relief: Money,
     /// The guarantees.
     pub guarantees: Vec<GuaranteeView>,

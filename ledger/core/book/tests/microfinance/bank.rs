@@ -82,6 +82,7 @@ impl Bank {
             bank.open(AccountId::new(id), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         }
         bank.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(product)).encode()));
+        assert!(bank.book.loans().product(PRODUCT).is_some(), "the product is valid");
         bank.close_days(1);
         bank
     }
@@ -189,6 +190,7 @@ impl Bank {
         assert_eq!(portfolio.open.principal.get(), self.control(Role::Principal));
         assert_eq!(portfolio.open.provision.get(), -self.control(Role::Provision));
         assert_eq!(portfolio.recovered.get(), -self.control(Role::Recovery));
+        assert!(portfolio.classes.iter().all(|class| class.provision.get() >= 0), "{portfolio:?}");
         let by_class: i128 = portfolio.classes.iter().map(|class| class.provision.get()).sum();
         assert_eq!(by_class, portfolio.open.provision.get());
     }

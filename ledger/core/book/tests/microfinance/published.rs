@@ -76,7 +76,7 @@ fn annual_cost_follows_the_actual_pace() {
             bank.pay(CASH, VENDOR, 27_778);
             if number % 100 == 0 {
                 let cost = bank.book.takings_loan(LOAN).unwrap().annual_cost.unwrap().hundredths();
-                assert!(cost.abs_diff(expected) <= 6, "{cost} after {number} payments");
+                assert!(cost.abs_diff(expected) <= 1, "{cost} after {number} payments");
             }
         }
         assert_eq!(bank.loan(LOAN).owed, Money::ZERO);

@@ -34,7 +34,8 @@ struct Market {
 impl Market {
     fn new(seed: u64, count: u64) -> Self {
         let accounts = || (0..u128::from(count)).map(|number| 10 + number);
-        let product = Product { write_off_days: Some(WRITE_OFF_DAYS), ..product() };
+        let mut product = Product { write_off_days: Some(WRITE_OFF_DAYS), ..product() };
+        product.classes.more_days_than = [0, 30, 60, 90];
         let mut bank = Bank::new(product, accounts().chain(accounts().map(|account| account + GUARANTOR)));
         let policy = CoverPolicy { guarantee: percent("80"), collateral: percent("0"), group: percent("0") };
         assert_eq!(bank.submit(0, Action::SetCoverPolicy { product_id: PRODUCT, policy }), "created");
@@ -198,6 +199,7 @@ impl Market {
         loans.sort_by_key(|model| model.id);
         assert_eq!(self.bank.book.takings_loans().count(), loans.len());
         for (model, loan) in loans.into_iter().zip(self.bank.book.takings_loans()) {
+            assert!(self.bank.book.loan_security(loan.id).unwrap().provision_relief <= loan.provision);
             assert_eq!(
                 (loan.owed.get(), loan.lost_principal.is_some()),
                 (model.owed(), model.is_written_off)

@@ -103,6 +103,12 @@ fn guarantee_of_an_ordinary_loan_shrinks_is_called_and_survives_a_write_off() {
         ["id_already_failed", "created", "exists"]
     );
     assert_eq!((bank.balance(BO), bank.held(BO)), (400_000, 260_000));
+    assert_eq!(
+        bank.control(Role::Provision),
+        -4_800,
+        "the relief stays at 40 % of the provision until day-end"
+    );
+    bank.check();
 
     assert_eq!(loan_event(&mut bank, LOAN, LoanAction::WriteOff), "created");
     assert_eq!((provision_tomorrow(&mut bank), bank.held(BO)), (0, 260_000));

@@ -14,7 +14,7 @@ cli-microfinance-expected-cost = Effective annual cost at the expected pace: { $
 cli-microfinance-actual-cost = Effective annual cost at the actual pace: { $cost } %.
 cli-microfinance-security =
     Loan { $loan }: principal { $principal } { $currency }, overdue { $overdue }.
-    Secured { $secured }, coverage { $coverage } %. Provision relief at the last day-end: { $relief }.
+    Secured { $secured }, coverage { $coverage } %. Provision relief: { $relief }.
 cli-microfinance-group-is-liable = The group of account { $leader } is liable and has paid { $called }.
 cli-microfinance-group-members = Account { $account } is in a group with the members { $members }.
 cli-microfinance-no-group = Account { $account } is in no group.

@@ -14,7 +14,7 @@ cli-microfinance-expected-cost = 按预期还款速度的实际年化成本：{ 
 cli-microfinance-actual-cost = 按实际还款速度的实际年化成本：{ $cost } %。
 cli-microfinance-security =
     贷款 { $loan }：本金 { $principal } { $currency }，逾期 { $overdue }。
-    担保金额 { $secured }，覆盖率 { $coverage } %。上次日结抵减的拨备：{ $relief }。
+    担保金额 { $secured }，覆盖率 { $coverage } %。已抵减的拨备：{ $relief }。
 cli-microfinance-group-is-liable = 账户 { $leader } 的联保小组承担连带责任，已代偿 { $called }。
 cli-microfinance-group-members = 账户 { $account } 所在联保小组的成员：{ $members }。
 cli-microfinance-no-group = 账户 { $account } 不属于任何联保小组。

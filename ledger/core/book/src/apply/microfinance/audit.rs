@@ -87,7 +87,6 @@ impl Book {
             if security.relief.is_zero() || !self.accounts.serves(security.borrower) {
                 continue;
             }
-            // The relief of a loan that has just ended stays posted until day-end.
             let classification =
                 self.exposure(*id).map_or((0, Class::Normal, 1, false), |loan| loan.classification);
             let relief = Slice { provision: -security.relief, ..Slice::default() };

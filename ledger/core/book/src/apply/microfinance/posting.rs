@@ -3,7 +3,7 @@
 use crate::account::AccountFlags;
 use crate::bank_ids::bank_id;
 use crate::book::Book;
-use crate::loan::control::{Position, legs};
+use crate::loan::control::{Position, Role, legs};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
@@ -91,6 +91,31 @@ impl Book {
         timestamp
     }
 
+    /// Adjusts the posting of an ordinary loan's event for its provision relief. Returns the reduction of the
+    /// relief, which [`Book::record_relief_reduction`] records once the event is posted.
+    pub(crate) fn adjust_for_relief(&self, id: LoanId, change: &mut Position) -> Money {
+        let provision = || {
+            let posted =
+                self.loans.register.slot_of(id).map(|slot| self.loans.posted_state(slot, &self.accounts));
+            posted.map_or(Money::ZERO, |(position, _)| -position[Role::Provision])
+        };
+        self.microfinance.take_relief_off(id, change, &provision)
+    }
+
+    pub(crate) fn record_relief_reduction(
+        &mut self,
+        (product_id, id): (ProductId, LoanId),
+        reduction: Money,
+    ) {
+        if reduction.is_zero() {
+            return;
+        }
+        self.microfinance.reduce_relief(id, reduction);
+        let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");
+        versions.settled[Role::Provision] -= reduction;
+        versions.settled[Role::ProvisionExpense] += reduction;
+    }
+
     /// Changes a takings loan, posts the difference in its position and updates everything that depends on
     /// it. Returns the last timestamp used.
     pub(super) fn change_takings_loan(
@@ -113,11 +138,11 @@ impl Book {
     ) -> Timestamp {
         let account = self.microfinance.account_mut(key.0);
         let loan = &mut account.loans[key.1];
-        let woke_on = loan.wakes_on;
+        let (woke_on, provision_before) = (loan.wakes_on, loan.provision);
         change(loan);
         loan.evaluate(details.day, &self.loans.version(loan.product_id, loan.product_version).classes);
         let (ids, wakes_on) = ((loan.product_id, loan.id), loan.wakes_on);
-        let difference = loan.position().since(before);
+        let mut difference = loan.position().since(before);
         let repaid = details.external.map_or(Money::ZERO, |(_, amount)| amount.or_zero());
         account.update_intervals(details.after, repaid);
         if wakes_on != woke_on {
@@ -126,6 +151,8 @@ impl Book {
             }
             self.microfinance.calendar.extend(wakes_on.map(|day| (day, key)));
         }
+        let relief = self.microfinance.take_relief_off(ids.1, &mut difference, &|| provision_before);
+        self.microfinance.reduce_relief(ids.1, relief);
         let last = self.post_to_product(ids, &difference, details);
         self.update_security(ids.1);
         last
