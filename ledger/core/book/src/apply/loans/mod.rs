@@ -235,9 +235,12 @@ impl Book {
         };
         let mut change = plan.change;
         change.add(&accrued(plan.accrued));
+        let relief = self.adjust_for_relief(operation.loan_id, &mut change);
         let posting =
             Posting { product_id: plan.product_id, change: &change, external: plan.external, tags: &marks };
-        self.post_change(&posting, LastTimestamp::Of(timestamp), prefetch).map(|_| ())
+        self.post_change(&posting, LastTimestamp::Of(timestamp), prefetch)?;
+        self.record_relief_reduction((plan.product_id, operation.loan_id), relief);
+        Ok(())
     }
 
     /// Burns the id of an event that was rejected because of current balances, unless the rejection of its
