@@ -214,8 +214,9 @@ def run_drill(drill: Drill) -> None:
     drill.configure(PRIMARY, f'[archive]\ndirectory = "{ARCHIVE}"\nevery_seconds = 1\n')
     drill.start_node(PRIMARY)
     drill.succeed("cluster", "init", "1.toml")
-    drill.execute(PRIMARY, {"op": "create_accounts", "events": [{"id": number, "ledger": 156, "code": 1} for number in (1, 2)]})
-    drill.succeed("customer", "0", "--name", "Wang Wei", node=PRIMARY)
+    accounts = [{"id": str(number), "ledger": 156, "code": 1} for number in (1, 2, 1001 << 64 | 1)]
+    drill.execute(PRIMARY, {"op": "create_accounts", "events": accounts})
+    drill.succeed("customer", "1001", "--name", "Wang Wei", node=PRIMARY)
     paid = BATCHES * BATCH
     for first in range(1, paid, BATCH):
         drill.pay(first, BATCH)
@@ -255,7 +256,7 @@ def run_drill(drill: Drill) -> None:
     drill.succeed("cluster", "restore", BACKUPS, "--until", until, "--archive", ARCHIVE, "3.toml")
     drill.start_node(RESTORED)
     wait_until("the point in time is restored", lambda: drill.has_credits(RESTORED, paid + 1))
-    wait_until("the customer's name is restored", lambda: "Wang Wei" in drill.run("customer", "0", node=RESTORED).stdout)
+    wait_until("the customer's name is restored", lambda: "Wang Wei" in drill.run("customer", "1001", node=RESTORED).stdout)
 
 
 def main() -> None:

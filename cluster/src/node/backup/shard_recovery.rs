@@ -45,6 +45,8 @@ use std::{fs, io};
 
 /// The scratch directory within the node's data directory.
 const SCRATCH: &str = "recovery";
+/// The new log starts this far after the surviving one, so that it reuses no index of a lost entry.
+const GAP_ENTRIES: u64 = 1_000_000_000;
 /// Steps are collected from this long before the log ends, in case a new leader's clock was behind. Repeating one is harmless.
 const OVERLAP_NS: u64 = 10_000_000_000;
 
@@ -354,8 +356,10 @@ impl ShardRecoveryJob<'_> {
     ) -> Result<(), BackupError> {
         let (group, config, last) = (self.request.group, self.request.config, local.last());
         // The term is one in which this node has voted, and the index leaves a gap after every surviving entry.
-        let position =
-            LogPosition { term: last.term, index: last.index.max(self.logs.archive_end(group)?) + 2 };
+        let position = LogPosition {
+            term: last.term,
+            index: last.index.max(self.logs.archive_end(group)?) + GAP_ENTRIES,
+        };
         let node =
             self.directory.node(config.node_id()).ok_or_else(|| reject("this node is not in the cluster"))?;
         let voters = [(config.node_id(), fen_raft::Peer { address: node.peer_address.clone() })].into();

@@ -228,6 +228,10 @@ impl TwoSiteRun {
         let mut real = books_of(&self.sites[0]).await;
         check_prefix(&recovered, &real)?;
         real.retain(|group, _| recovered.contains_key(group));
+        // Reservations still expire on a fenced site. Their records have no id.
+        for records in real.values_mut() {
+            while records.pop_if(|record| record.id.is_zero()).is_some() {}
+        }
         check_prefix(&real, &recovered)
     }
 
