@@ -94,7 +94,7 @@ const NAME_VARIANTS: &str = "william bill billy will wilhelm, robert bob bobby r
     elizabeth liz beth betty, katherine catherine kathryn kate kathy, margaret maggie peggy, jennifer jen jenny, \
     susan sue, deborah debbie, patricia patty, rebecca becky, victoria vicky, francisco paco, jose pepe, \
     muhammad mohammed mohamed mohammad muhammed mohd md mehmet, saint st, \
-    kim gim, lee li yi ri rhee, park pak bak, choi choe, zhang chang cheung, wang wong, chen chan, zhou chou chow, \
+    kim gim, lee li yi ri rhee, park pak bak bag, choi choe, zhang chang cheung, wang wong, chen chan, zhou chou chow, \
     xu hsu, xie hsieh, cai tsai, jiang chiang, zhao chao, guo kuo kwok, gaddafi qaddafi qadhafi kadafi gadhafi khadafy";
 
 /// Each group holds the spellings of a number, starting with its digits. Generations count as numbers.

@@ -4,6 +4,7 @@
 //! numbers and for incompatible legal forms. A word that only one name has is a middle name or a patronymic and
 //! costs little. If both names have such a word, they contradict each other.
 
+use crate::dictionary::LegalForm;
 use crate::name::{Name, WordRole, WordSpan};
 use crate::spelling::EQUAL;
 use serde::Serialize;
@@ -110,11 +111,8 @@ impl Pairing {
     /// Pairs the initials of one name with words of the other. "JF" counts as two initials.
     fn add_initials(&mut self, names: [&Name; 2], side: usize) {
         let words = |side: usize| &names[side].spans[..names[side].roles.len()];
-        for short in
-            words(side).iter().filter(|span| span.spelling.text.len() <= 2 && !span.spelling.lacks_vowels)
-        {
+        for short in words(side).iter().filter(|span| span.is_initials()) {
             let letters = short.spelling.text.as_bytes();
-            let is_initials = letters.len() == 1 || !letters.iter().any(|letter| b"aeiouy".contains(letter));
             let full = names[1 - side].spans.iter().find(|span| {
                 let covered = words(1 - side).iter().filter(|word| word.words & span.words != 0);
                 span.words & self.paired[1 - side] == 0
@@ -122,7 +120,7 @@ impl Pairing {
                         .filter_map(|word| word.spelling.text.bytes().next())
                         .eq(letters.iter().copied())
             });
-            if let Some(full) = full.filter(|_| is_initials) {
+            if let Some(full) = full {
                 self.add(if side == 0 { [short, full] } else { [full, short] }, INITIAL, 2);
             }
         }
@@ -155,9 +153,7 @@ fn attribute_penalty([one, other]: [&Name; 2]) -> u32 {
         _ if one.numbers.iter().chain(&other.numbers).all(|number| number == "jr" || number == "sr") => MINOR,
         _ => MAJOR,
     };
-    let is_compatible = |form: &crate::dictionary::LegalForm| {
-        other.legal_forms.iter().any(|other| form.is_compatible(*other))
-    };
+    let is_compatible = |form: &LegalForm| other.legal_forms.iter().any(|other| form.is_compatible(*other));
     let forms = match (one.legal_forms.is_empty(), other.legal_forms.is_empty()) {
         _ if one.legal_forms == other.legal_forms => 0,
         (false, false) if !one.legal_forms.iter().any(is_compatible) => MAJOR,

@@ -63,7 +63,9 @@ fn split(name: &str) -> Vec<RawWord> {
     let characters: Vec<char> = name.nfkc().take(WORDS_MAX * WORD_LETTERS_MAX).collect();
     for (index, &character) in characters.iter().enumerate() {
         let Some(word) = words.last_mut() else { break };
-        let ascii = any_ascii_char(character).to_ascii_lowercase();
+        // These Arabic letters are "z" in Persian and Urdu.
+        let is_d_or_z = matches!(character, '\u{630}' | '\u{636}' | '\u{638}');
+        let ascii = if is_d_or_z { "dz" } else { any_ascii_char(character) }.to_ascii_lowercase();
         let letters: String = ascii.chars().filter(char::is_ascii_alphanumeric).collect();
         // A full stop joins single letters, as in "S.A.", and separates anything else, as in "J.Smith".
         let is_abbreviation = character == '.'
@@ -89,7 +91,7 @@ fn split(name: &str) -> Vec<RawWord> {
                 words.push(RawWord { text: letters, lacks_vowels: false });
                 continue;
             }
-            word.lacks_vowels |= matches!(character, '\u{590}'..='\u{6ff}');
+            word.lacks_vowels |= matches!(character, '\u{590}'..='\u{6ff}' | '\u{900}'..='\u{dff}');
             // An alif that begins a word is silent here, so that the article can be recognised.
             if character != '\u{627}' || !word.text.is_empty() {
                 word.text.push_str(&letters);
@@ -178,6 +180,19 @@ fn spans_of(words: &[RawWord]) -> Vec<WordSpan> {
         }
     }
     spans
+}
+
+impl WordSpan {
+    /// Returns whether the span can be one or two initials, such as "J" or "JF".
+    pub(crate) fn is_initials(&self) -> bool {
+        let is_consonant = |letter| !b"aeiouy".contains(letter);
+        match self.spelling.text.as_bytes() {
+            _ if self.spelling.lacks_vowels || !self.words.is_power_of_two() => false,
+            [_] => true,
+            [first, second] => is_consonant(first) && is_consonant(second),
+            _ => false,
+        }
+    }
 }
 
 impl Name {

@@ -1,12 +1,12 @@
 //! Screens names against sanctions lists.
 //!
 //! The index maps each key of a spelling to the listed spans that have it. A name is scored only against listed
-//! names in which it finds partners for two significant words, or for all of them if either name has fewer, or
-//! has initials. No other pair can reach [`MATCH_SCORE`].
+//! names with which it shares two significant words, or all of them, or one if either name has initials.
+//! No other pair can reach [`MATCH_SCORE`].
 
 use crate::lists::{ListError, SanctionsList};
 use crate::matcher::{MATCH_SCORE, SCORE_MAX, score, span_similarity};
-use crate::name::{Name, WordRole, WordSpan};
+use crate::name::{Name, WordSpan};
 use serde::Serialize;
 use std::collections::{BTreeMap, HashMap};
 
@@ -71,12 +71,11 @@ fn keys_of(span: &WordSpan) -> impl Iterator<Item = &[u8]> {
     span.spelling.keys().iter().map(Vec::as_slice).chain(span.variant_group.map(str::as_bytes))
 }
 
-/// Returns whether a name can match if no other words than these have a similar word in the other name.
-fn can_match(name: &Name, words: u32, other: &Name) -> bool {
-    let has_initials =
-        |name: &Name| name.spans[..name.roles.len()].iter().any(|span| span.spelling.text.len() <= 2);
-    let is_unpaired = |role| matches!(role, WordRole::Distinctive | WordRole::Business);
-    name.significant_words(words) >= 2 || !name.roles_of(!words).any(is_unpaired) || has_initials(other)
+/// Returns whether two names can match if only the selected words have a similar word in the other name.
+fn can_match(names: [(&Name, u32); 2]) -> bool {
+    names.iter().any(|(name, words)| {
+        name.significant_words(*words) >= 2 || name.spans.iter().any(WordSpan::is_initials)
+    }) || names.iter().all(|(name, words)| name.significant_words(!words) == 0)
 }
 
 impl Screener {
@@ -169,9 +168,7 @@ impl Screener {
             let (own, theirs) =
                 group.iter().fold((0, 0), |(own, theirs), next| (own | next.1, theirs | next.2));
             let listed = &self.names[group[0].0];
-            let has_two = name.significant_words(own).max(listed.name.significant_words(theirs)) >= 2;
-            (has_two || (can_match(&name, own, &listed.name) && can_match(&listed.name, theirs, &name)))
-                .then_some(listed)
+            can_match([(&name, own), (&listed.name, theirs)]).then_some(listed)
         });
         self.decide(&name, candidates)
     }

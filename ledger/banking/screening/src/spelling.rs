@@ -2,7 +2,7 @@
 //!
 //! A word has a *sound*, in which each common digraph is one letter, and one or more *skeletons*, which keep only
 //! the classes of its consonants. Two words are similar if their skeletons differ in at most one consonant and
-//! the weighted edit distance of their sounds is small for their length. Arabic and Hebrew omit most vowels, so
+//! the weighted edit distance of their sounds is small for their length. Arabic, Hebrew and Indic scripts omit vowels, so
 //! words in those scripts are compared by skeleton alone.
 //!
 //! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
@@ -18,14 +18,18 @@ const TYPO: u32 = 100;
 /// The shortest skeleton that may differ by a consonant from that of a similar word.
 const FUZZY_SKELETON_MIN: usize = 4;
 
-/// Digraphs and their sounds, longest first. `S` is "sh" and `C` is "ch".
-const DIGRAPHS: [(&str, &str); 31] = [
+/// Digraphs and their sounds, longest first. `S` is "sh", `C` is "ch", and `Z` is a sound between "d" and "z".
+const DIGRAPHS: [(&str, &str); 34] = [
+    // The Arabic article is assimilated to a following "r".
+    ("dalr", "dar"),
+    ("dulr", "dur"),
     ("shch", "S"),
     ("tsch", "C"),
     ("dzh", "j"),
     ("sch", "S"),
     ("tch", "C"),
     ("chr", "kr"),
+    ("dz", "Z"),
     ("sh", "S"),
     ("sz", "S"),
     ("ch", "C"),
@@ -60,6 +64,7 @@ pub(crate) struct Spelling {
     pub(crate) text: String,
     /// Whether the original script omits vowels.
     pub(crate) lacks_vowels: bool,
+    is_pinyin: bool,
     sound: Vec<u8>,
     /// The skeletons of all readings, each followed by the variants that lack one consonant.
     keys: Vec<Vec<u8>>,
@@ -94,43 +99,68 @@ fn sound_of(text: &str, lacks_vowels: bool) -> Vec<u8> {
     sound
 }
 
-/// Returns the skeletons of a sound. "j", "ch" and the Arabic "w" have several readings.
+/// Returns the consonant classes that a sound can belong to. "-" stands for a vowel.
+fn classes_of(letter: u8) -> &'static [u8] {
+    match letter {
+        b'j' => b"ks-",
+        b'C' => b"shk",
+        b'w' => b"f-",
+        b'Z' => b"ts",
+        b'p' => b"b",
+        b'd' => b"t",
+        b'g' => b"k",
+        b'v' => b"f",
+        b'z' | b'S' => b"s",
+        vowel if is_vowel(vowel) => b"-",
+        _ => b"",
+    }
+}
+
+/// Returns the skeletons of a sound: one for each combination of the readings of its ambiguous letters.
 fn skeletons_of(sound: &[u8]) -> Vec<Vec<u8>> {
-    let readings = |letter: u8, all: &'static [u8]| if sound.contains(&letter) { all } else { &all[..1] };
-    let mut skeletons = Vec::new();
-    for &j in readings(b'j', b"ks-") {
-        for &ch in readings(b'C', b"shk") {
-            for &w in readings(b'w', b"f-") {
-                let class = |letter: &u8| match *letter {
-                    b'j' => j,
-                    b'C' => ch,
-                    b'w' => w,
-                    b'p' => b'b',
-                    b'd' => b't',
-                    b'g' => b'k',
-                    b'v' => b'f',
-                    b'z' | b'S' => b's',
-                    vowel if is_vowel(vowel) => b'-',
-                    other => other,
-                };
-                let mut skeleton: Vec<u8> = sound.iter().map(class).filter(|class| *class != b'-').collect();
-                skeleton.dedup();
-                if skeleton.len() > 1 && skeleton.ends_with(b"h") {
-                    skeleton.pop();
-                }
-                skeletons.push(skeleton);
-            }
+    let mut readings = vec![sound.to_vec()];
+    for ambiguous in b"jCwZ".iter().filter(|letter| sound.contains(letter)) {
+        let read = |reading: &Vec<u8>, class: &u8| -> Vec<u8> {
+            reading.iter().map(|letter| if letter == ambiguous { *class } else { *letter }).collect()
+        };
+        let classes = classes_of(*ambiguous);
+        readings = readings
+            .iter()
+            .flat_map(|reading| classes.iter().map(move |class| read(reading, class)))
+            .collect();
+    }
+    for skeleton in &mut readings {
+        for letter in skeleton.iter_mut() {
+            *letter = classes_of(*letter).first().copied().unwrap_or(*letter);
+        }
+        skeleton.retain(|class| *class != b'-');
+        skeleton.dedup();
+        if skeleton.len() > 1 && skeleton.ends_with(b"h") {
+            skeleton.pop();
         }
     }
-    skeletons.sort_unstable();
-    skeletons.dedup();
-    skeletons
+    readings.sort_unstable();
+    readings.dedup();
+    readings
+}
+
+/// Returns whether a word consists of at most this many syllables of Hanyu Pinyin.
+fn is_pinyin(word: &str, syllables_max: u8) -> bool {
+    const INITIALS: &str = "zh ch sh b p m f d t n l g k h j q x r z c s y w";
+    const FINALS: &str = "a ai an ang ao e ei en eng i ia ian iang iao ie in ing iong iu o ong ou u ua uai uan uang ue ui un uo";
+    let after =
+        |table: &'static str, text| table.split(' ').filter_map(move |part| str::strip_prefix(text, part));
+    word.is_empty()
+        || (syllables_max > 0
+            && after(INITIALS, word)
+                .flat_map(|rest| after(FINALS, rest))
+                .any(|rest| is_pinyin(rest, syllables_max - 1)))
 }
 
 fn substitution_cost(one: u8, other: u8) -> u32 {
     match &[one.min(other), one.max(other)] {
         _ if one == other => 0,
-        b"ou" | b"ei" | b"fv" | b"sz" | b"CS" => 20,
+        b"ou" | b"ei" | b"fv" | b"sz" | b"CS" | b"Zz" | b"Zd" => 20,
         b"ae" | b"ij" | b"Ss" | b"gk" | b"gj" | b"Ch" | b"Ck" => 30,
         b"bp" | b"dt" | b"gh" | b"uv" | b"jz" | b"kz" => 55,
         _ if is_vowel(one) && is_vowel(other) => 60,
@@ -197,7 +227,7 @@ impl Spelling {
         }
         keys.sort_unstable();
         keys.dedup();
-        Self { text, lacks_vowels, sound, keys, skeletons }
+        Self { is_pinyin: !lacks_vowels && is_pinyin(&text, 2), text, lacks_vowels, sound, keys, skeletons }
     }
 
     /// Returns the keys under which similar words are found.
@@ -218,6 +248,10 @@ impl Spelling {
                 !starts_with_vowel(written) || starts_with_vowel(spoken) || spoken.sound.starts_with(b"j");
             let is_shared = self.skeletons.iter().any(|skeleton| other.skeletons.contains(skeleton));
             return (is_possible && is_shared).then_some(SAME_CONSONANTS);
+        }
+        // Pinyin is a standard, and different Chinese names often differ by one letter.
+        if self.is_pinyin && other.is_pinyin {
+            return None;
         }
         let (shorter, longer) =
             (self.sound.len().min(other.sound.len()), self.sound.len().max(other.sound.len()));
