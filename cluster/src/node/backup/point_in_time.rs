@@ -311,6 +311,12 @@ impl ArchivedLogs {
         lineage
     }
 
+    /// Returns the log time up to which a group's archived log is complete. Its last entry may be much older.
+    pub(super) fn complete_until(&self, group: u32) -> Result<u64, BackupError> {
+        let Some(part) = self.parts.get(&group) else { return Ok(0) };
+        Ok(ArchivedLog::find(&*self.disk, self.owner(group), part.start)?.until.saturating_sub(1))
+    }
+
     /// Returns the highest index that the archive knows of a group's log, even beyond a gap.
     pub(super) fn archive_end(&self, group: u32) -> Result<u64, BackupError> {
         let (disk, owner) = (&*self.disk, self.owner(group));

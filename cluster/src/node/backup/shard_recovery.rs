@@ -71,7 +71,7 @@ pub struct ShardRecovery<'a> {
 pub struct RecoveredShard {
     /// The backup's name.
     pub backup: String,
-    /// The log time of the last entry that survived.
+    /// The log time up to which nothing is lost.
     pub complete_until: u64,
     /// Whether the node's own replica had more than the archive.
     pub is_from_replica: bool,
@@ -206,7 +206,7 @@ impl ShardRecoveryJob<'_> {
         let checkpoint = ledger.store().map_err(self.io_error())?.current();
         checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other).map_err(self.io_error())?;
         drop(checkpoint);
-        let complete_until = log_time_in(&page);
+        let complete_until = log_time_in(&page).max(self.logs.complete_until(group)?);
         let earlier = self.directory_at(complete_until)?;
         let is_split = |directory: &Directory| {
             directory
