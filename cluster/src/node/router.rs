@@ -623,12 +623,15 @@ impl Router {
         let directory = self.directory();
         let shard = directory.shard(group);
         let holders = shard.map_or(&[][..], |shard| &shard.holders);
-        let start_index = holders.iter().position(|holder| *holder == self.node.0).unwrap_or(0);
+        // Leaving nodes come last. They may be lost, and waiting for them would use up every request's time.
+        let staying = holders.iter().filter(|holder| !directory.leaving.contains(*holder));
+        let mut ordered = staying.chain(holders.iter().filter(|holder| directory.leaving.contains(*holder)));
+        let start_index = ordered.clone().position(|holder| *holder == self.node.0).unwrap_or(0);
         // A replica with a full disk does not learn who the leader is. If it is still the leader itself, the
         // others will redirect to it.
         let start_index =
             start_index + usize::from(self.proposer(group).is_some_and(|proposer| proposer.is_disk_full()));
-        let holder = holders.get((start_index + *attempt) % holders.len().max(1)).copied();
+        let holder = ordered.nth((start_index + *attempt) % holders.len().max(1)).copied();
         *attempt += 1;
         holder.map_or(self.node, NodeId)
     }

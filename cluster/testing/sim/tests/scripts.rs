@@ -32,3 +32,17 @@ fn standby_failover_keeps_all_guaranteed_data() {
 fn growing_from_three_to_six_nodes_pauses_payments_for_less_than_a_second() {
     simulate(&["--growth"]);
 }
+
+/// A failover after a split, and a restore after two, yield a prefix of the real history.
+#[test]
+fn recovery_follows_splits() {
+    for seed in ["26", "17"] {
+        simulate(&["--recovery", seed]);
+    }
+}
+
+/// A shard that has lost its quorum is recovered, and every cross-shard transfer has both sides.
+#[test]
+fn lost_shard_is_reconciled_with_the_others() {
+    simulate(&["--recovery", "27"]);
+}
