@@ -125,6 +125,50 @@ const (
 	AgreementStatusTooManyModels                                   AgreementStatus = "too_many_models"
 	AgreementStatusExceedsSandbox                                  AgreementStatus = "exceeds_sandbox"
 	AgreementStatusLoanIsNotAsDecided                              AgreementStatus = "loan_is_not_as_decided"
+	AgreementStatusCollectionsNeedAnUpgrade                        AgreementStatus = "collections_need_an_upgrade"
+	AgreementStatusAccountHasNoSuchLoan                            AgreementStatus = "account_has_no_such_loan"
+	AgreementStatusOfficerOrBranchIsInvalid                        AgreementStatus = "officer_or_branch_is_invalid"
+	AgreementStatusTooManyOfficers                                 AgreementStatus = "too_many_officers"
+	AgreementStatusPromisedAmountOutOfRange                        AgreementStatus = "promised_amount_out_of_range"
+	AgreementStatusExistsWithDifferentPromise                      AgreementStatus = "exists_with_different_promise"
+	AgreementStatusPromisedDateOutOfRange                          AgreementStatus = "promised_date_out_of_range"
+	AgreementStatusLoanHasNothingToCollect                         AgreementStatus = "loan_has_nothing_to_collect"
+	AgreementStatusAmountNotInRange                                AgreementStatus = "amount_not_in_range"
+	AgreementStatusFeeExceedsAmount                                AgreementStatus = "fee_exceeds_amount"
+	AgreementStatusShareNotInRange                                 AgreementStatus = "share_not_in_range"
+	AgreementStatusMinimumExceedsTotal                             AgreementStatus = "minimum_exceeds_total"
+	AgreementStatusPeriodDaysNotInRange                            AgreementStatus = "period_days_not_in_range"
+	AgreementStatusYearDaysNotInRange                              AgreementStatus = "year_days_not_in_range"
+	AgreementStatusYearlyTakingsNotInRange                         AgreementStatus = "yearly_takings_not_in_range"
+	AgreementStatusSaleCodeIsReserved                              AgreementStatus = "sale_code_is_reserved"
+	AgreementStatusFinalOnNotInRange                               AgreementStatus = "final_on_not_in_range"
+	AgreementStatusNoBusinessDate                                  AgreementStatus = "no_business_date"
+	AgreementStatusProductNotForTakings                            AgreementStatus = "product_not_for_takings"
+	AgreementStatusAccountNotEligible                              AgreementStatus = "account_not_eligible"
+	AgreementStatusAccountHasATakingsLoan                          AgreementStatus = "account_has_a_takings_loan"
+	AgreementStatusExceedsAmountOwed                               AgreementStatus = "exceeds_amount_owed"
+	AgreementStatusExceedsFreeFunds                                AgreementStatus = "exceeds_free_funds"
+	AgreementStatusNothingOwed                                     AgreementStatus = "nothing_owed"
+	AgreementStatusGuarantorNotFound                               AgreementStatus = "guarantor_not_found"
+	AgreementStatusGuarantorIsTheBorrower                          AgreementStatus = "guarantor_is_the_borrower"
+	AgreementStatusGuarantorCannotBeHeld                           AgreementStatus = "guarantor_cannot_be_held"
+	AgreementStatusGuaranteeNotFound                               AgreementStatus = "guarantee_not_found"
+	AgreementStatusSecurityHasDifferentAmount                      AgreementStatus = "security_has_different_amount"
+	AgreementStatusTooManySecurities                               AgreementStatus = "too_many_securities"
+	AgreementStatusNothingOverdue                                  AgreementStatus = "nothing_overdue"
+	AgreementStatusNothingToCall                                   AgreementStatus = "nothing_to_call"
+	AgreementStatusPartyOnAnotherShard                             AgreementStatus = "party_on_another_shard"
+	AgreementStatusCollateralNotFound                              AgreementStatus = "collateral_not_found"
+	AgreementStatusCollateralOverPledged                           AgreementStatus = "collateral_over_pledged"
+	AgreementStatusCollateralHasDifferentKind                      AgreementStatus = "collateral_has_different_kind"
+	AgreementStatusPledgeNotFound                                  AgreementStatus = "pledge_not_found"
+	AgreementStatusValueNotInRange                                 AgreementStatus = "value_not_in_range"
+	AgreementStatusMemberNotFound                                  AgreementStatus = "member_not_found"
+	AgreementStatusMemberIsInAGroup                                AgreementStatus = "member_is_in_a_group"
+	AgreementStatusGroupHasLoans                                   AgreementStatus = "group_has_loans"
+	AgreementStatusGroupNotFound                                   AgreementStatus = "group_not_found"
+	AgreementStatusGroupInArrears                                  AgreementStatus = "group_in_arrears"
+	AgreementStatusCoverWeightAboveHundred                         AgreementStatus = "cover_weight_above_hundred"
 	AgreementStatusThroughMustFollowOpenedOn                       AgreementStatus = "through_must_follow_opened_on"
 	AgreementStatusClosedOnOutOfRange                              AgreementStatus = "closed_on_out_of_range"
 	AgreementStatusTooManyMovements                                AgreementStatus = "too_many_movements"
@@ -268,6 +312,7 @@ const (
 	AgreementStatusExistsWithDifferentSchedule                     AgreementStatus = "exists_with_different_schedule"
 	AgreementStatusExistsWithDifferentOwner                        AgreementStatus = "exists_with_different_owner"
 	AgreementStatusEffectiveOnMustNotFollowBusinessDate            AgreementStatus = "effective_on_must_not_follow_business_date"
+	AgreementStatusQuoteMustNotPrecedeBusinessDate                 AgreementStatus = "quote_must_not_precede_business_date"
 	AgreementStatusProductStopped                                  AgreementStatus = "product_stopped"
 	AgreementStatusLoanNotFound                                    AgreementStatus = "loan_not_found"
 	AgreementStatusLoanExists                                      AgreementStatus = "loan_exists"
@@ -291,6 +336,7 @@ const (
 	AgreementStatusChargeNotFound                                  AgreementStatus = "charge_not_found"
 	AgreementStatusChargeAlreadyPaid                               AgreementStatus = "charge_already_paid"
 	AgreementStatusExceedsOwed                                     AgreementStatus = "exceeds_owed"
+	AgreementStatusWaiverMustLeavePrincipal                        AgreementStatus = "waiver_must_leave_principal"
 	AgreementStatusExceedsOverpaid                                 AgreementStatus = "exceeds_overpaid"
 	AgreementStatusExceedsRepaid                                   AgreementStatus = "exceeds_repaid"
 	AgreementStatusExceedsWrittenOff                               AgreementStatus = "exceeds_written_off"
@@ -301,7 +347,6 @@ const (
 	AgreementStatusDueDateOutOfRange                               AgreementStatus = "due_date_out_of_range"
 	AgreementStatusPeriodsMustExceedPast                           AgreementStatus = "periods_must_exceed_past"
 	AgreementStatusPeriodMustBeKnown                               AgreementStatus = "period_must_be_known"
-	AgreementStatusNothingOwed                                     AgreementStatus = "nothing_owed"
 	AgreementStatusInstalmentsPaidInAdvance                        AgreementStatus = "instalments_paid_in_advance"
 	AgreementStatusRescheduleMustNameOne                           AgreementStatus = "reschedule_must_name_one"
 	AgreementStatusTermFixedByProduct                              AgreementStatus = "term_fixed_by_product"
@@ -446,6 +491,17 @@ const (
 	ChargedOverdraftAllBeyondFree ChargedOverdraft = "all_beyond_free"
 )
 
+type CollateralKind string
+
+// The values of CollateralKind.
+const (
+	CollateralKindProperty  CollateralKind = "property"
+	CollateralKindVehicle   CollateralKind = "vehicle"
+	CollateralKindEquipment CollateralKind = "equipment"
+	CollateralKindInventory CollateralKind = "inventory"
+	CollateralKindOther     CollateralKind = "other"
+)
+
 type Compounding string
 
 // The values of Compounding.
@@ -489,6 +545,14 @@ const (
 	DayCount30365  DayCount = "30/365"
 	DayCount30a360 DayCount = "30a/360"
 	DayCount30e360 DayCount = "30e/360"
+)
+
+type DebtKind string
+
+// The values of DebtKind.
+const (
+	DebtKindInterest  DebtKind = "interest"
+	DebtKindPrincipal DebtKind = "principal"
 )
 
 type DecisionCause string
@@ -746,6 +810,7 @@ const (
 	LoanStatusAmountTooLarge                                  LoanStatus = "amount_too_large"
 	LoanStatusDateOutOfRange                                  LoanStatus = "date_out_of_range"
 	LoanStatusEffectiveOnMustNotFollowBusinessDate            LoanStatus = "effective_on_must_not_follow_business_date"
+	LoanStatusQuoteMustNotPrecedeBusinessDate                 LoanStatus = "quote_must_not_precede_business_date"
 	LoanStatusPeriodIsClosed                                  LoanStatus = "period_is_closed"
 	LoanStatusProductNotFound                                 LoanStatus = "product_not_found"
 	LoanStatusControlAccountExists                            LoanStatus = "control_account_exists"
@@ -774,6 +839,7 @@ const (
 	LoanStatusChargeNotFound                                  LoanStatus = "charge_not_found"
 	LoanStatusChargeAlreadyPaid                               LoanStatus = "charge_already_paid"
 	LoanStatusExceedsOwed                                     LoanStatus = "exceeds_owed"
+	LoanStatusWaiverMustLeavePrincipal                        LoanStatus = "waiver_must_leave_principal"
 	LoanStatusExceedsOverpaid                                 LoanStatus = "exceeds_overpaid"
 	LoanStatusExceedsRepaid                                   LoanStatus = "exceeds_repaid"
 	LoanStatusExceedsWrittenOff                               LoanStatus = "exceeds_written_off"

@@ -29,6 +29,54 @@ type AccountPage struct {
 	Next *string `json:"next,omitempty"`
 }
 
+// The security that an account provides.
+type AccountSecurity struct {
+	AccountID Uint128 `json:"account_id"`
+
+	Ledger int64 `json:"ledger"`
+
+	Guarantees []Guarantee `json:"guarantees"`
+
+	Collateral []Collateral `json:"collateral"`
+
+	// The members of the account's group, the leader first.
+	GroupMembers []Uint128 `json:"group_members"`
+}
+
+// A collector's note about a contact with a borrower.
+type AddContactNoteRequest struct {
+	// The idempotency key: a note replaces the one with the same id.
+	ID Uint128 `json:"id"`
+
+	// The day of the contact.
+	On Date `json:"on"`
+
+	LoanID Uint128 `json:"loan_id"`
+
+	// At most 64 bytes.
+	Author string `json:"author"`
+
+	// At most 1,800 bytes.
+	Text string `json:"text"`
+}
+
+// The fields of `add_guarantee`.
+type AddGuaranteeRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The guarantor's account.
+	GuarantorAccountID Uint128 `json:"guarantor_account_id"`
+
+	Amount Uint128 `json:"amount"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
 // The interest after maturity.
 type AfterMaturity struct {
 	AnnualRate Decimal `json:"annual_rate"`
@@ -99,6 +147,21 @@ type Allocation struct {
 type ApproveProposalRequest struct {
 	// The `hash` of the proposal that was reviewed.
 	Hash string `json:"hash"`
+}
+
+// The fields of `assign_loan`.
+type AssignLoanRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The branch, at most 64 bytes; empty for none.
+	Branch *string `json:"branch,omitempty"`
+
+	// The loan officer, at most 64 bytes; empty for none.
+	Officer *string `json:"officer,omitempty"`
 }
 
 // An assignment of part of a receivable to another holder.
@@ -218,6 +281,39 @@ type BandReport struct {
 	Bad BigAmount `json:"bad"`
 }
 
+// The fields of `call_group`.
+type CallGroupRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The idempotency key: a retry with the same id is never applied twice.
+	ID Uint128 `json:"id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
+// The fields of `call_guarantee`.
+type CallGuaranteeRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The idempotency key: a retry with the same id is never applied twice.
+	ID Uint128 `json:"id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The guarantor's account.
+	GuarantorAccountID Uint128 `json:"guarantor_account_id"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
 // The resolution of a chain of pending transfers.
 type ChainEnd struct {
 	// The idempotency key.
@@ -325,6 +421,64 @@ type ClosePeriodRequest struct {
 	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
+// An item of collateral.
+type Collateral struct {
+	CollateralID Uint128 `json:"collateral_id"`
+
+	Kind CollateralKind `json:"kind"`
+
+	Value BigAmount `json:"value"`
+
+	// The amount pledged for loans that are still owed.
+	Pledged BigAmount `json:"pledged"`
+
+	Valuations []Valuation `json:"valuations"`
+
+	Pledges []Pledge `json:"pledges"`
+}
+
+// A loan as a collector sees it.
+type CollectionCase struct {
+	LoanID Uint128 `json:"loan_id"`
+
+	AccountID Uint128 `json:"account_id"`
+
+	ProductID Uint128 `json:"product_id"`
+
+	Ledger int64 `json:"ledger"`
+
+	// Empty if the loan has none.
+	Officer string `json:"officer"`
+
+	// Empty if the loan has none.
+	Branch string `json:"branch"`
+
+	// The due date of the oldest past-due instalment.
+	OverdueSince *Date `json:"overdue_since,omitempty"`
+
+	DaysPastDue int64 `json:"days_past_due"`
+
+	// The past-due amount, with fees and penalties.
+	Overdue BigAmount `json:"overdue"`
+
+	// The outstanding principal.
+	Principal BigAmount `json:"principal"`
+
+	// The date of the next instalment that is not past due.
+	NextDueOn *Date `json:"next_due_on,omitempty"`
+
+	// The unpaid amount of that instalment.
+	NextDue BigAmount `json:"next_due"`
+
+	// The date of the last reminder.
+	RemindedOn *Date `json:"reminded_on,omitempty"`
+
+	Reminders int64 `json:"reminders"`
+
+	// The most recent promises to pay, oldest first.
+	Promises []PaymentPromise `json:"promises"`
+}
+
 // A third party's share of losses.
 type Compensation struct {
 	Party Uint128 `json:"party"`
@@ -373,6 +527,28 @@ type ConfirmReceivableRequest struct {
 type Confirmation struct {
 	// A message for a person.
 	Text string `json:"text"`
+}
+
+// A stored contact note.
+type ContactNote struct {
+	// The idempotency key: a note replaces the one with the same id.
+	ID Uint128 `json:"id"`
+
+	// The day of the contact.
+	On Date `json:"on"`
+
+	LoanID Uint128 `json:"loan_id"`
+
+	// At most 64 bytes.
+	Author string `json:"author"`
+
+	// At most 1,800 bytes.
+	Text string `json:"text"`
+}
+
+// Contact notes, newest first.
+type ContactNoteList struct {
+	Notes []ContactNote `json:"notes"`
 }
 
 // The arguments of `createAccount`.
@@ -537,6 +713,11 @@ type DayEndStatus struct {
 
 	// Nanoseconds since the Unix epoch.
 	LastClosedAt *uint64 `json:"last_closed_at,omitempty"`
+}
+
+// The postings of a day, summed by chart account.
+type DayJournal struct {
+	Lines []JournalLine `json:"lines"`
 }
 
 // A recorded credit decision. The hashes are SHA-256 digests of the decision's inputs.
@@ -713,6 +894,50 @@ type DisburseRequest struct {
 	Score *int64 `json:"score,omitempty"`
 }
 
+// The fields of `disburse_takings_loan`.
+type DisburseTakingsLoanRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The product.
+	ProductID Uint128 `json:"product_id"`
+
+	Amount Uint128 `json:"amount"`
+
+	// The fixed fee.
+	Fee Uint128 `json:"fee"`
+
+	// The share of each sale, in percent.
+	Share Decimal `json:"share"`
+
+	// The day on which the rest falls due.
+	FinalOn Date `json:"final_on"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+
+	// The minimum repayment per period.
+	Minimum *Uint128 `json:"minimum,omitempty"`
+
+	// Sets the minimum to the total owed divided by this number.
+	MinimumDivisor *int32 `json:"minimum_divisor,omitempty"`
+
+	// The length of a period; defaults to 30.
+	PeriodDays *int32 `json:"period_days,omitempty"`
+
+	// The transfer code of sales; by default every credit from another customer.
+	SaleCode *int32 `json:"sale_code,omitempty"`
+
+	// The days over which they are spread: 360, or by default 365.
+	YearDays *int32 `json:"year_days,omitempty"`
+
+	// The expected takings per year.
+	YearlyTakings *Uint128 `json:"yearly_takings,omitempty"`
+}
+
 // The interest on a term deposit that is withdrawn early.
 type EarlyWithdrawal struct {
 	Way EarlyWithdrawalMethod `json:"way"`
@@ -764,6 +989,53 @@ type Fees struct {
 	Late *LateFee `json:"late,omitempty"`
 }
 
+// A balance sheet or an income statement in one currency.
+type FinancialStatement struct {
+	Ledger int64 `json:"ledger"`
+
+	Sections []FinancialStatementSection `json:"sections"`
+
+	// The profit; on a balance sheet, that of the years not yet closed, which the total of equity excludes.
+	Result BigAmount `json:"result"`
+}
+
+// An account of the chart.
+type FinancialStatementLine struct {
+	Number string `json:"number"`
+
+	Name string `json:"name"`
+
+	// Positive on the account's normal side.
+	Amount BigAmount `json:"amount"`
+}
+
+// The accounts of one kind.
+type FinancialStatementSection struct {
+	// asset, liability, equity, income or expense.
+	Kind string `json:"kind"`
+
+	Lines []FinancialStatementLine `json:"lines"`
+
+	Total BigAmount `json:"total"`
+}
+
+// One statement for each currency.
+type FinancialStatements struct {
+	Statements []FinancialStatement `json:"statements"`
+}
+
+// A rate that follows a reference rate. Each loan keeps its margin.
+type FloatingRate struct {
+	// In percent a year.
+	Reference Decimal `json:"reference"`
+
+	// The day from which the reference applies to the loans of earlier versions.
+	From Date `json:"from"`
+
+	// The margin of a loan for which no rate is specified, in percentage points.
+	Margin Decimal `json:"margin,omitempty"`
+}
+
 // The exposure of a party that funds a share of the loans.
 type Funder struct {
 	ID Uint128 `json:"id"`
@@ -803,10 +1075,52 @@ type GetAccountStatementRequest struct {
 	Who *bool `json:"who,omitempty"`
 }
 
+// The arguments of `getBalanceSheet`.
+type GetBalanceSheetRequest struct {
+	// A business date.
+	Date Date `json:"date"`
+}
+
+// The arguments of `getDues`.
+type GetDuesRequest struct {
+	// Products, separated by commas.
+	ProductIDs *string `json:"product_ids,omitempty"`
+
+	// A loan officer; empty for none.
+	Officer *string `json:"officer,omitempty"`
+
+	// A branch; empty for none.
+	Branch *string `json:"branch,omitempty"`
+
+	// The number of days after the business date; defaults to 0.
+	Days *int32 `json:"days,omitempty"`
+
+	// Loans per page; defaults to 50.
+	Limit *int32 `json:"limit,omitempty"`
+
+	// The `next` cursor of the previous page.
+	After *string `json:"after,omitempty"`
+}
+
 // The arguments of `getGeneralLedger`.
 type GetGeneralLedgerRequest struct {
 	// A business date; defaults to now.
 	AsOf *Date `json:"as_of,omitempty"`
+}
+
+// The arguments of `getIncomeStatement`.
+type GetIncomeStatementRequest struct {
+	// The first business date.
+	From Date `json:"from"`
+
+	// The last business date.
+	To Date `json:"to"`
+}
+
+// The arguments of `getJournal`.
+type GetJournalRequest struct {
+	// A business date.
+	Date Date `json:"date"`
 }
 
 // The arguments of `getLoanStatement`.
@@ -827,6 +1141,27 @@ type GetPaymentFileReportRequest struct {
 	Format FileReportFormat `json:"format,omitempty"`
 }
 
+// The arguments of `getPortfolioQuality`.
+type GetPortfolioQualityRequest struct {
+	// Products, separated by commas.
+	ProductIDs *string `json:"product_ids,omitempty"`
+
+	// A loan officer; empty for none.
+	Officer *string `json:"officer,omitempty"`
+
+	// A branch; empty for none.
+	Branch *string `json:"branch,omitempty"`
+
+	// The breakdown: total (the default), product, officer or branch.
+	By *string `json:"by,omitempty"`
+
+	// A closed month-end; defaults to now.
+	AsOf *Date `json:"as_of,omitempty"`
+
+	// The number of earlier month-ends to include.
+	Months *int32 `json:"months,omitempty"`
+}
+
 // The arguments of `getReceiptDocument`.
 type GetReceiptDocumentRequest struct {
 	// Defaults to pdf.
@@ -843,6 +1178,27 @@ type GetReminderDocumentRequest struct {
 
 	// Defaults to en.
 	Language DocumentLanguage `json:"language,omitempty"`
+}
+
+// The arguments of `getRollRates`.
+type GetRollRatesRequest struct {
+	// Products, separated by commas.
+	ProductIDs *string `json:"product_ids,omitempty"`
+
+	// A loan officer; empty for none.
+	Officer *string `json:"officer,omitempty"`
+
+	// A branch; empty for none.
+	Branch *string `json:"branch,omitempty"`
+
+	// The breakdown: total (the default), product, officer or branch.
+	By *string `json:"by,omitempty"`
+
+	// A closed month-end; defaults to now.
+	AsOf *Date `json:"as_of,omitempty"`
+
+	// The number of earlier month-ends to include.
+	Months *int32 `json:"months,omitempty"`
 }
 
 // The arguments of `getScheduleDocument`.
@@ -888,6 +1244,57 @@ type GetTurnoverRequest struct {
 
 	// The code of transfers and accounts.
 	Code *int32 `json:"code,omitempty"`
+}
+
+// The arguments of `getVintageCurves`.
+type GetVintageCurvesRequest struct {
+	// Products, separated by commas.
+	ProductIDs *string `json:"product_ids,omitempty"`
+
+	// A loan officer; empty for none.
+	Officer *string `json:"officer,omitempty"`
+
+	// A branch; empty for none.
+	Branch *string `json:"branch,omitempty"`
+
+	// The breakdown: total (the default), product, officer or branch.
+	By *string `json:"by,omitempty"`
+
+	// A closed month-end; defaults to now.
+	AsOf *Date `json:"as_of,omitempty"`
+
+	// The number of earlier month-ends to include.
+	Months *int32 `json:"months,omitempty"`
+}
+
+// The arguments of `getWorkList`.
+type GetWorkListRequest struct {
+	// Products, separated by commas.
+	ProductIDs *string `json:"product_ids,omitempty"`
+
+	// A loan officer; empty for none.
+	Officer *string `json:"officer,omitempty"`
+
+	// A branch; empty for none.
+	Branch *string `json:"branch,omitempty"`
+
+	// The minimum days past due.
+	DaysMin *int64 `json:"days_min,omitempty"`
+
+	// The maximum days past due.
+	DaysMax *int64 `json:"days_max,omitempty"`
+
+	// The minimum outstanding principal.
+	AmountMin *Uint128 `json:"amount_min,omitempty"`
+
+	// days (the default) or amount; the largest comes first.
+	Sort *string `json:"sort,omitempty"`
+
+	// Loans per page; defaults to 50.
+	Limit *int32 `json:"limit,omitempty"`
+
+	// The `next` cursor of the previous page.
+	After *string `json:"after,omitempty"`
 }
 
 // Grace periods, in instalments.
@@ -953,6 +1360,21 @@ type GrantScope struct {
 
 	// The maximum amount of one operation without approval.
 	UpTo *Uint128 `json:"up_to,omitempty"`
+}
+
+// A guarantee for a loan.
+type Guarantee struct {
+	LoanID Uint128 `json:"loan_id"`
+
+	GuarantorAccountID Uint128 `json:"guarantor_account_id"`
+
+	Amount BigAmount `json:"amount"`
+
+	// The amount currently on hold.
+	Held BigAmount `json:"held"`
+
+	// The amount that the guarantor has paid.
+	Called BigAmount `json:"called"`
 }
 
 // The rate for a deposit that was held for a number of months.
@@ -1074,6 +1496,26 @@ type IntroductoryRates struct {
 	AnnualRate Decimal `json:"annual_rate,omitempty"`
 
 	Tiers []Tier `json:"tiers,omitempty"`
+}
+
+// One side of a journal entry.
+type JournalLine struct {
+	// The entry's number within the day.
+	Entry int64 `json:"entry"`
+
+	Ledger int64 `json:"ledger"`
+
+	Branch string `json:"branch"`
+
+	Number string `json:"number"`
+
+	Name string `json:"name"`
+
+	Debit Uint128 `json:"debit"`
+
+	Credit Uint128 `json:"credit"`
+
+	EffectiveOn Date `json:"effective_on"`
 }
 
 // The fee for a late instalment.
@@ -1199,6 +1641,15 @@ type ListProposalsRequest struct {
 	Status ProposalStatus `json:"status,omitempty"`
 }
 
+// The arguments of `listVouchers`.
+type ListVouchersRequest struct {
+	// The first business date.
+	From Date `json:"from"`
+
+	// The last business date.
+	To Date `json:"to"`
+}
+
 // A loan as of the business date.
 type Loan struct {
 	ID Uint128 `json:"id"`
@@ -1266,6 +1717,9 @@ type Loan struct {
 
 	GivenUpOn *Date `json:"given_up_on,omitempty"`
 
+	// The margin over the reference rate, in percentage points. It may be negative.
+	Margin Decimal `json:"margin,omitempty"`
+
 	// The part of `balances` that is owed today.
 	OwedToday *ComponentAmounts `json:"owed_today,omitempty"`
 
@@ -1277,6 +1731,18 @@ type Loan struct {
 	RateSince *Date `json:"rate_since,omitempty"`
 
 	Recovered *BigAmount `json:"recovered,omitempty"`
+
+	// The reference of a floating rate, in percent a year.
+	ReferenceRate Decimal `json:"reference_rate,omitempty"`
+
+	// The price less the carrying amount before provisions. A loss is negative.
+	SaleGain *BigAmount `json:"sale_gain,omitempty"`
+
+	// The price for which the loan was sold.
+	SalePrice *BigAmount `json:"sale_price,omitempty"`
+
+	// The amortised disbursement fees that are not income yet.
+	UnearnedFee *BigAmount `json:"unearned_fee,omitempty"`
 
 	WatchedUntil *Date `json:"watched_until,omitempty"`
 }
@@ -1299,6 +1765,21 @@ type LoanPostingRow struct {
 	AskedBy *string `json:"asked_by,omitempty"`
 }
 
+// The result that a rescheduling would have.
+type LoanPreview struct {
+	ID Uint128 `json:"id"`
+
+	ProductID Uint128 `json:"product_id"`
+
+	AccountID Uint128 `json:"account_id"`
+
+	// `created`, or the status with which the rescheduling would be rejected.
+	Status LoanStatus `json:"status"`
+
+	// The loan after the rescheduling.
+	Loan *Loan `json:"loan,omitempty"`
+}
+
 // The current version of a loan product.
 type LoanProduct struct {
 	ID Uint128 `json:"id"`
@@ -1317,6 +1798,9 @@ type LoanProduct struct {
 	Allocation *Allocation `json:"allocation,omitempty"`
 
 	Amortisation Amortisation `json:"amortisation,omitempty"`
+
+	// Whether the disbursement fee is earned over the loan's term.
+	AmortiseDisbursementFee *bool `json:"amortise_disbursement_fee,omitempty"`
 
 	AmountMax *Uint128 `json:"amount_max,omitempty"`
 
@@ -1351,6 +1835,8 @@ type LoanProduct struct {
 	FirstDueOn *Date `json:"first_due_on,omitempty"`
 
 	FlatBase FlatBase `json:"flat_base,omitempty"`
+
+	Floating *FloatingRate `json:"floating,omitempty"`
 
 	// At most 8.
 	Funders []FunderShare `json:"funders,omitempty"`
@@ -1399,6 +1885,8 @@ type LoanProduct struct {
 	// The period of `rate_min` and `rate_max`.
 	RatePer RatePer `json:"rate_per,omitempty"`
 
+	Repricing *Repricing `json:"repricing,omitempty"`
+
 	Rounding *Rounding `json:"rounding,omitempty"`
 
 	SettlementBearsInterestTo SettlementInterestEnd `json:"settlement_bears_interest_to,omitempty"`
@@ -1415,6 +1903,68 @@ type LoanProduct struct {
 	Watch *Watch `json:"watch,omitempty"`
 
 	WriteOffAfterDays *int32 `json:"write_off_after_days,omitempty"`
+}
+
+// The amount that settles a loan on a date, if nothing is paid or charged before then.
+type LoanQuote struct {
+	ID Uint128 `json:"id"`
+
+	ProductID Uint128 `json:"product_id"`
+
+	AccountID Uint128 `json:"account_id"`
+
+	On Date `json:"on"`
+
+	// `created`, or the reason why there is no quote. The amounts are then zero.
+	Status LoanStatus `json:"status"`
+
+	// The amount to pay: the total owed, less interest paid in advance and any overpayment.
+	Payoff BigAmount `json:"payoff"`
+
+	// The amounts owed on that date.
+	Owed ComponentAmounts `json:"owed"`
+
+	// The interest that was paid for later days, which the settlement refunds.
+	InterestPaidInAdvance BigAmount `json:"interest_paid_in_advance"`
+
+	Overpaid BigAmount `json:"overpaid"`
+}
+
+// The security of a loan.
+type LoanSecurity struct {
+	LoanID Uint128 `json:"loan_id"`
+
+	ProductID Uint128 `json:"product_id"`
+
+	AccountID Uint128 `json:"account_id"`
+
+	Ledger int64 `json:"ledger"`
+
+	Principal BigAmount `json:"principal"`
+
+	// The amount for which security can be called.
+	Overdue BigAmount `json:"overdue"`
+
+	// The guarantors' held savings plus the cover from collateral.
+	Secured BigAmount `json:"secured"`
+
+	// The secured amount in percent of the principal.
+	Coverage Decimal `json:"coverage,omitempty"`
+
+	// The part of the principal that the product exempts from provisioning.
+	Recognised BigAmount `json:"recognised"`
+
+	// The reduction of the provision that the last day-end posted.
+	ProvisionRelief BigAmount `json:"provision_relief"`
+
+	Guarantees []Guarantee `json:"guarantees"`
+
+	Pledges []Pledge `json:"pledges"`
+
+	GroupLeaderAccountID *Uint128 `json:"group_leader_account_id,omitempty"`
+
+	// The amount that the group has paid.
+	GroupCalled BigAmount `json:"group_called"`
 }
 
 // The postings made by the events of one loan.
@@ -1703,12 +2253,64 @@ type PaymentFileList struct {
 	Files []PaymentFile `json:"files"`
 }
 
+// A borrower's promise to pay.
+type PaymentPromise struct {
+	ID Uint128 `json:"id"`
+
+	MadeOn Date `json:"made_on"`
+
+	// The last day for the payment.
+	DueOn Date `json:"due_on"`
+
+	Amount BigAmount `json:"amount"`
+
+	// The amount paid since the promise, while it was open.
+	Paid BigAmount `json:"paid"`
+
+	// open, kept, broken or replaced.
+	State string `json:"state"`
+}
+
 // The interval between instalments.
 type Period struct {
 	Unit PeriodUnit `json:"unit"`
 
 	// Defaults to 1.
 	Every *int32 `json:"every,omitempty"`
+}
+
+// A pledge of collateral for a loan.
+type Pledge struct {
+	LoanID Uint128 `json:"loan_id"`
+
+	OwnerAccountID Uint128 `json:"owner_account_id"`
+
+	CollateralID Uint128 `json:"collateral_id"`
+
+	Amount BigAmount `json:"amount"`
+
+	// The part that the item's value covers; zero once the loan is repaid.
+	Cover BigAmount `json:"cover"`
+}
+
+// The fields of `pledge_collateral`.
+type PledgeCollateralRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The item, which is unique per owner's account.
+	CollateralID Uint128 `json:"collateral_id"`
+
+	Amount Uint128 `json:"amount"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+
+	// The item's owner; defaults to the borrower's account.
+	OwnerAccountID *Uint128 `json:"owner_account_id,omitempty"`
 }
 
 // The loan portfolio.
@@ -1718,6 +2320,13 @@ type Portfolio struct {
 	Products []ProductPortfolio `json:"products"`
 
 	Models []ModelReport `json:"models,omitempty"`
+}
+
+// Portfolio at risk, collection rate and flows, by currency, group and month.
+type PortfolioQuality struct {
+	BusinessDate *Date `json:"business_date,omitempty"`
+
+	Rows []QualityRow `json:"rows"`
 }
 
 // An account with its limit and its open pending transfers.
@@ -1732,6 +2341,38 @@ type Position struct {
 // Chains of pending transfers to post.
 type PostPendingChainsRequest struct {
 	Events []ChainEnd `json:"events"`
+}
+
+// A manual journal voucher. Its debits must equal its credits.
+type PostVoucherRequest struct {
+	// The idempotency key, and the id of the voucher's first transfer.
+	ID Uint128 `json:"id"`
+
+	// The currency of all lines.
+	Ledger int64 `json:"ledger"`
+
+	// The reason for the entry, 1 to 140 characters.
+	Narrative string `json:"narrative"`
+
+	Lines []VoucherLine `json:"lines"`
+}
+
+// A voucher in the ledger. Its narrative is empty if it was erased.
+type PostedVoucher struct {
+	// The idempotency key, and the id of the voucher's first transfer.
+	ID Uint128 `json:"id"`
+
+	// The currency of all lines.
+	Ledger int64 `json:"ledger"`
+
+	// The reason for the entry, 1 to 140 characters.
+	Narrative string `json:"narrative"`
+
+	Lines []VoucherLine `json:"lines"`
+
+	BookedOn Date `json:"booked_on"`
+
+	Reversed bool `json:"reversed"`
 }
 
 // The fields of `prepay`.
@@ -1749,6 +2390,30 @@ type PrepayRequest struct {
 
 	// Defaults to the business date.
 	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
+// The arguments of `previewReschedule`.
+type PreviewRescheduleRequest struct {
+	// The effective date; defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+
+	// The due date to move; requires `to`.
+	From *Date `json:"from,omitempty"`
+
+	// Its new date.
+	To *Date `json:"to,omitempty"`
+
+	// The new rate, in percent.
+	Rate Decimal `json:"rate,omitempty"`
+
+	// The new number of instalments.
+	Periods *int32 `json:"periods,omitempty"`
+
+	// With `periods`, restructures the debt from this due date.
+	FirstDueOn *Date `json:"first_due_on,omitempty"`
+
+	// Spreads the arrears over the remaining instalments.
+	Reamortise *bool `json:"reamortise,omitempty"`
 }
 
 // Limits on a product's loans.
@@ -1830,6 +2495,23 @@ type ProductPortfolio struct {
 	CompensationBilled BigAmount `json:"compensation_billed"`
 }
 
+// The fields of `promise_to_pay`.
+type PromiseToPayRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The idempotency key: a retry with the same id is never applied twice.
+	ID Uint128 `json:"id"`
+
+	Amount Uint128 `json:"amount"`
+
+	// The last day for the payment.
+	DueOn Date `json:"due_on"`
+}
+
 // A request that needs maker-checker approval.
 type Proposal struct {
 	ID int64 `json:"id"`
@@ -1898,6 +2580,23 @@ type Provisioning struct {
 	SpecialMention Decimal `json:"special_mention,omitempty"`
 
 	Substandard Decimal `json:"substandard,omitempty"`
+}
+
+// The fields of `put_collateral`.
+type PutCollateralRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The item, which is unique per owner's account.
+	CollateralID Uint128 `json:"collateral_id"`
+
+	Kind CollateralKind `json:"kind"`
+
+	// The value on the business date.
+	Value Uint128 `json:"value"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
 // Personal data, at most 2,000 bytes a field. An omitted field is unchanged, and an empty string clears it.
@@ -1992,6 +2691,9 @@ type PutProductRequest struct {
 
 	Amortisation Amortisation `json:"amortisation,omitempty"`
 
+	// Whether the disbursement fee is earned over the loan's term.
+	AmortiseDisbursementFee *bool `json:"amortise_disbursement_fee,omitempty"`
+
 	AmountMax *Uint128 `json:"amount_max,omitempty"`
 
 	AmountMin *Uint128 `json:"amount_min,omitempty"`
@@ -2025,6 +2727,8 @@ type PutProductRequest struct {
 	FirstDueOn *Date `json:"first_due_on,omitempty"`
 
 	FlatBase FlatBase `json:"flat_base,omitempty"`
+
+	Floating *FloatingRate `json:"floating,omitempty"`
 
 	// At most 8.
 	Funders []FunderShare `json:"funders,omitempty"`
@@ -2073,6 +2777,8 @@ type PutProductRequest struct {
 	// The period of `rate_min` and `rate_max`.
 	RatePer RatePer `json:"rate_per,omitempty"`
 
+	Repricing *Repricing `json:"repricing,omitempty"`
+
 	Rounding *Rounding `json:"rounding,omitempty"`
 
 	SettlementBearsInterestTo SettlementInterestEnd `json:"settlement_bears_interest_to,omitempty"`
@@ -2089,6 +2795,59 @@ type PutProductRequest struct {
 	Watch *Watch `json:"watch,omitempty"`
 
 	WriteOffAfterDays *int32 `json:"write_off_after_days,omitempty"`
+}
+
+// The portfolio of one group at the end of a month, and its flows in that month.
+type QualityRow struct {
+	Ledger int64 `json:"ledger"`
+
+	// The product's id, the officer or the branch; empty for the total and for unassigned loans.
+	Group string `json:"group"`
+
+	// Null for the business date, with the flows of the month to date.
+	MonthEnd *Date `json:"month_end,omitempty"`
+
+	// The number of open loans.
+	Loans int64 `json:"loans"`
+
+	// The outstanding principal: the gross loan portfolio.
+	Principal BigAmount `json:"principal"`
+
+	// The outstanding principal of loans more than 30 days past due.
+	Par30 BigAmount `json:"par_30"`
+
+	// The outstanding principal of loans more than 90 days past due.
+	Par90 BigAmount `json:"par_90"`
+
+	// The outstanding principal of restructured loans under observation.
+	Restructured BigAmount `json:"restructured"`
+
+	// The principal that is current, and 1-30, 31-60, 61-90, 91-180 and over 180 days past due.
+	Ageing []BigAmount `json:"ageing"`
+
+	// The principal and interest that fell due for the first time.
+	Due BigAmount `json:"due"`
+
+	// The principal and interest received.
+	Collected BigAmount `json:"collected"`
+
+	Disbursed BigAmount `json:"disbursed"`
+
+	// The principal written off or charged off.
+	WrittenOff BigAmount `json:"written_off"`
+
+	Par30Percent Decimal `json:"par_30_percent,omitempty"`
+
+	Par90Percent Decimal `json:"par_90_percent,omitempty"`
+
+	// The amount collected as a share of the amount due.
+	CollectionPercent Decimal `json:"collection_percent,omitempty"`
+}
+
+// The arguments of `quoteLoan`.
+type QuoteLoanRequest struct {
+	// The settlement date; defaults to the business date.
+	On *Date `json:"on,omitempty"`
 }
 
 // New rates from a date: `annual_rate` or `tiers`.
@@ -2225,6 +2984,39 @@ type RefundRequest struct {
 	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
+// The fields of `release_collateral`.
+type ReleaseCollateralRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The item, which is unique per owner's account.
+	CollateralID Uint128 `json:"collateral_id"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+
+	// The item's owner; defaults to the borrower's account.
+	OwnerAccountID *Uint128 `json:"owner_account_id,omitempty"`
+}
+
+// The fields of `release_guarantee`.
+type ReleaseGuaranteeRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The guarantor's account.
+	GuarantorAccountID Uint128 `json:"guarantor_account_id"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
 // The fields of `release`.
 type ReleaseRequest struct {
 	// The account.
@@ -2241,6 +3033,15 @@ type ReleaseRequest struct {
 
 	// The amount that stays held; defaults to 0.
 	Left *Uint128 `json:"left,omitempty"`
+}
+
+// The fields of `remind`.
+type RemindRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
 }
 
 // The fields of `reopen_period`.
@@ -2274,6 +3075,35 @@ type RepayRequest struct {
 
 	// How to allocate an amount that is not due yet; defaults to the product's rule.
 	InAdvance InAdvance `json:"in_advance,omitempty"`
+}
+
+// The fields of `repay_takings_loan`.
+type RepayTakingsLoanRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The idempotency key: a retry with the same id is never applied twice.
+	ID Uint128 `json:"id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	Amount Uint128 `json:"amount"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
+// A new rate for the open fixed-rate loans of earlier versions. Specify one of the two rates.
+type Repricing struct {
+	// The first day at that rate.
+	From Date `json:"from"`
+
+	// In percent.
+	AnnualRate Decimal `json:"annual_rate,omitempty"`
+
+	// In percent.
+	DailyRate Decimal `json:"daily_rate,omitempty"`
 }
 
 // The fields of `reschedule`.
@@ -2339,6 +3169,37 @@ type RevokeRoleRequest struct {
 
 	// Omit it to revoke all roles.
 	Role Role `json:"role,omitempty"`
+}
+
+// Roll rates, by currency, group and month.
+type RollRates struct {
+	BusinessDate *Date `json:"business_date,omitempty"`
+
+	Rows []RollRow `json:"rows"`
+}
+
+// The loans that moved from one bucket of days past due to another within a month.
+type RollRow struct {
+	Ledger int64 `json:"ledger"`
+
+	Group string `json:"group"`
+
+	// Null for the month to date.
+	MonthEnd *Date `json:"month_end,omitempty"`
+
+	// The bucket at the previous month-end.
+	From string `json:"from"`
+
+	// A bucket, or `repaid`, `written_off` or `sold`.
+	To string `json:"to"`
+
+	Loans int64 `json:"loans"`
+
+	// Their principal at the previous month-end.
+	Principal BigAmount `json:"principal"`
+
+	// Their share of the principal that was in the first bucket.
+	Percent Decimal `json:"percent,omitempty"`
 }
 
 // The rounding of a loan's amounts.
@@ -2487,6 +3348,18 @@ type SearchTransfersRequest struct {
 	Timeout *string `json:"timeout,omitempty"`
 }
 
+// The fields of `secure_by_group`.
+type SecureByGroupRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
 // The fields of `sell`.
 type SellLoanRequest struct {
 	// The idempotency key: a retry with the same id is never applied twice.
@@ -2500,6 +3373,9 @@ type SellLoanRequest struct {
 
 	// Defaults to the business date.
 	EffectiveOn *Date `json:"effective_on,omitempty"`
+
+	// The price; defaults to the loan's carrying amount.
+	Price *Uint128 `json:"price,omitempty"`
 }
 
 // The fields of `sell_receivable`.
@@ -2526,6 +3402,27 @@ type SellReceivableRequest struct {
 
 	// Whether the current holder stays liable if the debtor does not pay.
 	Recourse *bool `json:"recourse,omitempty"`
+}
+
+// The fields of `set_cover_policy`.
+type SetCoverPolicyRequest struct {
+	// The product.
+	ProductID Uint128 `json:"product_id"`
+
+	// The account.
+	AccountID *Uint128 `json:"account_id,omitempty"`
+
+	// The percentage of pledged collateral that counts.
+	CollateralWeight Decimal `json:"collateral_weight,omitempty"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+
+	// The percentage of the principal that a liable group covers.
+	GroupWeight Decimal `json:"group_weight,omitempty"`
+
+	// The percentage of guarantors' held savings that counts.
+	GuaranteeWeight Decimal `json:"guarantee_weight,omitempty"`
 }
 
 // The fields of `set_customer`.
@@ -2561,6 +3458,18 @@ type SetCustomerRequest struct {
 
 	// The maximum payments per year.
 	YearMax *Uint128 `json:"year_max,omitempty"`
+}
+
+// The fields of `set_group`.
+type SetGroupRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
+
+	// The other members' accounts; none dissolves the group.
+	Members []Uint128 `json:"members"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
 // Limits to change.
@@ -2620,6 +3529,24 @@ type SetSweepRequest struct {
 
 	// The balance is topped up to this amount.
 	Floor *Uint128 `json:"floor,omitempty"`
+}
+
+// The fields of `settle`.
+type SettleLoanRequest struct {
+	// The idempotency key: a retry with the same id is never applied twice.
+	ID Uint128 `json:"id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// The agreed payment, which may be zero; the rest of the payoff amount is waived.
+	Amount Uint128 `json:"amount"`
+
+	// The paying account; defaults to the borrower's.
+	AccountID *Uint128 `json:"account_id,omitempty"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
 // A record of shared data, and the consent under which it was used.
@@ -2719,6 +3646,80 @@ type Sweep struct {
 	Floor *Uint128 `json:"floor,omitempty"`
 }
 
+// A loan that is repaid from takings, as of the business date.
+type TakingsLoan struct {
+	ID Uint128 `json:"id"`
+
+	AccountID Uint128 `json:"account_id"`
+
+	ProductID Uint128 `json:"product_id"`
+
+	Ledger int64 `json:"ledger"`
+
+	State LoanState `json:"state"`
+
+	DisbursedOn Date `json:"disbursed_on"`
+
+	FinalOn Date `json:"final_on"`
+
+	Amount BigAmount `json:"amount"`
+
+	Fee BigAmount `json:"fee"`
+
+	// The share of each sale, in percent.
+	Share Decimal `json:"share"`
+
+	// The minimum repayment per period.
+	Minimum BigAmount `json:"minimum"`
+
+	PeriodDays int32 `json:"period_days"`
+
+	Repaid BigAmount `json:"repaid"`
+
+	// The amount plus the fee, less the total repaid. A write-off does not change it.
+	Owed BigAmount `json:"owed"`
+
+	// The amount owed less the unearned fee, or zero after a write-off.
+	Principal BigAmount `json:"principal"`
+
+	FeeEarned BigAmount `json:"fee_earned"`
+
+	Overdue BigAmount `json:"overdue"`
+
+	DaysPastDue int64 `json:"days_past_due"`
+
+	Class LoanClass `json:"class"`
+
+	Stage int32 `json:"stage"`
+
+	// The provision before any relief from cover.
+	Provision BigAmount `json:"provision"`
+
+	// The amount that was owed at the write-off.
+	WrittenOff BigAmount `json:"written_off"`
+
+	Recovered BigAmount `json:"recovered"`
+
+	NextDueOn *Date `json:"next_due_on,omitempty"`
+
+	// The amount that must still be repaid by the next due date, without arrears.
+	NextDue BigAmount `json:"next_due"`
+
+	// The expected daily payment.
+	ExpectedPayment BigAmount `json:"expected_payment"`
+
+	ExpectedPayments int64 `json:"expected_payments"`
+
+	// The effective daily interest rate, as a fraction.
+	DailyRate Decimal `json:"daily_rate"`
+
+	// The effective annual cost in percent, if the takings are as expected.
+	ExpectedAnnualCost Decimal `json:"expected_annual_cost,omitempty"`
+
+	// The effective annual cost in percent, at the actual pace of repayment.
+	AnnualCost Decimal `json:"annual_cost,omitempty"`
+}
+
 // The rate for balances above an amount.
 type Tier struct {
 	AnnualRate Decimal `json:"annual_rate"`
@@ -2808,6 +3809,13 @@ type Turnovers struct {
 	Faults []string `json:"faults"`
 }
 
+// A valuation of collateral.
+type Valuation struct {
+	On Date `json:"on"`
+
+	Value BigAmount `json:"value"`
+}
+
 // A transfer whose value date differs from its booking date.
 type ValueDate struct {
 	TransferID Uint128 `json:"transfer_id"`
@@ -2853,9 +3861,94 @@ type Vintage struct {
 	WrittenOff BigAmount `json:"written_off"`
 }
 
+// Vintage curves, by currency, group, vintage and months on book.
+type VintageCurves struct {
+	BusinessDate *Date `json:"business_date,omitempty"`
+
+	Rows []VintagePoint `json:"rows"`
+}
+
+// The loans first drawn in one month, at a later month-end.
+type VintagePoint struct {
+	Ledger int64 `json:"ledger"`
+
+	Group string `json:"group"`
+
+	// The month of the first draw, such as 2026-03.
+	Vintage string `json:"vintage"`
+
+	// Zero at the end of that month.
+	MonthsOnBook int64 `json:"months_on_book"`
+
+	MonthEnd Date `json:"month_end"`
+
+	// The number of loans drawn.
+	Loans int64 `json:"loans"`
+
+	// The total disbursed so far.
+	Disbursed BigAmount `json:"disbursed"`
+
+	// The outstanding principal.
+	Principal BigAmount `json:"principal"`
+
+	Par30 BigAmount `json:"par_30"`
+
+	Par90 BigAmount `json:"par_90"`
+
+	// The total principal written off so far.
+	WrittenOff BigAmount `json:"written_off"`
+
+	// PAR 30 plus write-offs, as a share of the total disbursed.
+	Bad30Percent Decimal `json:"bad_30_percent,omitempty"`
+
+	// PAR 90 plus write-offs, as a share of the total disbursed.
+	Bad90Percent Decimal `json:"bad_90_percent,omitempty"`
+}
+
 // Chains of pending transfers to void.
 type VoidPendingChainsRequest struct {
 	Events []ChainEnd `json:"events"`
+}
+
+// One line of a journal voucher.
+type VoucherLine struct {
+	// An account has at most one line.
+	AccountID Uint128 `json:"account_id"`
+
+	Side Side `json:"side"`
+
+	Amount Uint128 `json:"amount"`
+}
+
+// Vouchers, oldest first.
+type VoucherList struct {
+	Vouchers []PostedVoucher `json:"vouchers"`
+}
+
+// The result of posting or reversing a voucher.
+type VoucherOutcome struct {
+	// The id of the first transfer.
+	ID Uint128 `json:"id"`
+
+	// created, exists, or the reason for the rejection.
+	Status string `json:"status"`
+}
+
+// The fields of `waive_debt`.
+type WaiveDebtRequest struct {
+	// The idempotency key: a retry with the same id is never applied twice.
+	ID Uint128 `json:"id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// Billed interest, or principal.
+	Kind DebtKind `json:"kind"`
+
+	Amount Uint128 `json:"amount"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
 // The fields of `waive`.
@@ -2904,10 +3997,41 @@ type Withholding struct {
 	Rounding *InterestRounding `json:"rounding,omitempty"`
 }
 
+// One page of a list of loans.
+type WorkList struct {
+	BusinessDate *Date `json:"business_date,omitempty"`
+
+	// `days`, `amount` or `due_on`.
+	Sort string `json:"sort"`
+
+	// The size of a full page.
+	Limit int64 `json:"limit"`
+
+	// The number of loans on all pages.
+	Total int64 `json:"total"`
+
+	Loans []CollectionCase `json:"loans"`
+
+	// The cursor of the next page, unless this is the last.
+	Next *string `json:"next,omitempty"`
+}
+
 // The fields of `write_off`.
 type WriteOffRequest struct {
 	// The idempotency key: a retry with the same id is never applied twice.
 	ID Uint128 `json:"id"`
+
+	// The loan.
+	LoanID Uint128 `json:"loan_id"`
+
+	// Defaults to the business date.
+	EffectiveOn *Date `json:"effective_on,omitempty"`
+}
+
+// The fields of `write_off_takings_loan`.
+type WriteOffTakingsLoanRequest struct {
+	// The account.
+	AccountID Uint128 `json:"account_id"`
 
 	// The loan.
 	LoanID Uint128 `json:"loan_id"`

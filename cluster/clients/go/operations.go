@@ -4,6 +4,27 @@ package fen
 
 import "context"
 
+// GetBalanceSheet: Returns the balance sheet at the end of a day, by the chart.toml in the node's files directory.
+func (client *Client) GetBalanceSheet(ctx context.Context, request GetBalanceSheetRequest) (FinancialStatements, error) {
+	route := route{method: "GET", path: "/v1/accounting/balance-sheet", result: "body"}
+	args := invocation{request: request}
+	return read[FinancialStatements](ctx, client, route, args)
+}
+
+// GetIncomeStatement: Returns the income statement of a period, by the same chart of accounts.
+func (client *Client) GetIncomeStatement(ctx context.Context, request GetIncomeStatementRequest) (FinancialStatements, error) {
+	route := route{method: "GET", path: "/v1/accounting/income-statement", result: "body"}
+	args := invocation{request: request}
+	return read[FinancialStatements](ctx, client, route, args)
+}
+
+// GetJournal: Returns the journal of a closed day, by the same chart of accounts.
+func (client *Client) GetJournal(ctx context.Context, request GetJournalRequest) (DayJournal, error) {
+	route := route{method: "GET", path: "/v1/accounting/journal", result: "body"}
+	args := invocation{request: request}
+	return read[DayJournal](ctx, client, route, args)
+}
+
 // CreateAccount: Opens one account.
 func (client *Client) CreateAccount(ctx context.Context, request CreateAccountRequest, options ...WriteOption) (WriteResult[AccountOutcome], error) {
 	route := route{method: "POST", path: "/v1/accounts", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isEvent: true}
@@ -25,6 +46,13 @@ func (client *Client) GetAccountReceivables(ctx context.Context, id Uint128) ([]
 	return read[[]Receivable](ctx, client, route, args)
 }
 
+// GetAccountSecurity: The guarantees that an account has given, its collateral and its group.
+func (client *Client) GetAccountSecurity(ctx context.Context, id Uint128) ([]AccountSecurity, error) {
+	route := route{method: "GET", path: "/v1/accounts/{}/security", result: "list"}
+	args := invocation{arguments: []any{id}}
+	return read[[]AccountSecurity](ctx, client, route, args)
+}
+
 // GetAccountStatement: Returns a page of an account's statement: entries with the balance after each. For an internal bank
 // account, the parts on all shards are merged in timestamp order.
 func (client *Client) GetAccountStatement(ctx context.Context, id Uint128, request GetAccountStatementRequest) (Statement, error) {
@@ -42,6 +70,13 @@ func (client *Client) IterAccountStatement(ctx context.Context, id Uint128, requ
 	return iterate(ctx, client, route, args, func(response Statement) page[StatementRow] {
 		return page[StatementRow]{items: response.Lines, next: response.Next, faults: response.Faults}
 	})
+}
+
+// GetAccountTakingsLoans: The takings loans of an account, oldest first.
+func (client *Client) GetAccountTakingsLoans(ctx context.Context, id Uint128) ([]TakingsLoan, error) {
+	route := route{method: "GET", path: "/v1/accounts/{}/takings-loans", result: "list"}
+	args := invocation{arguments: []any{id}}
+	return read[[]TakingsLoan](ctx, client, route, args)
 }
 
 // GetStatementDocument: Renders an account's statement.
@@ -101,11 +136,67 @@ func (client *Client) VoidPendingChains(ctx context.Context, request VoidPending
 	return write[[]ChainOutcome](ctx, client, route, args)
 }
 
+// AssignLoan: Assigns a loan to an officer and a branch.
+func (client *Client) AssignLoan(ctx context.Context, request AssignLoanRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/collections/assign_loan", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// GetDues: One page of the loans with an instalment due in the next days, earliest first.
+func (client *Client) GetDues(ctx context.Context, request GetDuesRequest) (WorkList, error) {
+	route := route{method: "GET", path: "/v1/collections/dues", result: "body"}
+	args := invocation{request: request}
+	return read[WorkList](ctx, client, route, args)
+}
+
+// GetWorkList: One page of the overdue loans, most days past due or largest outstanding principal first.
+func (client *Client) GetWorkList(ctx context.Context, request GetWorkListRequest) (WorkList, error) {
+	route := route{method: "GET", path: "/v1/collections/work-list", result: "body"}
+	args := invocation{request: request}
+	return read[WorkList](ctx, client, route, args)
+}
+
+// LookupCollectionCase: The arrears, officer, branch, reminders and promises to pay of each loan.
+func (client *Client) LookupCollectionCase(ctx context.Context, id Uint128) (CollectionCase, error) {
+	route := route{method: "GET", path: "/v1/collections/cases/{}", result: "body"}
+	args := invocation{arguments: []any{id}}
+	return read[CollectionCase](ctx, client, route, args)
+}
+
+// PromiseToPay: Records a borrower's promise to pay.
+func (client *Client) PromiseToPay(ctx context.Context, request PromiseToPayRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/collections/promise_to_pay", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// Remind: Records a reminder to a borrower, and publishes it in the change feed.
+func (client *Client) Remind(ctx context.Context, request RemindRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/collections/remind", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// AddContactNote: Stores a collector's note; erasing the customer also erases it.
+func (client *Client) AddContactNote(ctx context.Context, id Uint128, request AddContactNoteRequest, options ...WriteOption) (WriteResult[CustomerChange], error) {
+	route := route{method: "POST", path: "/v1/customers/{}/contact-notes", result: "body"}
+	args := invocation{arguments: []any{id}, request: request, options: options}
+	return write[CustomerChange](ctx, client, route, args)
+}
+
 // EraseCustomer: Permanently erases the personal data of a customer who has no balance and no open loan.
 func (client *Client) EraseCustomer(ctx context.Context, id Uint128, options ...WriteOption) (WriteResult[CustomerChange], error) {
 	route := route{method: "POST", path: "/v1/customers/{}/erase", result: "body"}
 	args := invocation{arguments: []any{id}, options: options}
 	return write[CustomerChange](ctx, client, route, args)
+}
+
+// ListContactNotes: Lists the collectors' notes about a customer, newest first.
+func (client *Client) ListContactNotes(ctx context.Context, id Uint128) (ContactNoteList, error) {
+	route := route{method: "GET", path: "/v1/customers/{}/contact-notes", result: "body"}
+	args := invocation{arguments: []any{id}}
+	return read[ContactNoteList](ctx, client, route, args)
 }
 
 // LookupCustomer: Returns a customer's personal data, by customer number or by the id of one of their accounts.
@@ -263,6 +354,13 @@ func (client *Client) SetLimits(ctx context.Context, request SetLimitsRequest, o
 	return write[[]LimitOutcome](ctx, client, route, args)
 }
 
+// LookupLoanSecurity: The guarantees, pledges and group of each loan, with its coverage.
+func (client *Client) LookupLoanSecurity(ctx context.Context, id Uint128) (LoanSecurity, error) {
+	route := route{method: "GET", path: "/v1/loan-security/{}", result: "body"}
+	args := invocation{arguments: []any{id}}
+	return read[LoanSecurity](ctx, client, route, args)
+}
+
 // Charge: Charges a fee or a penalty.
 func (client *Client) Charge(ctx context.Context, request ChargeRequest, options ...WriteOption) (WriteResult[LoanOutcome], error) {
 	route := route{method: "POST", path: "/v1/loans/charge", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
@@ -333,6 +431,20 @@ func (client *Client) Prepay(ctx context.Context, request PrepayRequest, options
 	return write[LoanOutcome](ctx, client, route, args)
 }
 
+// PreviewReschedule: A loan as a rescheduling would leave it. Nothing is changed.
+func (client *Client) PreviewReschedule(ctx context.Context, id Uint128, request PreviewRescheduleRequest) (LoanPreview, error) {
+	route := route{method: "GET", path: "/v1/loans/{}/preview", result: "body"}
+	args := invocation{arguments: []any{id}, request: request}
+	return read[LoanPreview](ctx, client, route, args)
+}
+
+// QuoteLoan: The amount that settles a loan on the business date or a later date.
+func (client *Client) QuoteLoan(ctx context.Context, id Uint128, request QuoteLoanRequest) (LoanQuote, error) {
+	route := route{method: "GET", path: "/v1/loans/{}/quote", result: "body"}
+	args := invocation{arguments: []any{id}, request: request}
+	return read[LoanQuote](ctx, client, route, args)
+}
+
 // Recover: Collects a recovery after a write-off.
 func (client *Client) Recover(ctx context.Context, request RecoverRequest, options ...WriteOption) (WriteResult[LoanOutcome], error) {
 	route := route{method: "POST", path: "/v1/loans/recover", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
@@ -375,9 +487,23 @@ func (client *Client) SellLoan(ctx context.Context, request SellLoanRequest, opt
 	return write[LoanOutcome](ctx, client, route, args)
 }
 
+// SettleLoan: Closes a loan for an agreed payment, and waives the rest.
+func (client *Client) SettleLoan(ctx context.Context, request SettleLoanRequest, options ...WriteOption) (WriteResult[LoanOutcome], error) {
+	route := route{method: "POST", path: "/v1/loans/settle", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[LoanOutcome](ctx, client, route, args)
+}
+
 // Waive: Waives fees or penalties.
 func (client *Client) Waive(ctx context.Context, request WaiveRequest, options ...WriteOption) (WriteResult[LoanOutcome], error) {
 	route := route{method: "POST", path: "/v1/loans/waive", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[LoanOutcome](ctx, client, route, args)
+}
+
+// WaiveDebt: Waives interest or principal.
+func (client *Client) WaiveDebt(ctx context.Context, request WaiveDebtRequest, options ...WriteOption) (WriteResult[LoanOutcome], error) {
+	route := route{method: "POST", path: "/v1/loans/waive_debt", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
 	args := invocation{request: request, options: options}
 	return write[LoanOutcome](ctx, client, route, args)
 }
@@ -395,6 +521,97 @@ func (client *Client) LookupLoansToWatch(ctx context.Context) ([]LoanSummary, er
 	route := route{method: "GET", path: "/v1/loans-to-watch", result: "list"}
 	args := invocation{}
 	return read[[]LoanSummary](ctx, client, route, args)
+}
+
+// AddGuarantee: Adds a guarantor to a loan and places a hold on their savings.
+func (client *Client) AddGuarantee(ctx context.Context, request AddGuaranteeRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/add_guarantee", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// CallGroup: Repays a loan's overdue amount from the other members of its group.
+func (client *Client) CallGroup(ctx context.Context, request CallGroupRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/call_group", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// CallGuarantee: Repays a loan's overdue amount from a guarantor's held savings.
+func (client *Client) CallGuarantee(ctx context.Context, request CallGuaranteeRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/call_guarantee", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// DisburseTakingsLoan: Disburses a loan that is repaid by a share of each sale.
+func (client *Client) DisburseTakingsLoan(ctx context.Context, request DisburseTakingsLoanRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/disburse_takings_loan", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// PledgeCollateral: Pledges a part of an item's value for a loan.
+func (client *Client) PledgeCollateral(ctx context.Context, request PledgeCollateralRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/pledge_collateral", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// PutCollateral: Registers an item of collateral under its owner's account, or records a new valuation.
+func (client *Client) PutCollateral(ctx context.Context, request PutCollateralRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/put_collateral", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// ReleaseCollateral: Ends a pledge of collateral.
+func (client *Client) ReleaseCollateral(ctx context.Context, request ReleaseCollateralRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/release_collateral", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// ReleaseGuarantee: Ends a guarantee and its hold.
+func (client *Client) ReleaseGuarantee(ctx context.Context, request ReleaseGuaranteeRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/release_guarantee", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// RepayTakingsLoan: Repays a takings loan from the borrower's balance.
+func (client *Client) RepayTakingsLoan(ctx context.Context, request RepayTakingsLoanRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/repay_takings_loan", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// SecureByGroup: Makes the borrower's group liable for a loan.
+func (client *Client) SecureByGroup(ctx context.Context, request SecureByGroupRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/secure_by_group", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// SetCoverPolicy: Sets how cover lowers the provisions of a loan product.
+func (client *Client) SetCoverPolicy(ctx context.Context, request SetCoverPolicyRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/set_cover_policy", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// SetGroup: Sets the members of the joint-liability group that an account leads.
+func (client *Client) SetGroup(ctx context.Context, request SetGroupRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/set_group", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
+}
+
+// WriteOffTakingsLoan: Writes off a takings loan.
+func (client *Client) WriteOffTakingsLoan(ctx context.Context, request WriteOffTakingsLoanRequest, options ...WriteOption) (WriteResult[AgreementOutcome], error) {
+	route := route{method: "POST", path: "/v1/microfinance/write_off_takings_loan", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isNotIdempotent: true}
+	args := invocation{request: request, options: options}
+	return write[AgreementOutcome](ctx, client, route, args)
 }
 
 // LookupModels: The performance of each credit model.
@@ -472,6 +689,27 @@ func (client *Client) GetPortfolio(ctx context.Context) (Portfolio, error) {
 	route := route{method: "GET", path: "/v1/portfolio", result: "body"}
 	args := invocation{}
 	return read[Portfolio](ctx, client, route, args)
+}
+
+// GetPortfolioQuality: Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends.
+func (client *Client) GetPortfolioQuality(ctx context.Context, request GetPortfolioQualityRequest) (PortfolioQuality, error) {
+	route := route{method: "GET", path: "/v1/portfolio/quality", result: "body"}
+	args := invocation{request: request}
+	return read[PortfolioQuality](ctx, client, route, args)
+}
+
+// GetRollRates: How loans moved between buckets of days past due within a month.
+func (client *Client) GetRollRates(ctx context.Context, request GetRollRatesRequest) (RollRates, error) {
+	route := route{method: "GET", path: "/v1/portfolio/roll-rates", result: "body"}
+	args := invocation{request: request}
+	return read[RollRates](ctx, client, route, args)
+}
+
+// GetVintageCurves: Arrears and write-offs of the loans first drawn in each month, by months on book.
+func (client *Client) GetVintageCurves(ctx context.Context, request GetVintageCurvesRequest) (VintageCurves, error) {
+	route := route{method: "GET", path: "/v1/portfolio/vintages", result: "body"}
+	args := invocation{request: request}
+	return read[VintageCurves](ctx, client, route, args)
 }
 
 // LookupProduct: Returns the current version of a loan product.
@@ -623,6 +861,13 @@ func (client *Client) IterTransfers(ctx context.Context, request SearchTransfers
 	})
 }
 
+// LookupTakingsLoan: Loans that are repaid from takings, as of the business date.
+func (client *Client) LookupTakingsLoan(ctx context.Context, id Uint128) (TakingsLoan, error) {
+	route := route{method: "GET", path: "/v1/takings-loans/{}", result: "body"}
+	args := invocation{arguments: []any{id}}
+	return read[TakingsLoan](ctx, client, route, args)
+}
+
 // CreateTransfer: Posts, reserves, or resolves one transfer.
 func (client *Client) CreateTransfer(ctx context.Context, request CreateTransferRequest, options ...WriteOption) (WriteResult[TransferOutcome], error) {
 	route := route{method: "POST", path: "/v1/transfers", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isEvent: true}
@@ -670,4 +915,25 @@ func (client *Client) GetTurnover(ctx context.Context, request GetTurnoverReques
 	route := route{method: "GET", path: "/v1/turnover", result: "body"}
 	args := invocation{request: request}
 	return read[Turnovers](ctx, client, route, args)
+}
+
+// ListVouchers: Lists the manual journal vouchers booked in a period.
+func (client *Client) ListVouchers(ctx context.Context, request ListVouchersRequest) (VoucherList, error) {
+	route := route{method: "GET", path: "/v1/vouchers", result: "body"}
+	args := invocation{request: request}
+	return read[VoucherList](ctx, client, route, args)
+}
+
+// PostVoucher: Posts a manual journal voucher atomically; it always needs maker-checker approval.
+func (client *Client) PostVoucher(ctx context.Context, request PostVoucherRequest, options ...WriteOption) (WriteResult[VoucherOutcome], error) {
+	route := route{method: "POST", path: "/v1/vouchers", result: "body"}
+	args := invocation{request: request, options: options}
+	return write[VoucherOutcome](ctx, client, route, args)
+}
+
+// ReverseVoucher: Reverses all lines of a voucher; it always needs maker-checker approval.
+func (client *Client) ReverseVoucher(ctx context.Context, id Uint128, options ...WriteOption) (WriteResult[VoucherOutcome], error) {
+	route := route{method: "POST", path: "/v1/vouchers/{}/reverse", result: "body"}
+	args := invocation{arguments: []any{id}, options: options}
+	return write[VoucherOutcome](ctx, client, route, args)
 }

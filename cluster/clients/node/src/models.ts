@@ -105,6 +105,50 @@ export const AgreementStatus = {
   too_many_models: "too_many_models",
   exceeds_sandbox: "exceeds_sandbox",
   loan_is_not_as_decided: "loan_is_not_as_decided",
+  collections_need_an_upgrade: "collections_need_an_upgrade",
+  account_has_no_such_loan: "account_has_no_such_loan",
+  officer_or_branch_is_invalid: "officer_or_branch_is_invalid",
+  too_many_officers: "too_many_officers",
+  promised_amount_out_of_range: "promised_amount_out_of_range",
+  exists_with_different_promise: "exists_with_different_promise",
+  promised_date_out_of_range: "promised_date_out_of_range",
+  loan_has_nothing_to_collect: "loan_has_nothing_to_collect",
+  amount_not_in_range: "amount_not_in_range",
+  fee_exceeds_amount: "fee_exceeds_amount",
+  share_not_in_range: "share_not_in_range",
+  minimum_exceeds_total: "minimum_exceeds_total",
+  period_days_not_in_range: "period_days_not_in_range",
+  year_days_not_in_range: "year_days_not_in_range",
+  yearly_takings_not_in_range: "yearly_takings_not_in_range",
+  sale_code_is_reserved: "sale_code_is_reserved",
+  final_on_not_in_range: "final_on_not_in_range",
+  no_business_date: "no_business_date",
+  product_not_for_takings: "product_not_for_takings",
+  account_not_eligible: "account_not_eligible",
+  account_has_a_takings_loan: "account_has_a_takings_loan",
+  exceeds_amount_owed: "exceeds_amount_owed",
+  exceeds_free_funds: "exceeds_free_funds",
+  nothing_owed: "nothing_owed",
+  guarantor_not_found: "guarantor_not_found",
+  guarantor_is_the_borrower: "guarantor_is_the_borrower",
+  guarantor_cannot_be_held: "guarantor_cannot_be_held",
+  guarantee_not_found: "guarantee_not_found",
+  security_has_different_amount: "security_has_different_amount",
+  too_many_securities: "too_many_securities",
+  nothing_overdue: "nothing_overdue",
+  nothing_to_call: "nothing_to_call",
+  party_on_another_shard: "party_on_another_shard",
+  collateral_not_found: "collateral_not_found",
+  collateral_over_pledged: "collateral_over_pledged",
+  collateral_has_different_kind: "collateral_has_different_kind",
+  pledge_not_found: "pledge_not_found",
+  value_not_in_range: "value_not_in_range",
+  member_not_found: "member_not_found",
+  member_is_in_a_group: "member_is_in_a_group",
+  group_has_loans: "group_has_loans",
+  group_not_found: "group_not_found",
+  group_in_arrears: "group_in_arrears",
+  cover_weight_above_hundred: "cover_weight_above_hundred",
   through_must_follow_opened_on: "through_must_follow_opened_on",
   closed_on_out_of_range: "closed_on_out_of_range",
   too_many_movements: "too_many_movements",
@@ -248,6 +292,7 @@ export const AgreementStatus = {
   exists_with_different_schedule: "exists_with_different_schedule",
   exists_with_different_owner: "exists_with_different_owner",
   effective_on_must_not_follow_business_date: "effective_on_must_not_follow_business_date",
+  quote_must_not_precede_business_date: "quote_must_not_precede_business_date",
   product_stopped: "product_stopped",
   loan_not_found: "loan_not_found",
   loan_exists: "loan_exists",
@@ -271,6 +316,7 @@ export const AgreementStatus = {
   charge_not_found: "charge_not_found",
   charge_already_paid: "charge_already_paid",
   exceeds_owed: "exceeds_owed",
+  waiver_must_leave_principal: "waiver_must_leave_principal",
   exceeds_overpaid: "exceeds_overpaid",
   exceeds_repaid: "exceeds_repaid",
   exceeds_written_off: "exceeds_written_off",
@@ -281,7 +327,6 @@ export const AgreementStatus = {
   due_date_out_of_range: "due_date_out_of_range",
   periods_must_exceed_past: "periods_must_exceed_past",
   period_must_be_known: "period_must_be_known",
-  nothing_owed: "nothing_owed",
   instalments_paid_in_advance: "instalments_paid_in_advance",
   reschedule_must_name_one: "reschedule_must_name_one",
   term_fixed_by_product: "term_fixed_by_product",
@@ -402,6 +447,15 @@ export const ChargedOverdraft = {
 } as const;
 export type ChargedOverdraft = (typeof ChargedOverdraft)[keyof typeof ChargedOverdraft];
 
+export const CollateralKind = {
+  property: "property",
+  vehicle: "vehicle",
+  equipment: "equipment",
+  inventory: "inventory",
+  other: "other",
+} as const;
+export type CollateralKind = (typeof CollateralKind)[keyof typeof CollateralKind];
+
 export const Compounding = {
   none: "none",
   daily: "daily",
@@ -438,6 +492,12 @@ export const DayCount = {
   v_30e_360: "30e/360",
 } as const;
 export type DayCount = (typeof DayCount)[keyof typeof DayCount];
+
+export const DebtKind = {
+  interest: "interest",
+  principal: "principal",
+} as const;
+export type DebtKind = (typeof DebtKind)[keyof typeof DebtKind];
 
 export const DecisionCause = {
   score: "score",
@@ -642,6 +702,7 @@ export const LoanStatus = {
   amount_too_large: "amount_too_large",
   date_out_of_range: "date_out_of_range",
   effective_on_must_not_follow_business_date: "effective_on_must_not_follow_business_date",
+  quote_must_not_precede_business_date: "quote_must_not_precede_business_date",
   period_is_closed: "period_is_closed",
   product_not_found: "product_not_found",
   control_account_exists: "control_account_exists",
@@ -670,6 +731,7 @@ export const LoanStatus = {
   charge_not_found: "charge_not_found",
   charge_already_paid: "charge_already_paid",
   exceeds_owed: "exceeds_owed",
+  waiver_must_leave_principal: "waiver_must_leave_principal",
   exceeds_overpaid: "exceeds_overpaid",
   exceeds_repaid: "exceeds_repaid",
   exceeds_written_off: "exceeds_written_off",
@@ -1118,6 +1180,42 @@ export interface AccountPage {
   next: string | null;
 }
 
+/** The security that an account provides. */
+export interface AccountSecurity {
+  account_id: bigint;
+  ledger: number;
+  guarantees: Guarantee[];
+  collateral: Collateral[];
+  /** The members of the account's group, the leader first. */
+  group_members: bigint[];
+}
+
+/** A collector's note about a contact with a borrower. */
+export interface AddContactNoteRequest {
+  /** The idempotency key: a note replaces the one with the same id. */
+  id: bigint;
+  /** The day of the contact. */
+  on: IsoDate;
+  loan_id: bigint;
+  /** At most 64 bytes. */
+  author: string;
+  /** At most 1,800 bytes. */
+  text: string;
+}
+
+/** The fields of `add_guarantee`. */
+export interface AddGuaranteeRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The guarantor's account. */
+  guarantor_account_id: bigint;
+  amount: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+}
+
 /** The interest after maturity. */
 export interface AfterMaturity {
   annual_rate: Decimal;
@@ -1169,6 +1267,18 @@ export interface Allocation {
 export interface ApproveProposalRequest {
   /** The `hash` of the proposal that was reviewed. */
   hash: string;
+}
+
+/** The fields of `assign_loan`. */
+export interface AssignLoanRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The branch, at most 64 bytes; empty for none. */
+  branch?: string;
+  /** The loan officer, at most 64 bytes; empty for none. */
+  officer?: string;
 }
 
 /** An assignment of part of a receivable to another holder. */
@@ -1252,6 +1362,32 @@ export interface BandReport {
   bad_loans: number;
   /** The amount outstanding or written off on the bad loans. */
   bad: bigint;
+}
+
+/** The fields of `call_group`. */
+export interface CallGroupRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The idempotency key: a retry with the same id is never applied twice. */
+  id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+}
+
+/** The fields of `call_guarantee`. */
+export interface CallGuaranteeRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The idempotency key: a retry with the same id is never applied twice. */
+  id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The guarantor's account. */
+  guarantor_account_id: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
 }
 
 /** The resolution of a chain of pending transfers. */
@@ -1340,6 +1476,45 @@ export interface ClosePeriodRequest {
   effective_on?: IsoDate;
 }
 
+/** An item of collateral. */
+export interface Collateral {
+  collateral_id: bigint;
+  kind: CollateralKind;
+  value: bigint;
+  /** The amount pledged for loans that are still owed. */
+  pledged: bigint;
+  valuations: Valuation[];
+  pledges: Pledge[];
+}
+
+/** A loan as a collector sees it. */
+export interface CollectionCase {
+  loan_id: bigint;
+  account_id: bigint;
+  product_id: bigint;
+  ledger: number;
+  /** Empty if the loan has none. */
+  officer: string;
+  /** Empty if the loan has none. */
+  branch: string;
+  /** The due date of the oldest past-due instalment. */
+  overdue_since: IsoDate | null;
+  days_past_due: number;
+  /** The past-due amount, with fees and penalties. */
+  overdue: bigint;
+  /** The outstanding principal. */
+  principal: bigint;
+  /** The date of the next instalment that is not past due. */
+  next_due_on: IsoDate | null;
+  /** The unpaid amount of that instalment. */
+  next_due: bigint;
+  /** The date of the last reminder. */
+  reminded_on: IsoDate | null;
+  reminders: number;
+  /** The most recent promises to pay, oldest first. */
+  promises: PaymentPromise[];
+}
+
 /** A third party's share of losses. */
 export interface Compensation {
   party: bigint;
@@ -1377,6 +1552,24 @@ export interface ConfirmReceivableRequest {
 export interface Confirmation {
   /** A message for a person. */
   text: string;
+}
+
+/** A stored contact note. */
+export interface ContactNote {
+  /** The idempotency key: a note replaces the one with the same id. */
+  id: bigint;
+  /** The day of the contact. */
+  on: IsoDate;
+  loan_id: bigint;
+  /** At most 64 bytes. */
+  author: string;
+  /** At most 1,800 bytes. */
+  text: string;
+}
+
+/** Contact notes, newest first. */
+export interface ContactNoteList {
+  notes: ContactNote[];
 }
 
 /** The arguments of `createAccount`. */
@@ -1494,6 +1687,11 @@ export interface DayEndStatus {
   last_closed_at: bigint | null;
 }
 
+/** The postings of a day, summed by chart account. */
+export interface DayJournal {
+  lines: JournalLine[];
+}
+
 /** A recorded credit decision. The hashes are SHA-256 digests of the decision's inputs. */
 export interface Decision {
   id: bigint;
@@ -1607,6 +1805,37 @@ export interface DisburseRequest {
   score?: number;
 }
 
+/** The fields of `disburse_takings_loan`. */
+export interface DisburseTakingsLoanRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The product. */
+  product_id: bigint;
+  amount: bigint;
+  /** The fixed fee. */
+  fee: bigint;
+  /** The share of each sale, in percent. */
+  share: Decimal;
+  /** The day on which the rest falls due. */
+  final_on: IsoDate;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+  /** The minimum repayment per period. */
+  minimum?: bigint;
+  /** Sets the minimum to the total owed divided by this number. */
+  minimum_divisor?: number;
+  /** The length of a period; defaults to 30. */
+  period_days?: number;
+  /** The transfer code of sales; by default every credit from another customer. */
+  sale_code?: number;
+  /** The days over which they are spread: 360, or by default 365. */
+  year_days?: number;
+  /** The expected takings per year. */
+  yearly_takings?: bigint;
+}
+
 /** The interest on a term deposit that is withdrawn early. */
 export interface EarlyWithdrawal {
   way: EarlyWithdrawalMethod;
@@ -1648,6 +1877,45 @@ export interface Fees {
   late?: LateFee;
 }
 
+/** A balance sheet or an income statement in one currency. */
+export interface FinancialStatement {
+  ledger: number;
+  sections: FinancialStatementSection[];
+  /** The profit; on a balance sheet, that of the years not yet closed, which the total of equity excludes. */
+  result: bigint;
+}
+
+/** An account of the chart. */
+export interface FinancialStatementLine {
+  number: string;
+  name: string;
+  /** Positive on the account's normal side. */
+  amount: bigint;
+}
+
+/** The accounts of one kind. */
+export interface FinancialStatementSection {
+  /** asset, liability, equity, income or expense. */
+  kind: string;
+  lines: FinancialStatementLine[];
+  total: bigint;
+}
+
+/** One statement for each currency. */
+export interface FinancialStatements {
+  statements: FinancialStatement[];
+}
+
+/** A rate that follows a reference rate. Each loan keeps its margin. */
+export interface FloatingRate {
+  /** In percent a year. */
+  reference: Decimal;
+  /** The day from which the reference applies to the loans of earlier versions. */
+  from: IsoDate;
+  /** The margin of a loan for which no rate is specified, in percentage points. */
+  margin?: Decimal;
+}
+
 /** The exposure of a party that funds a share of the loans. */
 export interface Funder {
   id: bigint;
@@ -1679,10 +1947,46 @@ export interface GetAccountStatementRequest {
   who?: boolean;
 }
 
+/** The arguments of `getBalanceSheet`. */
+export interface GetBalanceSheetRequest {
+  /** A business date. */
+  date: IsoDate;
+}
+
+/** The arguments of `getDues`. */
+export interface GetDuesRequest {
+  /** Products, separated by commas. */
+  product_ids?: string;
+  /** A loan officer; empty for none. */
+  officer?: string;
+  /** A branch; empty for none. */
+  branch?: string;
+  /** The number of days after the business date; defaults to 0. */
+  days?: number;
+  /** Loans per page; defaults to 50. */
+  limit?: number;
+  /** The `next` cursor of the previous page. */
+  after?: string;
+}
+
 /** The arguments of `getGeneralLedger`. */
 export interface GetGeneralLedgerRequest {
   /** A business date; defaults to now. */
   as_of?: IsoDate;
+}
+
+/** The arguments of `getIncomeStatement`. */
+export interface GetIncomeStatementRequest {
+  /** The first business date. */
+  from: IsoDate;
+  /** The last business date. */
+  to: IsoDate;
+}
+
+/** The arguments of `getJournal`. */
+export interface GetJournalRequest {
+  /** A business date. */
+  date: IsoDate;
 }
 
 /** The arguments of `getLoanStatement`. */
@@ -1701,6 +2005,22 @@ export interface GetPaymentFileReportRequest {
   format?: FileReportFormat;
 }
 
+/** The arguments of `getPortfolioQuality`. */
+export interface GetPortfolioQualityRequest {
+  /** Products, separated by commas. */
+  product_ids?: string;
+  /** A loan officer; empty for none. */
+  officer?: string;
+  /** A branch; empty for none. */
+  branch?: string;
+  /** The breakdown: total (the default), product, officer or branch. */
+  by?: string;
+  /** A closed month-end; defaults to now. */
+  as_of?: IsoDate;
+  /** The number of earlier month-ends to include. */
+  months?: number;
+}
+
 /** The arguments of `getReceiptDocument`. */
 export interface GetReceiptDocumentRequest {
   /** Defaults to pdf. */
@@ -1715,6 +2035,22 @@ export interface GetReminderDocumentRequest {
   format?: DocumentFormat;
   /** Defaults to en. */
   language?: DocumentLanguage;
+}
+
+/** The arguments of `getRollRates`. */
+export interface GetRollRatesRequest {
+  /** Products, separated by commas. */
+  product_ids?: string;
+  /** A loan officer; empty for none. */
+  officer?: string;
+  /** A branch; empty for none. */
+  branch?: string;
+  /** The breakdown: total (the default), product, officer or branch. */
+  by?: string;
+  /** A closed month-end; defaults to now. */
+  as_of?: IsoDate;
+  /** The number of earlier month-ends to include. */
+  months?: number;
 }
 
 /** The arguments of `getScheduleDocument`. */
@@ -1751,6 +2087,44 @@ export interface GetTurnoverRequest {
   ledger?: number;
   /** The code of transfers and accounts. */
   code?: number;
+}
+
+/** The arguments of `getVintageCurves`. */
+export interface GetVintageCurvesRequest {
+  /** Products, separated by commas. */
+  product_ids?: string;
+  /** A loan officer; empty for none. */
+  officer?: string;
+  /** A branch; empty for none. */
+  branch?: string;
+  /** The breakdown: total (the default), product, officer or branch. */
+  by?: string;
+  /** A closed month-end; defaults to now. */
+  as_of?: IsoDate;
+  /** The number of earlier month-ends to include. */
+  months?: number;
+}
+
+/** The arguments of `getWorkList`. */
+export interface GetWorkListRequest {
+  /** Products, separated by commas. */
+  product_ids?: string;
+  /** A loan officer; empty for none. */
+  officer?: string;
+  /** A branch; empty for none. */
+  branch?: string;
+  /** The minimum days past due. */
+  days_min?: number;
+  /** The maximum days past due. */
+  days_max?: number;
+  /** The minimum outstanding principal. */
+  amount_min?: bigint;
+  /** days (the default) or amount; the largest comes first. */
+  sort?: string;
+  /** Loans per page; defaults to 50. */
+  limit?: number;
+  /** The `next` cursor of the previous page. */
+  after?: string;
 }
 
 /** Grace periods, in instalments. */
@@ -1799,6 +2173,17 @@ export interface GrantScope {
   products?: bigint[];
   /** The maximum amount of one operation without approval. */
   up_to?: bigint;
+}
+
+/** A guarantee for a loan. */
+export interface Guarantee {
+  loan_id: bigint;
+  guarantor_account_id: bigint;
+  amount: bigint;
+  /** The amount currently on hold. */
+  held: bigint;
+  /** The amount that the guarantor has paid. */
+  called: bigint;
 }
 
 /** The rate for a deposit that was held for a number of months. */
@@ -1890,6 +2275,19 @@ export interface IntroductoryRates {
   months: number;
   annual_rate?: Decimal;
   tiers?: Tier[];
+}
+
+/** One side of a journal entry. */
+export interface JournalLine {
+  /** The entry's number within the day. */
+  entry: number;
+  ledger: number;
+  branch: string;
+  number: string;
+  name: string;
+  debit: bigint;
+  credit: bigint;
+  effective_on: IsoDate;
 }
 
 /** The fee for a late instalment. */
@@ -1988,6 +2386,14 @@ export interface ListProposalsRequest {
   status?: ProposalStatus;
 }
 
+/** The arguments of `listVouchers`. */
+export interface ListVouchersRequest {
+  /** The first business date. */
+  from: IsoDate;
+  /** The last business date. */
+  to: IsoDate;
+}
+
 /** A loan as of the business date. */
 export interface Loan {
   id: bigint;
@@ -2026,6 +2432,8 @@ export interface Loan {
   annual_cost: Decimal | null;
   given_up?: ComponentAmounts | null;
   given_up_on?: IsoDate | null;
+  /** The margin over the reference rate, in percentage points. It may be negative. */
+  margin?: Decimal | null;
   /** The part of `balances` that is owed today. */
   owed_today?: ComponentAmounts | null;
   rate?: Decimal | null;
@@ -2033,6 +2441,14 @@ export interface Loan {
   /** The date of the last change of the rate. */
   rate_since?: IsoDate | null;
   recovered?: bigint | null;
+  /** The reference of a floating rate, in percent a year. */
+  reference_rate?: Decimal | null;
+  /** The price less the carrying amount before provisions. A loss is negative. */
+  sale_gain?: bigint | null;
+  /** The price for which the loan was sold. */
+  sale_price?: bigint | null;
+  /** The amortised disbursement fees that are not income yet. */
+  unearned_fee?: bigint | null;
   watched_until?: IsoDate | null;
 }
 
@@ -2051,6 +2467,17 @@ export interface LoanPostingRow {
   asked_by?: string | null;
 }
 
+/** The result that a rescheduling would have. */
+export interface LoanPreview {
+  id: bigint;
+  product_id: bigint;
+  account_id: bigint;
+  /** `created`, or the status with which the rescheduling would be rejected. */
+  status: LoanStatus;
+  /** The loan after the rescheduling. */
+  loan: Loan | null;
+}
+
 /** The current version of a loan product. */
 export interface LoanProduct {
   id: bigint;
@@ -2063,6 +2490,8 @@ export interface LoanProduct {
   left_to_loans: string[];
   allocation?: Allocation;
   amortisation?: Amortisation;
+  /** Whether the disbursement fee is earned over the loan's term. */
+  amortise_disbursement_fee?: boolean;
   amount_max?: bigint;
   amount_min?: bigint;
   /** In percent per year; excludes `daily_rate`. */
@@ -2082,6 +2511,7 @@ export interface LoanProduct {
   fees?: Fees;
   first_due_on?: IsoDate;
   flat_base?: FlatBase;
+  floating?: FloatingRate;
   /** At most 8. */
   funders?: FunderShare[];
   grace?: Grace;
@@ -2108,6 +2538,7 @@ export interface LoanProduct {
   rate_min?: Decimal;
   /** The period of `rate_min` and `rate_max`. */
   rate_per?: RatePer;
+  repricing?: Repricing;
   rounding?: Rounding;
   settlement_bears_interest_to?: SettlementInterestEnd;
   settlement_day_bears_interest?: boolean;
@@ -2117,6 +2548,47 @@ export interface LoanProduct {
   subsidy?: Subsidy;
   watch?: Watch;
   write_off_after_days?: number;
+}
+
+/** The amount that settles a loan on a date, if nothing is paid or charged before then. */
+export interface LoanQuote {
+  id: bigint;
+  product_id: bigint;
+  account_id: bigint;
+  on: IsoDate;
+  /** `created`, or the reason why there is no quote. The amounts are then zero. */
+  status: LoanStatus;
+  /** The amount to pay: the total owed, less interest paid in advance and any overpayment. */
+  payoff: bigint;
+  /** The amounts owed on that date. */
+  owed: ComponentAmounts;
+  /** The interest that was paid for later days, which the settlement refunds. */
+  interest_paid_in_advance: bigint;
+  overpaid: bigint;
+}
+
+/** The security of a loan. */
+export interface LoanSecurity {
+  loan_id: bigint;
+  product_id: bigint;
+  account_id: bigint;
+  ledger: number;
+  principal: bigint;
+  /** The amount for which security can be called. */
+  overdue: bigint;
+  /** The guarantors' held savings plus the cover from collateral. */
+  secured: bigint;
+  /** The secured amount in percent of the principal. */
+  coverage: Decimal | null;
+  /** The part of the principal that the product exempts from provisioning. */
+  recognised: bigint;
+  /** The reduction of the provision that the last day-end posted. */
+  provision_relief: bigint;
+  guarantees: Guarantee[];
+  pledges: Pledge[];
+  group_leader_account_id: bigint | null;
+  /** The amount that the group has paid. */
+  group_called: bigint;
 }
 
 /** The postings made by the events of one loan. */
@@ -2325,6 +2797,19 @@ export interface PaymentFileList {
   files: PaymentFile[];
 }
 
+/** A borrower's promise to pay. */
+export interface PaymentPromise {
+  id: bigint;
+  made_on: IsoDate;
+  /** The last day for the payment. */
+  due_on: IsoDate;
+  amount: bigint;
+  /** The amount paid since the promise, while it was open. */
+  paid: bigint;
+  /** open, kept, broken or replaced. */
+  state: string;
+}
+
 /** The interval between instalments. */
 export interface Period {
   unit: PeriodUnit;
@@ -2332,11 +2817,42 @@ export interface Period {
   every?: number;
 }
 
+/** A pledge of collateral for a loan. */
+export interface Pledge {
+  loan_id: bigint;
+  owner_account_id: bigint;
+  collateral_id: bigint;
+  amount: bigint;
+  /** The part that the item's value covers; zero once the loan is repaid. */
+  cover: bigint;
+}
+
+/** The fields of `pledge_collateral`. */
+export interface PledgeCollateralRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The item, which is unique per owner's account. */
+  collateral_id: bigint;
+  amount: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+  /** The item's owner; defaults to the borrower's account. */
+  owner_account_id?: bigint;
+}
+
 /** The loan portfolio. */
 export interface Portfolio {
   as_of: IsoDate | null;
   products: ProductPortfolio[];
   models?: ModelReport[];
+}
+
+/** Portfolio at risk, collection rate and flows, by currency, group and month. */
+export interface PortfolioQuality {
+  business_date: IsoDate | null;
+  rows: QualityRow[];
 }
 
 /** An account with its limit and its open pending transfers. */
@@ -2351,6 +2867,30 @@ export interface PostPendingChainsRequest {
   events: ChainEnd[];
 }
 
+/** A manual journal voucher. Its debits must equal its credits. */
+export interface PostVoucherRequest {
+  /** The idempotency key, and the id of the voucher's first transfer. */
+  id: bigint;
+  /** The currency of all lines. */
+  ledger: number;
+  /** The reason for the entry, 1 to 140 characters. */
+  narrative: string;
+  lines: VoucherLine[];
+}
+
+/** A voucher in the ledger. Its narrative is empty if it was erased. */
+export interface PostedVoucher {
+  /** The idempotency key, and the id of the voucher's first transfer. */
+  id: bigint;
+  /** The currency of all lines. */
+  ledger: number;
+  /** The reason for the entry, 1 to 140 characters. */
+  narrative: string;
+  lines: VoucherLine[];
+  booked_on: IsoDate;
+  reversed: boolean;
+}
+
 /** The fields of `prepay`. */
 export interface PrepayRequest {
   /** The idempotency key: a retry with the same id is never applied twice. */
@@ -2362,6 +2902,24 @@ export interface PrepayRequest {
   account_id?: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
+}
+
+/** The arguments of `previewReschedule`. */
+export interface PreviewRescheduleRequest {
+  /** The effective date; defaults to the business date. */
+  effective_on?: IsoDate;
+  /** The due date to move; requires `to`. */
+  from?: IsoDate;
+  /** Its new date. */
+  to?: IsoDate;
+  /** The new rate, in percent. */
+  rate?: Decimal;
+  /** The new number of instalments. */
+  periods?: number;
+  /** With `periods`, restructures the debt from this due date. */
+  first_due_on?: IsoDate;
+  /** Spreads the arrears over the remaining instalments. */
+  reamortise?: boolean;
 }
 
 /** Limits on a product's loans. */
@@ -2413,6 +2971,19 @@ export interface ProductPortfolio {
   compensation_billed: bigint;
 }
 
+/** The fields of `promise_to_pay`. */
+export interface PromiseToPayRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The idempotency key: a retry with the same id is never applied twice. */
+  id: bigint;
+  amount: bigint;
+  /** The last day for the payment. */
+  due_on: IsoDate;
+}
+
 /** A request that needs maker-checker approval. */
 export interface Proposal {
   id: number;
@@ -2461,6 +3032,19 @@ export interface Provisioning {
   normal?: Decimal;
   special_mention?: Decimal;
   substandard?: Decimal;
+}
+
+/** The fields of `put_collateral`. */
+export interface PutCollateralRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The item, which is unique per owner's account. */
+  collateral_id: bigint;
+  kind: CollateralKind;
+  /** The value on the business date. */
+  value: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
 }
 
 /** Personal data, at most 2,000 bytes a field. An omitted field is unchanged, and an empty string clears it. */
@@ -2522,6 +3106,8 @@ export interface PutProductRequest {
   ledger: number;
   allocation?: Allocation;
   amortisation?: Amortisation;
+  /** Whether the disbursement fee is earned over the loan's term. */
+  amortise_disbursement_fee?: boolean;
   amount_max?: bigint;
   amount_min?: bigint;
   /** In percent per year; excludes `daily_rate`. */
@@ -2541,6 +3127,7 @@ export interface PutProductRequest {
   fees?: Fees;
   first_due_on?: IsoDate;
   flat_base?: FlatBase;
+  floating?: FloatingRate;
   /** At most 8. */
   funders?: FunderShare[];
   grace?: Grace;
@@ -2567,6 +3154,7 @@ export interface PutProductRequest {
   rate_min?: Decimal;
   /** The period of `rate_min` and `rate_max`. */
   rate_per?: RatePer;
+  repricing?: Repricing;
   rounding?: Rounding;
   settlement_bears_interest_to?: SettlementInterestEnd;
   settlement_day_bears_interest?: boolean;
@@ -2576,6 +3164,44 @@ export interface PutProductRequest {
   subsidy?: Subsidy;
   watch?: Watch;
   write_off_after_days?: number;
+}
+
+/** The portfolio of one group at the end of a month, and its flows in that month. */
+export interface QualityRow {
+  ledger: number;
+  /** The product's id, the officer or the branch; empty for the total and for unassigned loans. */
+  group: string;
+  /** Null for the business date, with the flows of the month to date. */
+  month_end: IsoDate | null;
+  /** The number of open loans. */
+  loans: number;
+  /** The outstanding principal: the gross loan portfolio. */
+  principal: bigint;
+  /** The outstanding principal of loans more than 30 days past due. */
+  par_30: bigint;
+  /** The outstanding principal of loans more than 90 days past due. */
+  par_90: bigint;
+  /** The outstanding principal of restructured loans under observation. */
+  restructured: bigint;
+  /** The principal that is current, and 1-30, 31-60, 61-90, 91-180 and over 180 days past due. */
+  ageing: bigint[];
+  /** The principal and interest that fell due for the first time. */
+  due: bigint;
+  /** The principal and interest received. */
+  collected: bigint;
+  disbursed: bigint;
+  /** The principal written off or charged off. */
+  written_off: bigint;
+  par_30_percent: Decimal | null;
+  par_90_percent: Decimal | null;
+  /** The amount collected as a share of the amount due. */
+  collection_percent: Decimal | null;
+}
+
+/** The arguments of `quoteLoan`. */
+export interface QuoteLoanRequest {
+  /** The settlement date; defaults to the business date. */
+  on?: IsoDate;
 }
 
 /** New rates from a date: `annual_rate` or `tiers`. */
@@ -2672,6 +3298,32 @@ export interface RefundRequest {
   effective_on?: IsoDate;
 }
 
+/** The fields of `release_collateral`. */
+export interface ReleaseCollateralRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The item, which is unique per owner's account. */
+  collateral_id: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+  /** The item's owner; defaults to the borrower's account. */
+  owner_account_id?: bigint;
+}
+
+/** The fields of `release_guarantee`. */
+export interface ReleaseGuaranteeRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The guarantor's account. */
+  guarantor_account_id: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+}
+
 /** The fields of `release`. */
 export interface ReleaseRequest {
   /** The account. */
@@ -2684,6 +3336,14 @@ export interface ReleaseRequest {
   effective_on?: IsoDate;
   /** The amount that stays held; defaults to 0. */
   left?: bigint;
+}
+
+/** The fields of `remind`. */
+export interface RemindRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
 }
 
 /** The fields of `reopen_period`. */
@@ -2710,6 +3370,29 @@ export interface RepayRequest {
   effective_on?: IsoDate;
   /** How to allocate an amount that is not due yet; defaults to the product's rule. */
   in_advance?: InAdvance;
+}
+
+/** The fields of `repay_takings_loan`. */
+export interface RepayTakingsLoanRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The idempotency key: a retry with the same id is never applied twice. */
+  id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  amount: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+}
+
+/** A new rate for the open fixed-rate loans of earlier versions. Specify one of the two rates. */
+export interface Repricing {
+  /** The first day at that rate. */
+  from: IsoDate;
+  /** In percent. */
+  annual_rate?: Decimal;
+  /** In percent. */
+  daily_rate?: Decimal;
 }
 
 /** The fields of `reschedule`. */
@@ -2760,6 +3443,29 @@ export interface RevokeRoleRequest {
   principal: string;
   /** Omit it to revoke all roles. */
   role?: Role;
+}
+
+/** Roll rates, by currency, group and month. */
+export interface RollRates {
+  business_date: IsoDate | null;
+  rows: RollRow[];
+}
+
+/** The loans that moved from one bucket of days past due to another within a month. */
+export interface RollRow {
+  ledger: number;
+  group: string;
+  /** Null for the month to date. */
+  month_end: IsoDate | null;
+  /** The bucket at the previous month-end. */
+  from: string;
+  /** A bucket, or `repaid`, `written_off` or `sold`. */
+  to: string;
+  loans: number;
+  /** Their principal at the previous month-end. */
+  principal: bigint;
+  /** Their share of the principal that was in the first bucket. */
+  percent: Decimal | null;
 }
 
 /** The rounding of a loan's amounts. */
@@ -2868,6 +3574,16 @@ export interface SearchTransfersRequest {
   timeout?: string;
 }
 
+/** The fields of `secure_by_group`. */
+export interface SecureByGroupRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+}
+
 /** The fields of `sell`. */
 export interface SellLoanRequest {
   /** The idempotency key: a retry with the same id is never applied twice. */
@@ -2878,6 +3594,8 @@ export interface SellLoanRequest {
   owner: bigint;
   /** Defaults to the business date. */
   effective_on?: IsoDate;
+  /** The price; defaults to the loan's carrying amount. */
+  price?: bigint;
 }
 
 /** The fields of `sell_receivable`. */
@@ -2897,6 +3615,22 @@ export interface SellReceivableRequest {
   debtor_account_id?: bigint;
   /** Whether the current holder stays liable if the debtor does not pay. */
   recourse?: boolean;
+}
+
+/** The fields of `set_cover_policy`. */
+export interface SetCoverPolicyRequest {
+  /** The product. */
+  product_id: bigint;
+  /** The account. */
+  account_id?: bigint;
+  /** The percentage of pledged collateral that counts. */
+  collateral_weight?: Decimal;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+  /** The percentage of the principal that a liable group covers. */
+  group_weight?: Decimal;
+  /** The percentage of guarantors' held savings that counts. */
+  guarantee_weight?: Decimal;
 }
 
 /** The fields of `set_customer`. */
@@ -2922,6 +3656,16 @@ export interface SetCustomerRequest {
   state?: CustomerState;
   /** The maximum payments per year. */
   year_max?: bigint;
+}
+
+/** The fields of `set_group`. */
+export interface SetGroupRequest {
+  /** The account. */
+  account_id: bigint;
+  /** The other members' accounts; none dissolves the group. */
+  members: bigint[];
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
 }
 
 /** Limits to change. */
@@ -2967,6 +3711,20 @@ export interface SetSweepRequest {
   effective_on?: IsoDate;
   /** The balance is topped up to this amount. */
   floor?: bigint;
+}
+
+/** The fields of `settle`. */
+export interface SettleLoanRequest {
+  /** The idempotency key: a retry with the same id is never applied twice. */
+  id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** The agreed payment, which may be zero; the rest of the payoff amount is waived. */
+  amount: bigint;
+  /** The paying account; defaults to the borrower's. */
+  account_id?: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
 }
 
 /** A record of shared data, and the consent under which it was used. */
@@ -3043,6 +3801,51 @@ export interface Sweep {
   floor: bigint | null;
 }
 
+/** A loan that is repaid from takings, as of the business date. */
+export interface TakingsLoan {
+  id: bigint;
+  account_id: bigint;
+  product_id: bigint;
+  ledger: number;
+  state: LoanState;
+  disbursed_on: IsoDate;
+  final_on: IsoDate;
+  amount: bigint;
+  fee: bigint;
+  /** The share of each sale, in percent. */
+  share: Decimal;
+  /** The minimum repayment per period. */
+  minimum: bigint;
+  period_days: number;
+  repaid: bigint;
+  /** The amount plus the fee, less the total repaid. A write-off does not change it. */
+  owed: bigint;
+  /** The amount owed less the unearned fee, or zero after a write-off. */
+  principal: bigint;
+  fee_earned: bigint;
+  overdue: bigint;
+  days_past_due: number;
+  class: LoanClass;
+  stage: number;
+  /** The provision before any relief from cover. */
+  provision: bigint;
+  /** The amount that was owed at the write-off. */
+  written_off: bigint;
+  recovered: bigint;
+  next_due_on: IsoDate | null;
+  /** The amount that must still be repaid by the next due date, without arrears. */
+  next_due: bigint;
+  /** The expected daily payment. */
+  expected_payment: bigint;
+  expected_payments: number;
+  /** The effective daily interest rate, as a fraction. */
+  daily_rate: Decimal;
+  /** The effective annual cost in percent, if the takings are as expected. */
+  expected_annual_cost: Decimal | null;
+  /** The effective annual cost in percent, at the actual pace of repayment. */
+  annual_cost: Decimal | null;
+}
+
 /** The rate for balances above an amount. */
 export interface Tier {
   annual_rate: Decimal;
@@ -3109,6 +3912,12 @@ export interface Turnovers {
   faults: string[];
 }
 
+/** A valuation of collateral. */
+export interface Valuation {
+  on: IsoDate;
+  value: bigint;
+}
+
 /** A transfer whose value date differs from its booking date. */
 export interface ValueDate {
   transfer_id: bigint;
@@ -3142,9 +3951,74 @@ export interface Vintage {
   written_off: bigint;
 }
 
+/** Vintage curves, by currency, group, vintage and months on book. */
+export interface VintageCurves {
+  business_date: IsoDate | null;
+  rows: VintagePoint[];
+}
+
+/** The loans first drawn in one month, at a later month-end. */
+export interface VintagePoint {
+  ledger: number;
+  group: string;
+  /** The month of the first draw, such as 2026-03. */
+  vintage: string;
+  /** Zero at the end of that month. */
+  months_on_book: number;
+  month_end: IsoDate;
+  /** The number of loans drawn. */
+  loans: number;
+  /** The total disbursed so far. */
+  disbursed: bigint;
+  /** The outstanding principal. */
+  principal: bigint;
+  par_30: bigint;
+  par_90: bigint;
+  /** The total principal written off so far. */
+  written_off: bigint;
+  /** PAR 30 plus write-offs, as a share of the total disbursed. */
+  bad_30_percent: Decimal | null;
+  /** PAR 90 plus write-offs, as a share of the total disbursed. */
+  bad_90_percent: Decimal | null;
+}
+
 /** Chains of pending transfers to void. */
 export interface VoidPendingChainsRequest {
   events: ChainEnd[];
+}
+
+/** One line of a journal voucher. */
+export interface VoucherLine {
+  /** An account has at most one line. */
+  account_id: bigint;
+  side: Side;
+  amount: bigint;
+}
+
+/** Vouchers, oldest first. */
+export interface VoucherList {
+  vouchers: PostedVoucher[];
+}
+
+/** The result of posting or reversing a voucher. */
+export interface VoucherOutcome {
+  /** The id of the first transfer. */
+  id: bigint;
+  /** created, exists, or the reason for the rejection. */
+  status: string;
+}
+
+/** The fields of `waive_debt`. */
+export interface WaiveDebtRequest {
+  /** The idempotency key: a retry with the same id is never applied twice. */
+  id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** Billed interest, or principal. */
+  kind: DebtKind;
+  amount: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
 }
 
 /** The fields of `waive`. */
@@ -3183,10 +4057,34 @@ export interface Withholding {
   rounding?: InterestRounding;
 }
 
+/** One page of a list of loans. */
+export interface WorkList {
+  business_date: IsoDate | null;
+  /** `days`, `amount` or `due_on`. */
+  sort: string;
+  /** The size of a full page. */
+  limit: number;
+  /** The number of loans on all pages. */
+  total: number;
+  loans: CollectionCase[];
+  /** The cursor of the next page, unless this is the last. */
+  next: string | null;
+}
+
 /** The fields of `write_off`. */
 export interface WriteOffRequest {
   /** The idempotency key: a retry with the same id is never applied twice. */
   id: bigint;
+  /** The loan. */
+  loan_id: bigint;
+  /** Defaults to the business date. */
+  effective_on?: IsoDate;
+}
+
+/** The fields of `write_off_takings_loan`. */
+export interface WriteOffTakingsLoanRequest {
+  /** The account. */
+  account_id: bigint;
   /** The loan. */
   loan_id: bigint;
   /** Defaults to the business date. */

@@ -11,6 +11,30 @@ export abstract class Operations {
     this.#calls = calls;
   }
 
+  /** Returns the balance sheet at the end of a day, by the chart.toml in the node's files directory. */
+  getBalanceSheet(request: models.GetBalanceSheetRequest, options: CallOptions = {}): Promise<models.FinancialStatements> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/accounting/balance-sheet", result: "body", request: "GetBalanceSheetRequest", response: "FinancialStatements" },
+      { request, options },
+    );
+  }
+
+  /** Returns the income statement of a period, by the same chart of accounts. */
+  getIncomeStatement(request: models.GetIncomeStatementRequest, options: CallOptions = {}): Promise<models.FinancialStatements> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/accounting/income-statement", result: "body", request: "GetIncomeStatementRequest", response: "FinancialStatements" },
+      { request, options },
+    );
+  }
+
+  /** Returns the journal of a closed day, by the same chart of accounts. */
+  getJournal(request: models.GetJournalRequest, options: CallOptions = {}): Promise<models.DayJournal> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/accounting/journal", result: "body", request: "GetJournalRequest", response: "DayJournal" },
+      { request, options },
+    );
+  }
+
   /** Opens one account. */
   createAccount(request: models.CreateAccountRequest, options: WriteOptions = {}): Promise<WriteResult<models.AccountOutcome>> {
     return this.#calls.write(
@@ -35,6 +59,14 @@ export abstract class Operations {
     );
   }
 
+  /** The guarantees that an account has given, its collateral and its group. */
+  getAccountSecurity(id: bigint, options: CallOptions = {}): Promise<models.AccountSecurity[]> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/accounts/{}/security", result: "list", response: "AccountSecurity[]" },
+      { pathArguments: [id], options },
+    );
+  }
+
   /**
    * Returns a page of an account's statement: entries with the balance after each. For an internal bank account, the parts
    * on all shards are merged in timestamp order.
@@ -55,6 +87,14 @@ export abstract class Operations {
       { method: "GET", path: "/v1/accounts/{}/statement", result: "body", request: "GetAccountStatementRequest", response: "Statement" },
       { pathArguments: [id], request, options },
       "lines",
+    );
+  }
+
+  /** The takings loans of an account, oldest first. */
+  getAccountTakingsLoans(id: bigint, options: CallOptions = {}): Promise<models.TakingsLoan[]> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/accounts/{}/takings-loans", result: "list", response: "TakingsLoan[]" },
+      { pathArguments: [id], options },
     );
   }
 
@@ -122,10 +162,74 @@ export abstract class Operations {
     );
   }
 
+  /** Assigns a loan to an officer and a branch. */
+  assignLoan(request: models.AssignLoanRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/collections/assign_loan", result: "first", request: "AssignLoanRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** One page of the loans with an instalment due in the next days, earliest first. */
+  getDues(request: models.GetDuesRequest = {}, options: CallOptions = {}): Promise<models.WorkList> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/collections/dues", result: "body", request: "GetDuesRequest", response: "WorkList" },
+      { request, options },
+    );
+  }
+
+  /** One page of the overdue loans, most days past due or largest outstanding principal first. */
+  getWorkList(request: models.GetWorkListRequest = {}, options: CallOptions = {}): Promise<models.WorkList> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/collections/work-list", result: "body", request: "GetWorkListRequest", response: "WorkList" },
+      { request, options },
+    );
+  }
+
+  /** The arrears, officer, branch, reminders and promises to pay of each loan. */
+  lookupCollectionCase(id: bigint, options: CallOptions = {}): Promise<models.CollectionCase> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/collections/cases/{}", result: "body", response: "CollectionCase" },
+      { pathArguments: [id], options },
+    );
+  }
+
+  /** Records a borrower's promise to pay. */
+  promiseToPay(request: models.PromiseToPayRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/collections/promise_to_pay", result: "first", request: "PromiseToPayRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
+  /** Records a reminder to a borrower, and publishes it in the change feed. */
+  remind(request: models.RemindRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/collections/remind", result: "first", request: "RemindRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Stores a collector's note; erasing the customer also erases it. */
+  addContactNote(id: bigint, request: models.AddContactNoteRequest, options: WriteOptions = {}): Promise<WriteResult<models.CustomerChange>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/customers/{}/contact-notes", result: "body", request: "AddContactNoteRequest", response: "CustomerChange" },
+      { pathArguments: [id], request, options },
+    );
+  }
+
   /** Permanently erases the personal data of a customer who has no balance and no open loan. */
   eraseCustomer(id: bigint, options: WriteOptions = {}): Promise<WriteResult<models.CustomerChange>> {
     return this.#calls.write(
       { method: "POST", path: "/v1/customers/{}/erase", result: "body", response: "CustomerChange" },
+      { pathArguments: [id], options },
+    );
+  }
+
+  /** Lists the collectors' notes about a customer, newest first. */
+  listContactNotes(id: bigint, options: CallOptions = {}): Promise<models.ContactNoteList> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/customers/{}/contact-notes", result: "body", response: "ContactNoteList" },
       { pathArguments: [id], options },
     );
   }
@@ -309,6 +413,14 @@ export abstract class Operations {
     );
   }
 
+  /** The guarantees, pledges and group of each loan, with its coverage. */
+  lookupLoanSecurity(id: bigint, options: CallOptions = {}): Promise<models.LoanSecurity> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/loan-security/{}", result: "body", response: "LoanSecurity" },
+      { pathArguments: [id], options },
+    );
+  }
+
   /** Charges a fee or a penalty. */
   charge(request: models.ChargeRequest, options: WriteOptions = {}): Promise<WriteResult<models.LoanOutcome>> {
     return this.#calls.write(
@@ -389,6 +501,22 @@ export abstract class Operations {
     );
   }
 
+  /** A loan as a rescheduling would leave it. Nothing is changed. */
+  previewReschedule(id: bigint, request: models.PreviewRescheduleRequest = {}, options: CallOptions = {}): Promise<models.LoanPreview> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/loans/{}/preview", result: "body", request: "PreviewRescheduleRequest", response: "LoanPreview" },
+      { pathArguments: [id], request, options },
+    );
+  }
+
+  /** The amount that settles a loan on the business date or a later date. */
+  quoteLoan(id: bigint, request: models.QuoteLoanRequest = {}, options: CallOptions = {}): Promise<models.LoanQuote> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/loans/{}/quote", result: "body", request: "QuoteLoanRequest", response: "LoanQuote" },
+      { pathArguments: [id], request, options },
+    );
+  }
+
   /** Collects a recovery after a write-off. */
   recover(request: models.RecoverRequest, options: WriteOptions = {}): Promise<WriteResult<models.LoanOutcome>> {
     return this.#calls.write(
@@ -437,10 +565,26 @@ export abstract class Operations {
     );
   }
 
+  /** Closes a loan for an agreed payment, and waives the rest. */
+  settleLoan(request: models.SettleLoanRequest, options: WriteOptions = {}): Promise<WriteResult<models.LoanOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/loans/settle", result: "first", request: "SettleLoanRequest", response: "LoanOutcome", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
   /** Waives fees or penalties. */
   waive(request: models.WaiveRequest = {}, options: WriteOptions = {}): Promise<WriteResult<models.LoanOutcome>> {
     return this.#calls.write(
       { method: "POST", path: "/v1/loans/waive", result: "first", request: "WaiveRequest", response: "LoanOutcome", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
+  /** Waives interest or principal. */
+  waiveDebt(request: models.WaiveDebtRequest, options: WriteOptions = {}): Promise<WriteResult<models.LoanOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/loans/waive_debt", result: "first", request: "WaiveDebtRequest", response: "LoanOutcome", statuses: ["status"], success: ["created", "exists"] },
       { request, options },
     );
   }
@@ -458,6 +602,110 @@ export abstract class Operations {
     return this.#calls.read(
       { method: "GET", path: "/v1/loans-to-watch", result: "list", response: "LoanSummary[]" },
       { options },
+    );
+  }
+
+  /** Adds a guarantor to a loan and places a hold on their savings. */
+  addGuarantee(request: models.AddGuaranteeRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/add_guarantee", result: "first", request: "AddGuaranteeRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Repays a loan's overdue amount from the other members of its group. */
+  callGroup(request: models.CallGroupRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/call_group", result: "first", request: "CallGroupRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
+  /** Repays a loan's overdue amount from a guarantor's held savings. */
+  callGuarantee(request: models.CallGuaranteeRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/call_guarantee", result: "first", request: "CallGuaranteeRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
+  /** Disburses a loan that is repaid by a share of each sale. */
+  disburseTakingsLoan(request: models.DisburseTakingsLoanRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/disburse_takings_loan", result: "first", request: "DisburseTakingsLoanRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Pledges a part of an item's value for a loan. */
+  pledgeCollateral(request: models.PledgeCollateralRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/pledge_collateral", result: "first", request: "PledgeCollateralRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Registers an item of collateral under its owner's account, or records a new valuation. */
+  putCollateral(request: models.PutCollateralRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/put_collateral", result: "first", request: "PutCollateralRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Ends a pledge of collateral. */
+  releaseCollateral(request: models.ReleaseCollateralRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/release_collateral", result: "first", request: "ReleaseCollateralRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Ends a guarantee and its hold. */
+  releaseGuarantee(request: models.ReleaseGuaranteeRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/release_guarantee", result: "first", request: "ReleaseGuaranteeRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Repays a takings loan from the borrower's balance. */
+  repayTakingsLoan(request: models.RepayTakingsLoanRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/repay_takings_loan", result: "first", request: "RepayTakingsLoanRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
+  /** Makes the borrower's group liable for a loan. */
+  secureByGroup(request: models.SecureByGroupRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/secure_by_group", result: "first", request: "SecureByGroupRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Sets how cover lowers the provisions of a loan product. */
+  setCoverPolicy(request: models.SetCoverPolicyRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/set_cover_policy", result: "first", request: "SetCoverPolicyRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Sets the members of the joint-liability group that an account leads. */
+  setGroup(request: models.SetGroupRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/set_group", result: "first", request: "SetGroupRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
+    );
+  }
+
+  /** Writes off a takings loan. */
+  writeOffTakingsLoan(request: models.WriteOffTakingsLoanRequest, options: WriteOptions = {}): Promise<WriteResult<models.AgreementOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/microfinance/write_off_takings_loan", result: "first", request: "WriteOffTakingsLoanRequest", response: "AgreementOutcome", statuses: ["status"], success: ["created", "exists"], isIdempotent: false },
+      { request, options },
     );
   }
 
@@ -546,6 +794,30 @@ export abstract class Operations {
     return this.#calls.read(
       { method: "GET", path: "/v1/portfolio", result: "body", response: "Portfolio" },
       { options },
+    );
+  }
+
+  /** Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends. */
+  getPortfolioQuality(request: models.GetPortfolioQualityRequest = {}, options: CallOptions = {}): Promise<models.PortfolioQuality> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/portfolio/quality", result: "body", request: "GetPortfolioQualityRequest", response: "PortfolioQuality" },
+      { request, options },
+    );
+  }
+
+  /** How loans moved between buckets of days past due within a month. */
+  getRollRates(request: models.GetRollRatesRequest = {}, options: CallOptions = {}): Promise<models.RollRates> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/portfolio/roll-rates", result: "body", request: "GetRollRatesRequest", response: "RollRates" },
+      { request, options },
+    );
+  }
+
+  /** Arrears and write-offs of the loans first drawn in each month, by months on book. */
+  getVintageCurves(request: models.GetVintageCurvesRequest = {}, options: CallOptions = {}): Promise<models.VintageCurves> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/portfolio/vintages", result: "body", request: "GetVintageCurvesRequest", response: "VintageCurves" },
+      { request, options },
     );
   }
 
@@ -723,6 +995,14 @@ export abstract class Operations {
     );
   }
 
+  /** Loans that are repaid from takings, as of the business date. */
+  lookupTakingsLoan(id: bigint, options: CallOptions = {}): Promise<models.TakingsLoan> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/takings-loans/{}", result: "body", response: "TakingsLoan" },
+      { pathArguments: [id], options },
+    );
+  }
+
   /** Posts, reserves, or resolves one transfer. */
   createTransfer(request: models.CreateTransferRequest, options: WriteOptions = {}): Promise<WriteResult<models.TransferOutcome>> {
     return this.#calls.write(
@@ -776,6 +1056,30 @@ export abstract class Operations {
     return this.#calls.read(
       { method: "GET", path: "/v1/turnover", result: "body", request: "GetTurnoverRequest", response: "Turnovers" },
       { request, options },
+    );
+  }
+
+  /** Lists the manual journal vouchers booked in a period. */
+  listVouchers(request: models.ListVouchersRequest, options: CallOptions = {}): Promise<models.VoucherList> {
+    return this.#calls.read(
+      { method: "GET", path: "/v1/vouchers", result: "body", request: "ListVouchersRequest", response: "VoucherList" },
+      { request, options },
+    );
+  }
+
+  /** Posts a manual journal voucher atomically; it always needs maker-checker approval. */
+  postVoucher(request: models.PostVoucherRequest, options: WriteOptions = {}): Promise<WriteResult<models.VoucherOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/vouchers", result: "body", request: "PostVoucherRequest", response: "VoucherOutcome" },
+      { request, options },
+    );
+  }
+
+  /** Reverses all lines of a voucher; it always needs maker-checker approval. */
+  reverseVoucher(id: bigint, options: WriteOptions = {}): Promise<WriteResult<models.VoucherOutcome>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/vouchers/{}/reverse", result: "body", response: "VoucherOutcome" },
+      { pathArguments: [id], options },
     );
   }
 }

@@ -116,6 +116,50 @@ class AgreementStatus(OpenEnum):
     TOO_MANY_MODELS = "too_many_models"
     EXCEEDS_SANDBOX = "exceeds_sandbox"
     LOAN_IS_NOT_AS_DECIDED = "loan_is_not_as_decided"
+    COLLECTIONS_NEED_AN_UPGRADE = "collections_need_an_upgrade"
+    ACCOUNT_HAS_NO_SUCH_LOAN = "account_has_no_such_loan"
+    OFFICER_OR_BRANCH_IS_INVALID = "officer_or_branch_is_invalid"
+    TOO_MANY_OFFICERS = "too_many_officers"
+    PROMISED_AMOUNT_OUT_OF_RANGE = "promised_amount_out_of_range"
+    EXISTS_WITH_DIFFERENT_PROMISE = "exists_with_different_promise"
+    PROMISED_DATE_OUT_OF_RANGE = "promised_date_out_of_range"
+    LOAN_HAS_NOTHING_TO_COLLECT = "loan_has_nothing_to_collect"
+    AMOUNT_NOT_IN_RANGE = "amount_not_in_range"
+    FEE_EXCEEDS_AMOUNT = "fee_exceeds_amount"
+    SHARE_NOT_IN_RANGE = "share_not_in_range"
+    MINIMUM_EXCEEDS_TOTAL = "minimum_exceeds_total"
+    PERIOD_DAYS_NOT_IN_RANGE = "period_days_not_in_range"
+    YEAR_DAYS_NOT_IN_RANGE = "year_days_not_in_range"
+    YEARLY_TAKINGS_NOT_IN_RANGE = "yearly_takings_not_in_range"
+    SALE_CODE_IS_RESERVED = "sale_code_is_reserved"
+    FINAL_ON_NOT_IN_RANGE = "final_on_not_in_range"
+    NO_BUSINESS_DATE = "no_business_date"
+    PRODUCT_NOT_FOR_TAKINGS = "product_not_for_takings"
+    ACCOUNT_NOT_ELIGIBLE = "account_not_eligible"
+    ACCOUNT_HAS_A_TAKINGS_LOAN = "account_has_a_takings_loan"
+    EXCEEDS_AMOUNT_OWED = "exceeds_amount_owed"
+    EXCEEDS_FREE_FUNDS = "exceeds_free_funds"
+    NOTHING_OWED = "nothing_owed"
+    GUARANTOR_NOT_FOUND = "guarantor_not_found"
+    GUARANTOR_IS_THE_BORROWER = "guarantor_is_the_borrower"
+    GUARANTOR_CANNOT_BE_HELD = "guarantor_cannot_be_held"
+    GUARANTEE_NOT_FOUND = "guarantee_not_found"
+    SECURITY_HAS_DIFFERENT_AMOUNT = "security_has_different_amount"
+    TOO_MANY_SECURITIES = "too_many_securities"
+    NOTHING_OVERDUE = "nothing_overdue"
+    NOTHING_TO_CALL = "nothing_to_call"
+    PARTY_ON_ANOTHER_SHARD = "party_on_another_shard"
+    COLLATERAL_NOT_FOUND = "collateral_not_found"
+    COLLATERAL_OVER_PLEDGED = "collateral_over_pledged"
+    COLLATERAL_HAS_DIFFERENT_KIND = "collateral_has_different_kind"
+    PLEDGE_NOT_FOUND = "pledge_not_found"
+    VALUE_NOT_IN_RANGE = "value_not_in_range"
+    MEMBER_NOT_FOUND = "member_not_found"
+    MEMBER_IS_IN_A_GROUP = "member_is_in_a_group"
+    GROUP_HAS_LOANS = "group_has_loans"
+    GROUP_NOT_FOUND = "group_not_found"
+    GROUP_IN_ARREARS = "group_in_arrears"
+    COVER_WEIGHT_ABOVE_HUNDRED = "cover_weight_above_hundred"
     THROUGH_MUST_FOLLOW_OPENED_ON = "through_must_follow_opened_on"
     CLOSED_ON_OUT_OF_RANGE = "closed_on_out_of_range"
     TOO_MANY_MOVEMENTS = "too_many_movements"
@@ -259,6 +303,7 @@ class AgreementStatus(OpenEnum):
     EXISTS_WITH_DIFFERENT_SCHEDULE = "exists_with_different_schedule"
     EXISTS_WITH_DIFFERENT_OWNER = "exists_with_different_owner"
     EFFECTIVE_ON_MUST_NOT_FOLLOW_BUSINESS_DATE = "effective_on_must_not_follow_business_date"
+    QUOTE_MUST_NOT_PRECEDE_BUSINESS_DATE = "quote_must_not_precede_business_date"
     PRODUCT_STOPPED = "product_stopped"
     LOAN_NOT_FOUND = "loan_not_found"
     LOAN_EXISTS = "loan_exists"
@@ -282,6 +327,7 @@ class AgreementStatus(OpenEnum):
     CHARGE_NOT_FOUND = "charge_not_found"
     CHARGE_ALREADY_PAID = "charge_already_paid"
     EXCEEDS_OWED = "exceeds_owed"
+    WAIVER_MUST_LEAVE_PRINCIPAL = "waiver_must_leave_principal"
     EXCEEDS_OVERPAID = "exceeds_overpaid"
     EXCEEDS_REPAID = "exceeds_repaid"
     EXCEEDS_WRITTEN_OFF = "exceeds_written_off"
@@ -292,7 +338,6 @@ class AgreementStatus(OpenEnum):
     DUE_DATE_OUT_OF_RANGE = "due_date_out_of_range"
     PERIODS_MUST_EXCEED_PAST = "periods_must_exceed_past"
     PERIOD_MUST_BE_KNOWN = "period_must_be_known"
-    NOTHING_OWED = "nothing_owed"
     INSTALMENTS_PAID_IN_ADVANCE = "instalments_paid_in_advance"
     RESCHEDULE_MUST_NAME_ONE = "reschedule_must_name_one"
     TERM_FIXED_BY_PRODUCT = "term_fixed_by_product"
@@ -402,6 +447,14 @@ class ChargedOverdraft(OpenEnum):
     ALL_BEYOND_FREE = "all_beyond_free"
 
 
+class CollateralKind(OpenEnum):
+    PROPERTY = "property"
+    VEHICLE = "vehicle"
+    EQUIPMENT = "equipment"
+    INVENTORY = "inventory"
+    OTHER = "other"
+
+
 class Compounding(OpenEnum):
     NONE = "none"
     DAILY = "daily"
@@ -433,6 +486,11 @@ class DayCount(OpenEnum):
     V_30_365 = "30/365"
     V_30A_360 = "30a/360"
     V_30E_360 = "30e/360"
+
+
+class DebtKind(OpenEnum):
+    INTEREST = "interest"
+    PRINCIPAL = "principal"
 
 
 class DecisionCause(OpenEnum):
@@ -616,6 +674,7 @@ class LoanStatus(OpenEnum):
     AMOUNT_TOO_LARGE = "amount_too_large"
     DATE_OUT_OF_RANGE = "date_out_of_range"
     EFFECTIVE_ON_MUST_NOT_FOLLOW_BUSINESS_DATE = "effective_on_must_not_follow_business_date"
+    QUOTE_MUST_NOT_PRECEDE_BUSINESS_DATE = "quote_must_not_precede_business_date"
     PERIOD_IS_CLOSED = "period_is_closed"
     PRODUCT_NOT_FOUND = "product_not_found"
     CONTROL_ACCOUNT_EXISTS = "control_account_exists"
@@ -644,6 +703,7 @@ class LoanStatus(OpenEnum):
     CHARGE_NOT_FOUND = "charge_not_found"
     CHARGE_ALREADY_PAID = "charge_already_paid"
     EXCEEDS_OWED = "exceeds_owed"
+    WAIVER_MUST_LEAVE_PRINCIPAL = "waiver_must_leave_principal"
     EXCEEDS_OVERPAID = "exceeds_overpaid"
     EXCEEDS_REPAID = "exceeds_repaid"
     EXCEEDS_WRITTEN_OFF = "exceeds_written_off"
@@ -1074,6 +1134,45 @@ class AccountPage:
 
 
 @dataclass(kw_only=True)
+class AccountSecurity:
+    """The security that an account provides."""
+    account_id: Id
+    ledger: int
+    guarantees: list[Guarantee]
+    collateral: list[Collateral]
+    group_members: list[Id]
+    """The members of the account's group, the leader first."""
+
+
+@dataclass(kw_only=True)
+class AddContactNoteRequest:
+    """A collector's note about a contact with a borrower."""
+    id: Id
+    """The idempotency key: a note replaces the one with the same id."""
+    on: datetime.date
+    """The day of the contact."""
+    loan_id: Id
+    author: str
+    """At most 64 bytes."""
+    text: str
+    """At most 1,800 bytes."""
+
+
+@dataclass(kw_only=True)
+class AddGuaranteeRequest:
+    """The fields of `add_guarantee`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
+    guarantor_account_id: Id
+    """The guarantor's account."""
+    amount: Amount
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
 class AfterMaturity:
     """The interest after maturity."""
     annual_rate: Decimal
@@ -1130,6 +1229,19 @@ class ApproveProposalRequest:
     """An approval."""
     hash: str
     """The `hash` of the proposal that was reviewed."""
+
+
+@dataclass(kw_only=True)
+class AssignLoanRequest:
+    """The fields of `assign_loan`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
+    branch: str | None = None
+    """The branch, at most 64 bytes; empty for none."""
+    officer: str | None = None
+    """The loan officer, at most 64 bytes; empty for none."""
 
 
 @dataclass(kw_only=True)
@@ -1219,6 +1331,34 @@ class BandReport:
     """The number of loans that are non-performing or written off."""
     bad: Amount
     """The amount outstanding or written off on the bad loans."""
+
+
+@dataclass(kw_only=True)
+class CallGroupRequest:
+    """The fields of `call_group`."""
+    account_id: Id
+    """The account."""
+    id: Id
+    """The idempotency key: a retry with the same id is never applied twice."""
+    loan_id: Id
+    """The loan."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
+class CallGuaranteeRequest:
+    """The fields of `call_guarantee`."""
+    account_id: Id
+    """The account."""
+    id: Id
+    """The idempotency key: a retry with the same id is never applied twice."""
+    loan_id: Id
+    """The loan."""
+    guarantor_account_id: Id
+    """The guarantor's account."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
 
 
 @dataclass(kw_only=True)
@@ -1317,6 +1457,47 @@ class ClosePeriodRequest:
 
 
 @dataclass(kw_only=True)
+class Collateral:
+    """An item of collateral."""
+    collateral_id: Id
+    kind: CollateralKind
+    value: Amount
+    pledged: Amount
+    """The amount pledged for loans that are still owed."""
+    valuations: list[Valuation]
+    pledges: list[Pledge]
+
+
+@dataclass(kw_only=True)
+class CollectionCase:
+    """A loan as a collector sees it."""
+    loan_id: Id
+    account_id: Id
+    product_id: Id
+    ledger: int
+    officer: str
+    """Empty if the loan has none."""
+    branch: str
+    """Empty if the loan has none."""
+    overdue_since: datetime.date | None
+    """The due date of the oldest past-due instalment."""
+    days_past_due: int
+    overdue: Amount
+    """The past-due amount, with fees and penalties."""
+    principal: Amount
+    """The outstanding principal."""
+    next_due_on: datetime.date | None
+    """The date of the next instalment that is not past due."""
+    next_due: Amount
+    """The unpaid amount of that instalment."""
+    reminded_on: datetime.date | None
+    """The date of the last reminder."""
+    reminders: int
+    promises: list[PaymentPromise]
+    """The most recent promises to pay, oldest first."""
+
+
+@dataclass(kw_only=True)
 class Compensation:
     """A third party's share of losses."""
     party: Id
@@ -1357,6 +1538,26 @@ class Confirmation:
     """The result of a command that was executed."""
     text: str
     """A message for a person."""
+
+
+@dataclass(kw_only=True)
+class ContactNote:
+    """A stored contact note."""
+    id: Id
+    """The idempotency key: a note replaces the one with the same id."""
+    on: datetime.date
+    """The day of the contact."""
+    loan_id: Id
+    author: str
+    """At most 64 bytes."""
+    text: str
+    """At most 1,800 bytes."""
+
+
+@dataclass(kw_only=True)
+class ContactNoteList:
+    """Contact notes, newest first."""
+    notes: list[ContactNote]
 
 
 @dataclass(kw_only=True)
@@ -1483,6 +1684,12 @@ class DayEndStatus:
 
 
 @dataclass(kw_only=True)
+class DayJournal:
+    """The postings of a day, summed by chart account."""
+    lines: list[JournalLine]
+
+
+@dataclass(kw_only=True)
 class Decision:
     """A recorded credit decision. The hashes are SHA-256 digests of the decision's inputs."""
     id: Id
@@ -1602,6 +1809,38 @@ class DisburseRequest:
 
 
 @dataclass(kw_only=True)
+class DisburseTakingsLoanRequest:
+    """The fields of `disburse_takings_loan`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
+    product_id: Id
+    """The product."""
+    amount: Amount
+    fee: Amount
+    """The fixed fee."""
+    share: Decimal
+    """The share of each sale, in percent."""
+    final_on: datetime.date
+    """The day on which the rest falls due."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+    minimum: Amount | None = None
+    """The minimum repayment per period."""
+    minimum_divisor: int | None = None
+    """Sets the minimum to the total owed divided by this number."""
+    period_days: int | None = None
+    """The length of a period; defaults to 30."""
+    sale_code: int | None = None
+    """The transfer code of sales; by default every credit from another customer."""
+    year_days: int | None = None
+    """The days over which they are spread: 360, or by default 365."""
+    yearly_takings: Amount | None = None
+    """The expected takings per year."""
+
+
+@dataclass(kw_only=True)
 class EarlyWithdrawal:
     """The interest on a term deposit that is withdrawn early."""
     way: EarlyWithdrawalMethod
@@ -1648,6 +1887,50 @@ class Fees:
 
 
 @dataclass(kw_only=True)
+class FinancialStatement:
+    """A balance sheet or an income statement in one currency."""
+    ledger: int
+    sections: list[FinancialStatementSection]
+    result: Amount
+    """The profit; on a balance sheet, that of the years not yet closed, which the total of equity excludes."""
+
+
+@dataclass(kw_only=True)
+class FinancialStatementLine:
+    """An account of the chart."""
+    number: str
+    name: str
+    amount: Amount
+    """Positive on the account's normal side."""
+
+
+@dataclass(kw_only=True)
+class FinancialStatementSection:
+    """The accounts of one kind."""
+    kind: str
+    """asset, liability, equity, income or expense."""
+    lines: list[FinancialStatementLine]
+    total: Amount
+
+
+@dataclass(kw_only=True)
+class FinancialStatements:
+    """One statement for each currency."""
+    statements: list[FinancialStatement]
+
+
+@dataclass(kw_only=True)
+class FloatingRate:
+    """A rate that follows a reference rate. Each loan keeps its margin."""
+    reference: Decimal
+    """In percent a year."""
+    from_: datetime.date
+    """The day from which the reference applies to the loans of earlier versions."""
+    margin: Decimal | None = None
+    """The margin of a loan for which no rate is specified, in percentage points."""
+
+
+@dataclass(kw_only=True)
 class Funder:
     """The exposure of a party that funds a share of the loans."""
     id: Id
@@ -1682,10 +1965,50 @@ class GetAccountStatementRequest:
 
 
 @dataclass(kw_only=True)
+class GetBalanceSheetRequest:
+    """The arguments of `getBalanceSheet`."""
+    date: datetime.date
+    """A business date."""
+
+
+@dataclass(kw_only=True)
+class GetDuesRequest:
+    """The arguments of `getDues`."""
+    product_ids: str | None = None
+    """Products, separated by commas."""
+    officer: str | None = None
+    """A loan officer; empty for none."""
+    branch: str | None = None
+    """A branch; empty for none."""
+    days: int | None = None
+    """The number of days after the business date; defaults to 0."""
+    limit: int | None = None
+    """Loans per page; defaults to 50."""
+    after: str | None = None
+    """The `next` cursor of the previous page."""
+
+
+@dataclass(kw_only=True)
 class GetGeneralLedgerRequest:
     """The arguments of `getGeneralLedger`."""
     as_of: datetime.date | None = None
     """A business date; defaults to now."""
+
+
+@dataclass(kw_only=True)
+class GetIncomeStatementRequest:
+    """The arguments of `getIncomeStatement`."""
+    from_: datetime.date
+    """The first business date."""
+    to: datetime.date
+    """The last business date."""
+
+
+@dataclass(kw_only=True)
+class GetJournalRequest:
+    """The arguments of `getJournal`."""
+    date: datetime.date
+    """A business date."""
 
 
 @dataclass(kw_only=True)
@@ -1707,6 +2030,23 @@ class GetPaymentFileReportRequest:
 
 
 @dataclass(kw_only=True)
+class GetPortfolioQualityRequest:
+    """The arguments of `getPortfolioQuality`."""
+    product_ids: str | None = None
+    """Products, separated by commas."""
+    officer: str | None = None
+    """A loan officer; empty for none."""
+    branch: str | None = None
+    """A branch; empty for none."""
+    by: str | None = None
+    """The breakdown: total (the default), product, officer or branch."""
+    as_of: datetime.date | None = None
+    """A closed month-end; defaults to now."""
+    months: int | None = None
+    """The number of earlier month-ends to include."""
+
+
+@dataclass(kw_only=True)
 class GetReceiptDocumentRequest:
     """The arguments of `getReceiptDocument`."""
     format: DocumentFormat | None = None
@@ -1722,6 +2062,23 @@ class GetReminderDocumentRequest:
     """Defaults to pdf."""
     language: DocumentLanguage | None = None
     """Defaults to en."""
+
+
+@dataclass(kw_only=True)
+class GetRollRatesRequest:
+    """The arguments of `getRollRates`."""
+    product_ids: str | None = None
+    """Products, separated by commas."""
+    officer: str | None = None
+    """A loan officer; empty for none."""
+    branch: str | None = None
+    """A branch; empty for none."""
+    by: str | None = None
+    """The breakdown: total (the default), product, officer or branch."""
+    as_of: datetime.date | None = None
+    """A closed month-end; defaults to now."""
+    months: int | None = None
+    """The number of earlier month-ends to include."""
 
 
 @dataclass(kw_only=True)
@@ -1761,6 +2118,46 @@ class GetTurnoverRequest:
     """Currency or asset."""
     code: int | None = None
     """The code of transfers and accounts."""
+
+
+@dataclass(kw_only=True)
+class GetVintageCurvesRequest:
+    """The arguments of `getVintageCurves`."""
+    product_ids: str | None = None
+    """Products, separated by commas."""
+    officer: str | None = None
+    """A loan officer; empty for none."""
+    branch: str | None = None
+    """A branch; empty for none."""
+    by: str | None = None
+    """The breakdown: total (the default), product, officer or branch."""
+    as_of: datetime.date | None = None
+    """A closed month-end; defaults to now."""
+    months: int | None = None
+    """The number of earlier month-ends to include."""
+
+
+@dataclass(kw_only=True)
+class GetWorkListRequest:
+    """The arguments of `getWorkList`."""
+    product_ids: str | None = None
+    """Products, separated by commas."""
+    officer: str | None = None
+    """A loan officer; empty for none."""
+    branch: str | None = None
+    """A branch; empty for none."""
+    days_min: int | None = None
+    """The minimum days past due."""
+    days_max: int | None = None
+    """The maximum days past due."""
+    amount_min: Amount | None = None
+    """The minimum outstanding principal."""
+    sort: str | None = None
+    """days (the default) or amount; the largest comes first."""
+    limit: int | None = None
+    """Loans per page; defaults to 50."""
+    after: str | None = None
+    """The `next` cursor of the previous page."""
 
 
 @dataclass(kw_only=True)
@@ -1814,6 +2211,18 @@ class GrantScope:
     products: list[Id] | None = None
     up_to: Amount | None = None
     """The maximum amount of one operation without approval."""
+
+
+@dataclass(kw_only=True)
+class Guarantee:
+    """A guarantee for a loan."""
+    loan_id: Id
+    guarantor_account_id: Id
+    amount: Amount
+    held: Amount
+    """The amount currently on hold."""
+    called: Amount
+    """The amount that the guarantor has paid."""
 
 
 @dataclass(kw_only=True)
@@ -1914,6 +2323,20 @@ class IntroductoryRates:
     months: int
     annual_rate: Decimal | None = None
     tiers: list[Tier] | None = None
+
+
+@dataclass(kw_only=True)
+class JournalLine:
+    """One side of a journal entry."""
+    entry: int
+    """The entry's number within the day."""
+    ledger: int
+    branch: str
+    number: str
+    name: str
+    debit: Amount
+    credit: Amount
+    effective_on: datetime.date
 
 
 @dataclass(kw_only=True)
@@ -2022,6 +2445,15 @@ class ListProposalsRequest:
 
 
 @dataclass(kw_only=True)
+class ListVouchersRequest:
+    """The arguments of `listVouchers`."""
+    from_: datetime.date
+    """The first business date."""
+    to: datetime.date
+    """The last business date."""
+
+
+@dataclass(kw_only=True)
 class Loan:
     """A loan as of the business date."""
     id: Id
@@ -2060,6 +2492,8 @@ class Loan:
     """The annualised cost, including all fees."""
     given_up: ComponentAmounts | None = None
     given_up_on: datetime.date | None = None
+    margin: Decimal | None = None
+    """The margin over the reference rate, in percentage points. It may be negative."""
     owed_today: ComponentAmounts | None = None
     """The part of `balances` that is owed today."""
     rate: Decimal | None = None
@@ -2067,6 +2501,14 @@ class Loan:
     rate_since: datetime.date | None = None
     """The date of the last change of the rate."""
     recovered: Amount | None = None
+    reference_rate: Decimal | None = None
+    """The reference of a floating rate, in percent a year."""
+    sale_gain: Amount | None = None
+    """The price less the carrying amount before provisions. A loss is negative."""
+    sale_price: Amount | None = None
+    """The price for which the loan was sold."""
+    unearned_fee: Amount | None = None
+    """The amortised disbursement fees that are not income yet."""
     watched_until: datetime.date | None = None
 
 
@@ -2088,6 +2530,18 @@ class LoanPostingRow:
 
 
 @dataclass(kw_only=True)
+class LoanPreview:
+    """The result that a rescheduling would have."""
+    id: Id
+    product_id: Id
+    account_id: Id
+    status: LoanStatus
+    """`created`, or the status with which the rescheduling would be rejected."""
+    loan: Loan | None
+    """The loan after the rescheduling."""
+
+
+@dataclass(kw_only=True)
 class LoanProduct:
     """The current version of a loan product."""
     id: Id
@@ -2100,6 +2554,8 @@ class LoanProduct:
     """The fields that each loan specifies."""
     allocation: Allocation | None = None
     amortisation: Amortisation | None = None
+    amortise_disbursement_fee: bool | None = None
+    """Whether the disbursement fee is earned over the loan's term."""
     amount_max: Amount | None = None
     amount_min: Amount | None = None
     annual_rate: Decimal | None = None
@@ -2119,6 +2575,7 @@ class LoanProduct:
     fees: Fees | None = None
     first_due_on: datetime.date | None = None
     flat_base: FlatBase | None = None
+    floating: FloatingRate | None = None
     funders: list[FunderShare] | None = None
     """At most 8."""
     grace: Grace | None = None
@@ -2145,6 +2602,7 @@ class LoanProduct:
     rate_min: Decimal | None = None
     rate_per: RatePer | None = None
     """The period of `rate_min` and `rate_max`."""
+    repricing: Repricing | None = None
     rounding: Rounding | None = None
     settlement_bears_interest_to: SettlementInterestEnd | None = None
     settlement_day_bears_interest: bool | None = None
@@ -2154,6 +2612,49 @@ class LoanProduct:
     subsidy: Subsidy | None = None
     watch: Watch | None = None
     write_off_after_days: int | None = None
+
+
+@dataclass(kw_only=True)
+class LoanQuote:
+    """The amount that settles a loan on a date, if nothing is paid or charged before then."""
+    id: Id
+    product_id: Id
+    account_id: Id
+    on: datetime.date
+    status: LoanStatus
+    """`created`, or the reason why there is no quote. The amounts are then zero."""
+    payoff: Amount
+    """The amount to pay: the total owed, less interest paid in advance and any overpayment."""
+    owed: ComponentAmounts
+    """The amounts owed on that date."""
+    interest_paid_in_advance: Amount
+    """The interest that was paid for later days, which the settlement refunds."""
+    overpaid: Amount
+
+
+@dataclass(kw_only=True)
+class LoanSecurity:
+    """The security of a loan."""
+    loan_id: Id
+    product_id: Id
+    account_id: Id
+    ledger: int
+    principal: Amount
+    overdue: Amount
+    """The amount for which security can be called."""
+    secured: Amount
+    """The guarantors' held savings plus the cover from collateral."""
+    coverage: Decimal | None
+    """The secured amount in percent of the principal."""
+    recognised: Amount
+    """The part of the principal that the product exempts from provisioning."""
+    provision_relief: Amount
+    """The reduction of the provision that the last day-end posted."""
+    guarantees: list[Guarantee]
+    pledges: list[Pledge]
+    group_leader_account_id: Id | None
+    group_called: Amount
+    """The amount that the group has paid."""
 
 
 @dataclass(kw_only=True)
@@ -2377,6 +2878,20 @@ class PaymentFileList:
 
 
 @dataclass(kw_only=True)
+class PaymentPromise:
+    """A borrower's promise to pay."""
+    id: Id
+    made_on: datetime.date
+    due_on: datetime.date
+    """The last day for the payment."""
+    amount: Amount
+    paid: Amount
+    """The amount paid since the promise, while it was open."""
+    state: str
+    """open, kept, broken or replaced."""
+
+
+@dataclass(kw_only=True)
 class Period:
     """The interval between instalments."""
     unit: PeriodUnit
@@ -2385,11 +2900,45 @@ class Period:
 
 
 @dataclass(kw_only=True)
+class Pledge:
+    """A pledge of collateral for a loan."""
+    loan_id: Id
+    owner_account_id: Id
+    collateral_id: Id
+    amount: Amount
+    cover: Amount
+    """The part that the item's value covers; zero once the loan is repaid."""
+
+
+@dataclass(kw_only=True)
+class PledgeCollateralRequest:
+    """The fields of `pledge_collateral`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
+    collateral_id: Id
+    """The item, which is unique per owner's account."""
+    amount: Amount
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+    owner_account_id: Id | None = None
+    """The item's owner; defaults to the borrower's account."""
+
+
+@dataclass(kw_only=True)
 class Portfolio:
     """The loan portfolio."""
     as_of: datetime.date | None
     products: list[ProductPortfolio]
     models: list[ModelReport] | None = None
+
+
+@dataclass(kw_only=True)
+class PortfolioQuality:
+    """Portfolio at risk, collection rate and flows, by currency, group and month."""
+    business_date: datetime.date | None
+    rows: list[QualityRow]
 
 
 @dataclass(kw_only=True)
@@ -2407,6 +2956,32 @@ class PostPendingChainsRequest:
 
 
 @dataclass(kw_only=True)
+class PostVoucherRequest:
+    """A manual journal voucher. Its debits must equal its credits."""
+    id: Id
+    """The idempotency key, and the id of the voucher's first transfer."""
+    ledger: int
+    """The currency of all lines."""
+    narrative: str
+    """The reason for the entry, 1 to 140 characters."""
+    lines: list[VoucherLine]
+
+
+@dataclass(kw_only=True)
+class PostedVoucher:
+    """A voucher in the ledger. Its narrative is empty if it was erased."""
+    id: Id
+    """The idempotency key, and the id of the voucher's first transfer."""
+    ledger: int
+    """The currency of all lines."""
+    narrative: str
+    """The reason for the entry, 1 to 140 characters."""
+    lines: list[VoucherLine]
+    booked_on: datetime.date
+    reversed: bool
+
+
+@dataclass(kw_only=True)
 class PrepayRequest:
     """The fields of `prepay`."""
     id: Id
@@ -2418,6 +2993,25 @@ class PrepayRequest:
     """The account."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
+class PreviewRescheduleRequest:
+    """The arguments of `previewReschedule`."""
+    effective_on: datetime.date | None = None
+    """The effective date; defaults to the business date."""
+    from_: datetime.date | None = None
+    """The due date to move; requires `to`."""
+    to: datetime.date | None = None
+    """Its new date."""
+    rate: Decimal | None = None
+    """The new rate, in percent."""
+    periods: int | None = None
+    """The new number of instalments."""
+    first_due_on: datetime.date | None = None
+    """With `periods`, restructures the debt from this due date."""
+    reamortise: bool | None = None
+    """Spreads the arrears over the remaining instalments."""
 
 
 @dataclass(kw_only=True)
@@ -2473,6 +3067,20 @@ class ProductPortfolio:
 
 
 @dataclass(kw_only=True)
+class PromiseToPayRequest:
+    """The fields of `promise_to_pay`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
+    id: Id
+    """The idempotency key: a retry with the same id is never applied twice."""
+    amount: Amount
+    due_on: datetime.date
+    """The last day for the payment."""
+
+
+@dataclass(kw_only=True)
 class Proposal:
     """A request that needs maker-checker approval."""
     id: int
@@ -2524,6 +3132,20 @@ class Provisioning:
     normal: Decimal | None = None
     special_mention: Decimal | None = None
     substandard: Decimal | None = None
+
+
+@dataclass(kw_only=True)
+class PutCollateralRequest:
+    """The fields of `put_collateral`."""
+    account_id: Id
+    """The account."""
+    collateral_id: Id
+    """The item, which is unique per owner's account."""
+    kind: CollateralKind
+    value: Amount
+    """The value on the business date."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
 
 
 @dataclass(kw_only=True)
@@ -2589,6 +3211,8 @@ class PutProductRequest:
     """The currency, as an ISO 4217 numeric code."""
     allocation: Allocation | None = None
     amortisation: Amortisation | None = None
+    amortise_disbursement_fee: bool | None = None
+    """Whether the disbursement fee is earned over the loan's term."""
     amount_max: Amount | None = None
     amount_min: Amount | None = None
     annual_rate: Decimal | None = None
@@ -2608,6 +3232,7 @@ class PutProductRequest:
     fees: Fees | None = None
     first_due_on: datetime.date | None = None
     flat_base: FlatBase | None = None
+    floating: FloatingRate | None = None
     funders: list[FunderShare] | None = None
     """At most 8."""
     grace: Grace | None = None
@@ -2634,6 +3259,7 @@ class PutProductRequest:
     rate_min: Decimal | None = None
     rate_per: RatePer | None = None
     """The period of `rate_min` and `rate_max`."""
+    repricing: Repricing | None = None
     rounding: Rounding | None = None
     settlement_bears_interest_to: SettlementInterestEnd | None = None
     settlement_day_bears_interest: bool | None = None
@@ -2643,6 +3269,46 @@ class PutProductRequest:
     subsidy: Subsidy | None = None
     watch: Watch | None = None
     write_off_after_days: int | None = None
+
+
+@dataclass(kw_only=True)
+class QualityRow:
+    """The portfolio of one group at the end of a month, and its flows in that month."""
+    ledger: int
+    group: str
+    """The product's id, the officer or the branch; empty for the total and for unassigned loans."""
+    month_end: datetime.date | None
+    """Null for the business date, with the flows of the month to date."""
+    loans: int
+    """The number of open loans."""
+    principal: Amount
+    """The outstanding principal: the gross loan portfolio."""
+    par_30: Amount
+    """The outstanding principal of loans more than 30 days past due."""
+    par_90: Amount
+    """The outstanding principal of loans more than 90 days past due."""
+    restructured: Amount
+    """The outstanding principal of restructured loans under observation."""
+    ageing: list[Amount]
+    """The principal that is current, and 1-30, 31-60, 61-90, 91-180 and over 180 days past due."""
+    due: Amount
+    """The principal and interest that fell due for the first time."""
+    collected: Amount
+    """The principal and interest received."""
+    disbursed: Amount
+    written_off: Amount
+    """The principal written off or charged off."""
+    par_30_percent: Decimal | None
+    par_90_percent: Decimal | None
+    collection_percent: Decimal | None
+    """The amount collected as a share of the amount due."""
+
+
+@dataclass(kw_only=True)
+class QuoteLoanRequest:
+    """The arguments of `quoteLoan`."""
+    on: datetime.date | None = None
+    """The settlement date; defaults to the business date."""
 
 
 @dataclass(kw_only=True)
@@ -2746,6 +3412,34 @@ class RefundRequest:
 
 
 @dataclass(kw_only=True)
+class ReleaseCollateralRequest:
+    """The fields of `release_collateral`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
+    collateral_id: Id
+    """The item, which is unique per owner's account."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+    owner_account_id: Id | None = None
+    """The item's owner; defaults to the borrower's account."""
+
+
+@dataclass(kw_only=True)
+class ReleaseGuaranteeRequest:
+    """The fields of `release_guarantee`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
+    guarantor_account_id: Id
+    """The guarantor's account."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
 class ReleaseRequest:
     """The fields of `release`."""
     account_id: Id
@@ -2758,6 +3452,15 @@ class ReleaseRequest:
     """Defaults to the business date."""
     left: Amount | None = None
     """The amount that stays held; defaults to 0."""
+
+
+@dataclass(kw_only=True)
+class RemindRequest:
+    """The fields of `remind`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
 
 
 @dataclass(kw_only=True)
@@ -2786,6 +3489,31 @@ class RepayRequest:
     """Defaults to the business date."""
     in_advance: InAdvance | None = None
     """How to allocate an amount that is not due yet; defaults to the product's rule."""
+
+
+@dataclass(kw_only=True)
+class RepayTakingsLoanRequest:
+    """The fields of `repay_takings_loan`."""
+    account_id: Id
+    """The account."""
+    id: Id
+    """The idempotency key: a retry with the same id is never applied twice."""
+    loan_id: Id
+    """The loan."""
+    amount: Amount
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
+class Repricing:
+    """A new rate for the open fixed-rate loans of earlier versions. Specify one of the two rates."""
+    from_: datetime.date
+    """The first day at that rate."""
+    annual_rate: Decimal | None = None
+    """In percent."""
+    daily_rate: Decimal | None = None
+    """In percent."""
 
 
 @dataclass(kw_only=True)
@@ -2840,6 +3568,31 @@ class RevokeRoleRequest:
     principal: str
     role: Role | None = None
     """Omit it to revoke all roles."""
+
+
+@dataclass(kw_only=True)
+class RollRates:
+    """Roll rates, by currency, group and month."""
+    business_date: datetime.date | None
+    rows: list[RollRow]
+
+
+@dataclass(kw_only=True)
+class RollRow:
+    """The loans that moved from one bucket of days past due to another within a month."""
+    ledger: int
+    group: str
+    month_end: datetime.date | None
+    """Null for the month to date."""
+    from_: str
+    """The bucket at the previous month-end."""
+    to: str
+    """A bucket, or `repaid`, `written_off` or `sold`."""
+    loans: int
+    principal: Amount
+    """Their principal at the previous month-end."""
+    percent: Decimal | None
+    """Their share of the principal that was in the first bucket."""
 
 
 @dataclass(kw_only=True)
@@ -2954,6 +3707,17 @@ class SearchTransfersRequest:
 
 
 @dataclass(kw_only=True)
+class SecureByGroupRequest:
+    """The fields of `secure_by_group`."""
+    account_id: Id
+    """The account."""
+    loan_id: Id
+    """The loan."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
 class SellLoanRequest:
     """The fields of `sell`."""
     id: Id
@@ -2964,6 +3728,8 @@ class SellLoanRequest:
     """The buyer."""
     effective_on: datetime.date | None = None
     """Defaults to the business date."""
+    price: Amount | None = None
+    """The price; defaults to the loan's carrying amount."""
 
 
 @dataclass(kw_only=True)
@@ -2984,6 +3750,23 @@ class SellReceivableRequest:
     """The debtor."""
     recourse: bool | None = None
     """Whether the current holder stays liable if the debtor does not pay."""
+
+
+@dataclass(kw_only=True)
+class SetCoverPolicyRequest:
+    """The fields of `set_cover_policy`."""
+    product_id: Id
+    """The product."""
+    account_id: Id | None = None
+    """The account."""
+    collateral_weight: Decimal | None = None
+    """The percentage of pledged collateral that counts."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+    group_weight: Decimal | None = None
+    """The percentage of the principal that a liable group covers."""
+    guarantee_weight: Decimal | None = None
+    """The percentage of guarantors' held savings that counts."""
 
 
 @dataclass(kw_only=True)
@@ -3010,6 +3793,17 @@ class SetCustomerRequest:
     state: CustomerState | None = None
     year_max: Amount | None = None
     """The maximum payments per year."""
+
+
+@dataclass(kw_only=True)
+class SetGroupRequest:
+    """The fields of `set_group`."""
+    account_id: Id
+    """The account."""
+    members: list[Id]
+    """The other members' accounts; none dissolves the group."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
 
 
 @dataclass(kw_only=True)
@@ -3058,6 +3852,21 @@ class SetSweepRequest:
     """Defaults to the business date."""
     floor: Amount | None = None
     """The balance is topped up to this amount."""
+
+
+@dataclass(kw_only=True)
+class SettleLoanRequest:
+    """The fields of `settle`."""
+    id: Id
+    """The idempotency key: a retry with the same id is never applied twice."""
+    loan_id: Id
+    """The loan."""
+    amount: Amount
+    """The agreed payment, which may be zero; the rest of the payoff amount is waived."""
+    account_id: Id | None = None
+    """The paying account; defaults to the borrower's."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
 
 
 @dataclass(kw_only=True)
@@ -3143,6 +3952,52 @@ class Sweep:
 
 
 @dataclass(kw_only=True)
+class TakingsLoan:
+    """A loan that is repaid from takings, as of the business date."""
+    id: Id
+    account_id: Id
+    product_id: Id
+    ledger: int
+    state: LoanState
+    disbursed_on: datetime.date
+    final_on: datetime.date
+    amount: Amount
+    fee: Amount
+    share: Decimal
+    """The share of each sale, in percent."""
+    minimum: Amount
+    """The minimum repayment per period."""
+    period_days: int
+    repaid: Amount
+    owed: Amount
+    """The amount plus the fee, less the total repaid. A write-off does not change it."""
+    principal: Amount
+    """The amount owed less the unearned fee, or zero after a write-off."""
+    fee_earned: Amount
+    overdue: Amount
+    days_past_due: int
+    class_: LoanClass
+    stage: int
+    provision: Amount
+    """The provision before any relief from cover."""
+    written_off: Amount
+    """The amount that was owed at the write-off."""
+    recovered: Amount
+    next_due_on: datetime.date | None
+    next_due: Amount
+    """The amount that must still be repaid by the next due date, without arrears."""
+    expected_payment: Amount
+    """The expected daily payment."""
+    expected_payments: int
+    daily_rate: Decimal
+    """The effective daily interest rate, as a fraction."""
+    expected_annual_cost: Decimal | None
+    """The effective annual cost in percent, if the takings are as expected."""
+    annual_cost: Decimal | None
+    """The effective annual cost in percent, at the actual pace of repayment."""
+
+
+@dataclass(kw_only=True)
 class Tier:
     """The rate for balances above an amount."""
     annual_rate: Decimal
@@ -3216,6 +4071,13 @@ class Turnovers:
 
 
 @dataclass(kw_only=True)
+class Valuation:
+    """A valuation of collateral."""
+    on: datetime.date
+    value: Amount
+
+
+@dataclass(kw_only=True)
 class ValueDate:
     """A transfer whose value date differs from its booking date."""
     transfer_id: Id
@@ -3252,9 +4114,80 @@ class Vintage:
 
 
 @dataclass(kw_only=True)
+class VintageCurves:
+    """Vintage curves, by currency, group, vintage and months on book."""
+    business_date: datetime.date | None
+    rows: list[VintagePoint]
+
+
+@dataclass(kw_only=True)
+class VintagePoint:
+    """The loans first drawn in one month, at a later month-end."""
+    ledger: int
+    group: str
+    vintage: str
+    """The month of the first draw, such as 2026-03."""
+    months_on_book: int
+    """Zero at the end of that month."""
+    month_end: datetime.date
+    loans: int
+    """The number of loans drawn."""
+    disbursed: Amount
+    """The total disbursed so far."""
+    principal: Amount
+    """The outstanding principal."""
+    par_30: Amount
+    par_90: Amount
+    written_off: Amount
+    """The total principal written off so far."""
+    bad_30_percent: Decimal | None
+    """PAR 30 plus write-offs, as a share of the total disbursed."""
+    bad_90_percent: Decimal | None
+    """PAR 90 plus write-offs, as a share of the total disbursed."""
+
+
+@dataclass(kw_only=True)
 class VoidPendingChainsRequest:
     """Chains of pending transfers to void."""
     events: list[ChainEnd]
+
+
+@dataclass(kw_only=True)
+class VoucherLine:
+    """One line of a journal voucher."""
+    account_id: Id
+    """An account has at most one line."""
+    side: Side
+    amount: Amount
+
+
+@dataclass(kw_only=True)
+class VoucherList:
+    """Vouchers, oldest first."""
+    vouchers: list[PostedVoucher]
+
+
+@dataclass(kw_only=True)
+class VoucherOutcome:
+    """The result of posting or reversing a voucher."""
+    id: Id
+    """The id of the first transfer."""
+    status: str
+    """created, exists, or the reason for the rejection."""
+
+
+@dataclass(kw_only=True)
+class WaiveDebtRequest:
+    """The fields of `waive_debt`."""
+    id: Id
+    """The idempotency key: a retry with the same id is never applied twice."""
+    loan_id: Id
+    """The loan."""
+    kind: DebtKind
+    """Billed interest, or principal."""
+    amount: Amount
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
 
 
 @dataclass(kw_only=True)
@@ -3298,10 +4231,36 @@ class Withholding:
 
 
 @dataclass(kw_only=True)
+class WorkList:
+    """One page of a list of loans."""
+    business_date: datetime.date | None
+    sort: str
+    """`days`, `amount` or `due_on`."""
+    limit: int
+    """The size of a full page."""
+    total: int
+    """The number of loans on all pages."""
+    loans: list[CollectionCase]
+    next: str | None
+    """The cursor of the next page, unless this is the last."""
+
+
+@dataclass(kw_only=True)
 class WriteOffRequest:
     """The fields of `write_off`."""
     id: Id
     """The idempotency key: a retry with the same id is never applied twice."""
+    loan_id: Id
+    """The loan."""
+    effective_on: datetime.date | None = None
+    """Defaults to the business date."""
+
+
+@dataclass(kw_only=True)
+class WriteOffTakingsLoanRequest:
+    """The fields of `write_off_takings_loan`."""
+    account_id: Id
+    """The account."""
     loan_id: Id
     """The loan."""
     effective_on: datetime.date | None = None

@@ -33,6 +33,59 @@ class Operations(ABC):
     @abstractmethod
     def _paged(self, invocation: Invocation, model: type, items: str) -> Iterator[Any]: ...
 
+    def get_balance_sheet(
+        self,
+        *,
+        date: datetime.date,
+    ) -> models.FinancialStatements:
+        """Returns the balance sheet at the end of a day, by the chart.toml in the node's files directory.
+
+        date: A business date.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/accounting/balance-sheet", "body"),
+            request=models.GetBalanceSheetRequest(
+                date=date
+            ),
+        )
+        return self._read(invocation, models.FinancialStatements)
+
+    def get_income_statement(
+        self,
+        *,
+        from_: datetime.date,
+        to: datetime.date,
+    ) -> models.FinancialStatements:
+        """Returns the income statement of a period, by the same chart of accounts.
+
+        from_: The first business date.
+        to: The last business date.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/accounting/income-statement", "body"),
+            request=models.GetIncomeStatementRequest(
+                from_=from_, to=to
+            ),
+        )
+        return self._read(invocation, models.FinancialStatements)
+
+    def get_journal(
+        self,
+        *,
+        date: datetime.date,
+    ) -> models.DayJournal:
+        """Returns the journal of a closed day, by the same chart of accounts.
+
+        date: A business date.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/accounting/journal", "body"),
+            request=models.GetJournalRequest(
+                date=date
+            ),
+        )
+        return self._read(invocation, models.DayJournal)
+
     def create_account(
         self,
         *,
@@ -98,6 +151,17 @@ class Operations(ABC):
         )
         return self._read(invocation, list[models.Receivable])
 
+    def get_account_security(
+        self,
+        id: Id,
+    ) -> list[models.AccountSecurity]:
+        """The guarantees that an account has given, its collateral and its group."""
+        invocation = Invocation(
+            Route("GET", "/v1/accounts/{}/security", "list"),
+            arguments=(id,),
+        )
+        return self._read(invocation, list[models.AccountSecurity])
+
     def get_account_statement(
         self,
         id: Id,
@@ -161,6 +225,17 @@ class Operations(ABC):
             ),
         )
         return self._paged(invocation, models.Statement, "lines")
+
+    def get_account_takings_loans(
+        self,
+        id: Id,
+    ) -> list[models.TakingsLoan]:
+        """The takings loans of an account, oldest first."""
+        invocation = Invocation(
+            Route("GET", "/v1/accounts/{}/takings-loans", "list"),
+            arguments=(id,),
+        )
+        return self._read(invocation, list[models.TakingsLoan])
 
     def get_statement_document(
         self,
@@ -334,6 +409,178 @@ class Operations(ABC):
         )
         return self._write(invocation, list[models.ChainOutcome])
 
+    def assign_loan(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        branch: str | None = None,
+        officer: str | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Assigns a loan to an officer and a branch.
+
+        account_id: The account.
+        loan_id: The loan.
+        branch: The branch, at most 64 bytes; empty for none.
+        officer: The loan officer, at most 64 bytes; empty for none.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/collections/assign_loan", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.AssignLoanRequest(
+                account_id=account_id, loan_id=loan_id, branch=branch, officer=officer
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def get_dues(
+        self,
+        *,
+        product_ids: str | None = None,
+        officer: str | None = None,
+        branch: str | None = None,
+        days: int | None = None,
+        limit: int | None = None,
+        after: str | None = None,
+    ) -> models.WorkList:
+        """One page of the loans with an instalment due in the next days, earliest first.
+
+        product_ids: Products, separated by commas.
+        officer: A loan officer; empty for none.
+        branch: A branch; empty for none.
+        days: The number of days after the business date; defaults to 0.
+        limit: Loans per page; defaults to 50.
+        after: The `next` cursor of the previous page.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/collections/dues", "body"),
+            request=models.GetDuesRequest(
+                product_ids=product_ids, officer=officer, branch=branch, days=days, limit=limit, after=after
+            ),
+        )
+        return self._read(invocation, models.WorkList)
+
+    def get_work_list(
+        self,
+        *,
+        product_ids: str | None = None,
+        officer: str | None = None,
+        branch: str | None = None,
+        days_min: int | None = None,
+        days_max: int | None = None,
+        amount_min: Amount | None = None,
+        sort: str | None = None,
+        limit: int | None = None,
+        after: str | None = None,
+    ) -> models.WorkList:
+        """One page of the overdue loans, most days past due or largest outstanding principal first.
+
+        product_ids: Products, separated by commas.
+        officer: A loan officer; empty for none.
+        branch: A branch; empty for none.
+        days_min: The minimum days past due.
+        days_max: The maximum days past due.
+        amount_min: The minimum outstanding principal.
+        sort: days (the default) or amount; the largest comes first.
+        limit: Loans per page; defaults to 50.
+        after: The `next` cursor of the previous page.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/collections/work-list", "body"),
+            request=models.GetWorkListRequest(
+                product_ids=product_ids, officer=officer, branch=branch, days_min=days_min, days_max=days_max,
+                amount_min=amount_min, sort=sort, limit=limit, after=after
+            ),
+        )
+        return self._read(invocation, models.WorkList)
+
+    def lookup_collection_case(
+        self,
+        id: Id,
+    ) -> models.CollectionCase:
+        """The arrears, officer, branch, reminders and promises to pay of each loan."""
+        invocation = Invocation(
+            Route("GET", "/v1/collections/cases/{}", "body"),
+            arguments=(id,),
+        )
+        return self._read(invocation, models.CollectionCase)
+
+    def promise_to_pay(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        id: Id,
+        amount: Amount,
+        due_on: datetime.date,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Records a borrower's promise to pay.
+
+        account_id: The account.
+        loan_id: The loan.
+        id: The idempotency key: a retry with the same id is never applied twice.
+        due_on: The last day for the payment.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/collections/promise_to_pay", "first", ("status",), ("created", "exists",)),
+            request=models.PromiseToPayRequest(
+                account_id=account_id, loan_id=loan_id, id=id, amount=amount, due_on=due_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def remind(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Records a reminder to a borrower, and publishes it in the change feed.
+
+        account_id: The account.
+        loan_id: The loan.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/collections/remind", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.RemindRequest(
+                account_id=account_id, loan_id=loan_id
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def add_contact_note(
+        self,
+        id: Id,
+        *,
+        id: Id,
+        on: datetime.date,
+        loan_id: Id,
+        author: str,
+        text: str,
+        reason: str | None = None,
+    ) -> WriteResult[models.CustomerChange]:
+        """Stores a collector's note; erasing the customer also erases it.
+
+        id: The idempotency key: a note replaces the one with the same id.
+        on: The day of the contact.
+        author: At most 64 bytes.
+        text: At most 1,800 bytes.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/customers/{}/contact-notes", "body"),
+            arguments=(id,),
+            request=models.AddContactNoteRequest(
+                id=id, on=on, loan_id=loan_id, author=author, text=text
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.CustomerChange)
+
     def erase_customer(
         self,
         id: Id,
@@ -347,6 +594,17 @@ class Operations(ABC):
             reason=reason,
         )
         return self._write(invocation, models.CustomerChange)
+
+    def list_contact_notes(
+        self,
+        id: Id,
+    ) -> models.ContactNoteList:
+        """Lists the collectors' notes about a customer, newest first."""
+        invocation = Invocation(
+            Route("GET", "/v1/customers/{}/contact-notes", "body"),
+            arguments=(id,),
+        )
+        return self._read(invocation, models.ContactNoteList)
 
     def lookup_customer(
         self,
@@ -814,6 +1072,17 @@ class Operations(ABC):
         )
         return self._write(invocation, list[models.LimitOutcome])
 
+    def lookup_loan_security(
+        self,
+        id: Id,
+    ) -> models.LoanSecurity:
+        """The guarantees, pledges and group of each loan, with its coverage."""
+        invocation = Invocation(
+            Route("GET", "/v1/loan-security/{}", "body"),
+            arguments=(id,),
+        )
+        return self._read(invocation, models.LoanSecurity)
+
     def charge(
         self,
         *,
@@ -1120,6 +1389,57 @@ class Operations(ABC):
         )
         return self._write(invocation, models.LoanOutcome)
 
+    def preview_reschedule(
+        self,
+        id: Id,
+        *,
+        effective_on: datetime.date | None = None,
+        from_: datetime.date | None = None,
+        to: datetime.date | None = None,
+        rate: Decimal | None = None,
+        periods: int | None = None,
+        first_due_on: datetime.date | None = None,
+        reamortise: bool | None = None,
+    ) -> models.LoanPreview:
+        """A loan as a rescheduling would leave it. Nothing is changed.
+
+        effective_on: The effective date; defaults to the business date.
+        from_: The due date to move; requires `to`.
+        to: Its new date.
+        rate: The new rate, in percent.
+        periods: The new number of instalments.
+        first_due_on: With `periods`, restructures the debt from this due date.
+        reamortise: Spreads the arrears over the remaining instalments.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/loans/{}/preview", "body"),
+            arguments=(id,),
+            request=models.PreviewRescheduleRequest(
+                effective_on=effective_on, from_=from_, to=to, rate=rate, periods=periods, first_due_on=first_due_on,
+                reamortise=reamortise
+            ),
+        )
+        return self._read(invocation, models.LoanPreview)
+
+    def quote_loan(
+        self,
+        id: Id,
+        *,
+        on: datetime.date | None = None,
+    ) -> models.LoanQuote:
+        """The amount that settles a loan on the business date or a later date.
+
+        on: The settlement date; defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/loans/{}/quote", "body"),
+            arguments=(id,),
+            request=models.QuoteLoanRequest(
+                on=on
+            ),
+        )
+        return self._read(invocation, models.LoanQuote)
+
     def recover(
         self,
         *,
@@ -1271,6 +1591,7 @@ class Operations(ABC):
         loan_id: Id,
         owner: Id,
         effective_on: datetime.date | None = None,
+        price: Amount | None = None,
         reason: str | None = None,
     ) -> WriteResult[models.LoanOutcome]:
         """Sells a loan.
@@ -1279,11 +1600,39 @@ class Operations(ABC):
         loan_id: The loan.
         owner: The buyer.
         effective_on: Defaults to the business date.
+        price: The price; defaults to the loan's carrying amount.
         """
         invocation = Invocation(
             Route("POST", "/v1/loans/sell", "first", ("status",), ("created", "exists",)),
             request=models.SellLoanRequest(
-                id=id, loan_id=loan_id, owner=owner, effective_on=effective_on
+                id=id, loan_id=loan_id, owner=owner, effective_on=effective_on, price=price
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.LoanOutcome)
+
+    def settle_loan(
+        self,
+        *,
+        id: Id,
+        loan_id: Id,
+        amount: Amount,
+        account_id: Id | None = None,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.LoanOutcome]:
+        """Closes a loan for an agreed payment, and waives the rest.
+
+        id: The idempotency key: a retry with the same id is never applied twice.
+        loan_id: The loan.
+        amount: The agreed payment, which may be zero; the rest of the payoff amount is waived.
+        account_id: The paying account; defaults to the borrower's.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/loans/settle", "first", ("status",), ("created", "exists",)),
+            request=models.SettleLoanRequest(
+                id=id, loan_id=loan_id, amount=amount, account_id=account_id, effective_on=effective_on
             ),
             reason=reason,
         )
@@ -1311,6 +1660,32 @@ class Operations(ABC):
             Route("POST", "/v1/loans/waive", "first", ("status",), ("created", "exists",)),
             request=models.WaiveRequest(
                 amount=amount, effective_on=effective_on, event_id=event_id, id=id, kind=kind, loan_id=loan_id
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.LoanOutcome)
+
+    def waive_debt(
+        self,
+        *,
+        id: Id,
+        loan_id: Id,
+        kind: models.DebtKind,
+        amount: Amount,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.LoanOutcome]:
+        """Waives interest or principal.
+
+        id: The idempotency key: a retry with the same id is never applied twice.
+        loan_id: The loan.
+        kind: Billed interest, or principal.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/loans/waive_debt", "first", ("status",), ("created", "exists",)),
+            request=models.WaiveDebtRequest(
+                id=id, loan_id=loan_id, kind=kind, amount=amount, effective_on=effective_on
             ),
             reason=reason,
         )
@@ -1349,6 +1724,365 @@ class Operations(ABC):
             Route("GET", "/v1/loans-to-watch", "list"),
         )
         return self._read(invocation, list[models.LoanSummary])
+
+    def add_guarantee(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        guarantor_account_id: Id,
+        amount: Amount,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Adds a guarantor to a loan and places a hold on their savings.
+
+        account_id: The account.
+        loan_id: The loan.
+        guarantor_account_id: The guarantor's account.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/add_guarantee", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.AddGuaranteeRequest(
+                account_id=account_id, loan_id=loan_id, guarantor_account_id=guarantor_account_id, amount=amount,
+                effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def call_group(
+        self,
+        *,
+        account_id: Id,
+        id: Id,
+        loan_id: Id,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Repays a loan's overdue amount from the other members of its group.
+
+        account_id: The account.
+        id: The idempotency key: a retry with the same id is never applied twice.
+        loan_id: The loan.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/call_group", "first", ("status",), ("created", "exists",)),
+            request=models.CallGroupRequest(
+                account_id=account_id, id=id, loan_id=loan_id, effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def call_guarantee(
+        self,
+        *,
+        account_id: Id,
+        id: Id,
+        loan_id: Id,
+        guarantor_account_id: Id,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Repays a loan's overdue amount from a guarantor's held savings.
+
+        account_id: The account.
+        id: The idempotency key: a retry with the same id is never applied twice.
+        loan_id: The loan.
+        guarantor_account_id: The guarantor's account.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/call_guarantee", "first", ("status",), ("created", "exists",)),
+            request=models.CallGuaranteeRequest(
+                account_id=account_id, id=id, loan_id=loan_id, guarantor_account_id=guarantor_account_id,
+                effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def disburse_takings_loan(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        product_id: Id,
+        amount: Amount,
+        fee: Amount,
+        share: Decimal,
+        final_on: datetime.date,
+        effective_on: datetime.date | None = None,
+        minimum: Amount | None = None,
+        minimum_divisor: int | None = None,
+        period_days: int | None = None,
+        sale_code: int | None = None,
+        year_days: int | None = None,
+        yearly_takings: Amount | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Disburses a loan that is repaid by a share of each sale.
+
+        account_id: The account.
+        loan_id: The loan.
+        product_id: The product.
+        fee: The fixed fee.
+        share: The share of each sale, in percent.
+        final_on: The day on which the rest falls due.
+        effective_on: Defaults to the business date.
+        minimum: The minimum repayment per period.
+        minimum_divisor: Sets the minimum to the total owed divided by this number.
+        period_days: The length of a period; defaults to 30.
+        sale_code: The transfer code of sales; by default every credit from another customer.
+        year_days: The days over which they are spread: 360, or by default 365.
+        yearly_takings: The expected takings per year.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/disburse_takings_loan", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.DisburseTakingsLoanRequest(
+                account_id=account_id, loan_id=loan_id, product_id=product_id, amount=amount, fee=fee, share=share,
+                final_on=final_on, effective_on=effective_on, minimum=minimum, minimum_divisor=minimum_divisor,
+                period_days=period_days, sale_code=sale_code, year_days=year_days, yearly_takings=yearly_takings
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def pledge_collateral(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        collateral_id: Id,
+        amount: Amount,
+        effective_on: datetime.date | None = None,
+        owner_account_id: Id | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Pledges a part of an item's value for a loan.
+
+        account_id: The account.
+        loan_id: The loan.
+        collateral_id: The item, which is unique per owner's account.
+        effective_on: Defaults to the business date.
+        owner_account_id: The item's owner; defaults to the borrower's account.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/pledge_collateral", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.PledgeCollateralRequest(
+                account_id=account_id, loan_id=loan_id, collateral_id=collateral_id, amount=amount,
+                effective_on=effective_on, owner_account_id=owner_account_id
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def put_collateral(
+        self,
+        *,
+        account_id: Id,
+        collateral_id: Id,
+        kind: models.CollateralKind,
+        value: Amount,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Registers an item of collateral under its owner's account, or records a new valuation.
+
+        account_id: The account.
+        collateral_id: The item, which is unique per owner's account.
+        value: The value on the business date.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/put_collateral", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.PutCollateralRequest(
+                account_id=account_id, collateral_id=collateral_id, kind=kind, value=value, effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def release_collateral(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        collateral_id: Id,
+        effective_on: datetime.date | None = None,
+        owner_account_id: Id | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Ends a pledge of collateral.
+
+        account_id: The account.
+        loan_id: The loan.
+        collateral_id: The item, which is unique per owner's account.
+        effective_on: Defaults to the business date.
+        owner_account_id: The item's owner; defaults to the borrower's account.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/release_collateral", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.ReleaseCollateralRequest(
+                account_id=account_id, loan_id=loan_id, collateral_id=collateral_id, effective_on=effective_on,
+                owner_account_id=owner_account_id
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def release_guarantee(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        guarantor_account_id: Id,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Ends a guarantee and its hold.
+
+        account_id: The account.
+        loan_id: The loan.
+        guarantor_account_id: The guarantor's account.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/release_guarantee", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.ReleaseGuaranteeRequest(
+                account_id=account_id, loan_id=loan_id, guarantor_account_id=guarantor_account_id, effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def repay_takings_loan(
+        self,
+        *,
+        account_id: Id,
+        id: Id,
+        loan_id: Id,
+        amount: Amount,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Repays a takings loan from the borrower's balance.
+
+        account_id: The account.
+        id: The idempotency key: a retry with the same id is never applied twice.
+        loan_id: The loan.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/repay_takings_loan", "first", ("status",), ("created", "exists",)),
+            request=models.RepayTakingsLoanRequest(
+                account_id=account_id, id=id, loan_id=loan_id, amount=amount, effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def secure_by_group(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Makes the borrower's group liable for a loan.
+
+        account_id: The account.
+        loan_id: The loan.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/secure_by_group", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.SecureByGroupRequest(
+                account_id=account_id, loan_id=loan_id, effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def set_cover_policy(
+        self,
+        *,
+        product_id: Id,
+        account_id: Id | None = None,
+        collateral_weight: Decimal | None = None,
+        effective_on: datetime.date | None = None,
+        group_weight: Decimal | None = None,
+        guarantee_weight: Decimal | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Sets how cover lowers the provisions of a loan product.
+
+        product_id: The product.
+        account_id: The account.
+        collateral_weight: The percentage of pledged collateral that counts.
+        effective_on: Defaults to the business date.
+        group_weight: The percentage of the principal that a liable group covers.
+        guarantee_weight: The percentage of guarantors' held savings that counts.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/set_cover_policy", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.SetCoverPolicyRequest(
+                product_id=product_id, account_id=account_id, collateral_weight=collateral_weight,
+                effective_on=effective_on, group_weight=group_weight, guarantee_weight=guarantee_weight
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def set_group(
+        self,
+        *,
+        account_id: Id,
+        members: list[Id],
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Sets the members of the joint-liability group that an account leads.
+
+        account_id: The account.
+        members: The other members' accounts; none dissolves the group.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/set_group", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.SetGroupRequest(
+                account_id=account_id, members=members, effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
+
+    def write_off_takings_loan(
+        self,
+        *,
+        account_id: Id,
+        loan_id: Id,
+        effective_on: datetime.date | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.AgreementOutcome]:
+        """Writes off a takings loan.
+
+        account_id: The account.
+        loan_id: The loan.
+        effective_on: Defaults to the business date.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/microfinance/write_off_takings_loan", "first", ("status",), ("created", "exists",), is_idempotent=False),
+            request=models.WriteOffTakingsLoanRequest(
+                account_id=account_id, loan_id=loan_id, effective_on=effective_on
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.AgreementOutcome)
 
     def lookup_models(
         self,
@@ -1520,6 +2254,87 @@ class Operations(ABC):
         )
         return self._read(invocation, models.Portfolio)
 
+    def get_portfolio_quality(
+        self,
+        *,
+        product_ids: str | None = None,
+        officer: str | None = None,
+        branch: str | None = None,
+        by: str | None = None,
+        as_of: datetime.date | None = None,
+        months: int | None = None,
+    ) -> models.PortfolioQuality:
+        """Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends.
+
+        product_ids: Products, separated by commas.
+        officer: A loan officer; empty for none.
+        branch: A branch; empty for none.
+        by: The breakdown: total (the default), product, officer or branch.
+        as_of: A closed month-end; defaults to now.
+        months: The number of earlier month-ends to include.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/portfolio/quality", "body"),
+            request=models.GetPortfolioQualityRequest(
+                product_ids=product_ids, officer=officer, branch=branch, by=by, as_of=as_of, months=months
+            ),
+        )
+        return self._read(invocation, models.PortfolioQuality)
+
+    def get_roll_rates(
+        self,
+        *,
+        product_ids: str | None = None,
+        officer: str | None = None,
+        branch: str | None = None,
+        by: str | None = None,
+        as_of: datetime.date | None = None,
+        months: int | None = None,
+    ) -> models.RollRates:
+        """How loans moved between buckets of days past due within a month.
+
+        product_ids: Products, separated by commas.
+        officer: A loan officer; empty for none.
+        branch: A branch; empty for none.
+        by: The breakdown: total (the default), product, officer or branch.
+        as_of: A closed month-end; defaults to now.
+        months: The number of earlier month-ends to include.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/portfolio/roll-rates", "body"),
+            request=models.GetRollRatesRequest(
+                product_ids=product_ids, officer=officer, branch=branch, by=by, as_of=as_of, months=months
+            ),
+        )
+        return self._read(invocation, models.RollRates)
+
+    def get_vintage_curves(
+        self,
+        *,
+        product_ids: str | None = None,
+        officer: str | None = None,
+        branch: str | None = None,
+        by: str | None = None,
+        as_of: datetime.date | None = None,
+        months: int | None = None,
+    ) -> models.VintageCurves:
+        """Arrears and write-offs of the loans first drawn in each month, by months on book.
+
+        product_ids: Products, separated by commas.
+        officer: A loan officer; empty for none.
+        branch: A branch; empty for none.
+        by: The breakdown: total (the default), product, officer or branch.
+        as_of: A closed month-end; defaults to now.
+        months: The number of earlier month-ends to include.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/portfolio/vintages", "body"),
+            request=models.GetVintageCurvesRequest(
+                product_ids=product_ids, officer=officer, branch=branch, by=by, as_of=as_of, months=months
+            ),
+        )
+        return self._read(invocation, models.VintageCurves)
+
     def lookup_product(
         self,
         id: Id,
@@ -1538,6 +2353,7 @@ class Operations(ABC):
         ledger: int,
         allocation: models.Allocation | None = None,
         amortisation: models.Amortisation | None = None,
+        amortise_disbursement_fee: bool | None = None,
         amount_max: Amount | None = None,
         amount_min: Amount | None = None,
         annual_rate: Decimal | None = None,
@@ -1553,6 +2369,7 @@ class Operations(ABC):
         fees: models.Fees | None = None,
         first_due_on: datetime.date | None = None,
         flat_base: models.FlatBase | None = None,
+        floating: models.FloatingRate | None = None,
         funders: list[models.FunderShare] | None = None,
         grace: models.Grace | None = None,
         holidays: models.Holidays | None = None,
@@ -1574,6 +2391,7 @@ class Operations(ABC):
         rate_max: Decimal | None = None,
         rate_min: Decimal | None = None,
         rate_per: models.RatePer | None = None,
+        repricing: models.Repricing | None = None,
         rounding: models.Rounding | None = None,
         settlement_bears_interest_to: models.SettlementInterestEnd | None = None,
         settlement_day_bears_interest: bool | None = None,
@@ -1587,6 +2405,7 @@ class Operations(ABC):
         """Registers a loan product, or a new version of one, on every shard.
 
         ledger: The currency, as an ISO 4217 numeric code.
+        amortise_disbursement_fee: Whether the disbursement fee is earned over the loan's term.
         annual_rate: In percent per year; excludes `daily_rate`.
         auto_debit: Whether the day-end collects what is due.
         daily_rate: In percent per day.
@@ -1601,16 +2420,17 @@ class Operations(ABC):
         invocation = Invocation(
             Route("POST", "/v1/products", "first", ("status",), ("created", "exists",)),
             request=models.PutProductRequest(
-                id=id, ledger=ledger, allocation=allocation, amortisation=amortisation, amount_max=amount_max,
-                amount_min=amount_min, annual_rate=annual_rate, auto_debit=auto_debit, classification=classification,
-                compensation=compensation, daily_rate=daily_rate, day_count=day_count, down_payment_from=down_payment_from,
+                id=id, ledger=ledger, allocation=allocation, amortisation=amortisation,
+                amortise_disbursement_fee=amortise_disbursement_fee, amount_max=amount_max, amount_min=amount_min,
+                annual_rate=annual_rate, auto_debit=auto_debit, classification=classification, compensation=compensation,
+                daily_rate=daily_rate, day_count=day_count, down_payment_from=down_payment_from,
                 down_payment_percent=down_payment_percent, draws_max=draws_max, due_dates=due_dates, fees=fees,
-                first_due_on=first_due_on, flat_base=flat_base, funders=funders, grace=grace, holidays=holidays,
-                in_advance=in_advance, interest=interest, interest_accrual=interest_accrual, interest_on=interest_on,
-                later_draws=later_draws, limits=limits, line=line, partial_collection=partial_collection,
-                penalty_multiple=penalty_multiple, period=period, periods=periods, periods_max=periods_max,
-                periods_min=periods_min, prepayment=prepayment, provisioning=provisioning, rate_max=rate_max,
-                rate_min=rate_min, rate_per=rate_per, rounding=rounding,
+                first_due_on=first_due_on, flat_base=flat_base, floating=floating, funders=funders, grace=grace,
+                holidays=holidays, in_advance=in_advance, interest=interest, interest_accrual=interest_accrual,
+                interest_on=interest_on, later_draws=later_draws, limits=limits, line=line,
+                partial_collection=partial_collection, penalty_multiple=penalty_multiple, period=period, periods=periods,
+                periods_max=periods_max, periods_min=periods_min, prepayment=prepayment, provisioning=provisioning,
+                rate_max=rate_max, rate_min=rate_min, rate_per=rate_per, repricing=repricing, rounding=rounding,
                 settlement_bears_interest_to=settlement_bears_interest_to,
                 settlement_day_bears_interest=settlement_day_bears_interest, stages=stages, stopped=stopped,
                 subsidy=subsidy, watch=watch, write_off_after_days=write_off_after_days
@@ -2175,6 +2995,17 @@ class Operations(ABC):
         )
         return self._paged(invocation, models.TransferPage, "transfers")
 
+    def lookup_takings_loan(
+        self,
+        id: Id,
+    ) -> models.TakingsLoan:
+        """Loans that are repaid from takings, as of the business date."""
+        invocation = Invocation(
+            Route("GET", "/v1/takings-loans/{}", "body"),
+            arguments=(id,),
+        )
+        return self._read(invocation, models.TakingsLoan)
+
     def create_transfer(
         self,
         *,
@@ -2315,3 +3146,60 @@ class Operations(ABC):
             ),
         )
         return self._read(invocation, models.Turnovers)
+
+    def list_vouchers(
+        self,
+        *,
+        from_: datetime.date,
+        to: datetime.date,
+    ) -> models.VoucherList:
+        """Lists the manual journal vouchers booked in a period.
+
+        from_: The first business date.
+        to: The last business date.
+        """
+        invocation = Invocation(
+            Route("GET", "/v1/vouchers", "body"),
+            request=models.ListVouchersRequest(
+                from_=from_, to=to
+            ),
+        )
+        return self._read(invocation, models.VoucherList)
+
+    def post_voucher(
+        self,
+        *,
+        id: Id,
+        ledger: int,
+        narrative: str,
+        lines: list[models.VoucherLine],
+        reason: str | None = None,
+    ) -> WriteResult[models.VoucherOutcome]:
+        """Posts a manual journal voucher atomically; it always needs maker-checker approval.
+
+        id: The idempotency key, and the id of the voucher's first transfer.
+        ledger: The currency of all lines.
+        narrative: The reason for the entry, 1 to 140 characters.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/vouchers", "body"),
+            request=models.PostVoucherRequest(
+                id=id, ledger=ledger, narrative=narrative, lines=lines
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.VoucherOutcome)
+
+    def reverse_voucher(
+        self,
+        id: Id,
+        *,
+        reason: str | None = None,
+    ) -> WriteResult[models.VoucherOutcome]:
+        """Reverses all lines of a voucher; it always needs maker-checker approval."""
+        invocation = Invocation(
+            Route("POST", "/v1/vouchers/{}/reverse", "body"),
+            arguments=(id,),
+            reason=reason,
+        )
+        return self._write(invocation, models.VoucherOutcome)

@@ -13,6 +13,24 @@ public abstract class Operations {
         this.transport = transport;
     }
 
+    /** Returns the balance sheet at the end of a day, by the chart.toml in the node's files directory. */
+    public FinancialStatements getBalanceSheet(GetBalanceSheetRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/accounting/balance-sheet").request(request);
+        return call.body(FinancialStatements.class);
+    }
+
+    /** Returns the income statement of a period, by the same chart of accounts. */
+    public FinancialStatements getIncomeStatement(GetIncomeStatementRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/accounting/income-statement").request(request);
+        return call.body(FinancialStatements.class);
+    }
+
+    /** Returns the journal of a closed day, by the same chart of accounts. */
+    public DayJournal getJournal(GetJournalRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/accounting/journal").request(request);
+        return call.body(DayJournal.class);
+    }
+
     /** Opens one account. */
     public WriteResult<AccountOutcome> createAccount(CreateAccountRequest request) {
         return createAccount(request, null);
@@ -35,6 +53,12 @@ public abstract class Operations {
     public List<Receivable> getAccountReceivables(BigInteger id) {
         Invocation call = new Invocation(transport, "GET", "/v1/accounts/{}/receivables", id);
         return call.list(Receivable.class);
+    }
+
+    /** The guarantees that an account has given, its collateral and its group. */
+    public List<AccountSecurity> getAccountSecurity(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/accounts/{}/security", id);
+        return call.list(AccountSecurity.class);
     }
 
     /**
@@ -69,6 +93,12 @@ public abstract class Operations {
     public Iterable<StatementRow> iterAccountStatement(BigInteger id, GetAccountStatementRequest request) {
         Invocation call = new Invocation(transport, "GET", "/v1/accounts/{}/statement", id).request(request);
         return call.paged("lines", StatementRow.class);
+    }
+
+    /** The takings loans of an account, oldest first. */
+    public List<TakingsLoan> getAccountTakingsLoans(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/accounts/{}/takings-loans", id);
+        return call.list(TakingsLoan.class);
     }
 
     /** Renders an account's statement. */
@@ -151,6 +181,87 @@ public abstract class Operations {
         return Invocation.write(() -> call.list(ChainOutcome.class));
     }
 
+    /** Assigns a loan to an officer and a branch. */
+    public WriteResult<AgreementOutcome> assignLoan(AssignLoanRequest request) {
+        return assignLoan(request, null);
+    }
+
+    /** Assigns a loan to an officer and a branch. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> assignLoan(AssignLoanRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/collections/assign_loan").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** One page of the loans with an instalment due in the next days, earliest first. */
+    public WorkList getDues() {
+        return getDues(GetDuesRequest.builder().build());
+    }
+
+    /** One page of the loans with an instalment due in the next days, earliest first. */
+    public WorkList getDues(GetDuesRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/collections/dues").request(request);
+        return call.body(WorkList.class);
+    }
+
+    /** One page of the overdue loans, most days past due or largest outstanding principal first. */
+    public WorkList getWorkList() {
+        return getWorkList(GetWorkListRequest.builder().build());
+    }
+
+    /** One page of the overdue loans, most days past due or largest outstanding principal first. */
+    public WorkList getWorkList(GetWorkListRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/collections/work-list").request(request);
+        return call.body(WorkList.class);
+    }
+
+    /** The arrears, officer, branch, reminders and promises to pay of each loan. */
+    public CollectionCase lookupCollectionCase(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/collections/cases/{}", id);
+        return call.body(CollectionCase.class);
+    }
+
+    /** Records a borrower's promise to pay. */
+    public WriteResult<AgreementOutcome> promiseToPay(PromiseToPayRequest request) {
+        return promiseToPay(request, null);
+    }
+
+    /** Records a borrower's promise to pay. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> promiseToPay(PromiseToPayRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/collections/promise_to_pay").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Records a reminder to a borrower, and publishes it in the change feed. */
+    public WriteResult<AgreementOutcome> remind(RemindRequest request) {
+        return remind(request, null);
+    }
+
+    /**
+     * Records a reminder to a borrower, and publishes it in the change feed. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<AgreementOutcome> remind(RemindRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/collections/remind").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Stores a collector's note; erasing the customer also erases it. */
+    public WriteResult<CustomerChange> addContactNote(BigInteger id, AddContactNoteRequest request) {
+        return addContactNote(id, request, null);
+    }
+
+    /**
+     * Stores a collector's note; erasing the customer also erases it. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<CustomerChange> addContactNote(BigInteger id, AddContactNoteRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/customers/{}/contact-notes", id).request(request).reason(reason);
+        return Invocation.write(() -> call.body(CustomerChange.class));
+    }
+
     /** Permanently erases the personal data of a customer who has no balance and no open loan. */
     public WriteResult<CustomerChange> eraseCustomer(BigInteger id) {
         return eraseCustomer(id, null);
@@ -163,6 +274,12 @@ public abstract class Operations {
     public WriteResult<CustomerChange> eraseCustomer(BigInteger id, String reason) {
         Invocation call = new Invocation(transport, "POST", "/v1/customers/{}/erase", id).reason(reason);
         return Invocation.write(() -> call.body(CustomerChange.class));
+    }
+
+    /** Lists the collectors' notes about a customer, newest first. */
+    public ContactNoteList listContactNotes(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/customers/{}/contact-notes", id);
+        return call.body(ContactNoteList.class);
     }
 
     /** Returns a customer's personal data, by customer number or by the id of one of their accounts. */
@@ -404,6 +521,12 @@ public abstract class Operations {
         return Invocation.write(() -> call.list(LimitOutcome.class));
     }
 
+    /** The guarantees, pledges and group of each loan, with its coverage. */
+    public LoanSecurity lookupLoanSecurity(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/loan-security/{}", id);
+        return call.body(LoanSecurity.class);
+    }
+
     /** Charges a fee or a penalty. */
     public WriteResult<LoanOutcome> charge(ChargeRequest request) {
         return charge(request, null);
@@ -515,6 +638,28 @@ public abstract class Operations {
         return Invocation.write(() -> call.first(LoanOutcome.class));
     }
 
+    /** A loan as a rescheduling would leave it. Nothing is changed. */
+    public LoanPreview previewReschedule(BigInteger id) {
+        return previewReschedule(id, PreviewRescheduleRequest.builder().build());
+    }
+
+    /** A loan as a rescheduling would leave it. Nothing is changed. */
+    public LoanPreview previewReschedule(BigInteger id, PreviewRescheduleRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/loans/{}/preview", id).request(request);
+        return call.body(LoanPreview.class);
+    }
+
+    /** The amount that settles a loan on the business date or a later date. */
+    public LoanQuote quoteLoan(BigInteger id) {
+        return quoteLoan(id, QuoteLoanRequest.builder().build());
+    }
+
+    /** The amount that settles a loan on the business date or a later date. */
+    public LoanQuote quoteLoan(BigInteger id, QuoteLoanRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/loans/{}/quote", id).request(request);
+        return call.body(LoanQuote.class);
+    }
+
     /** Collects a recovery after a write-off. */
     public WriteResult<LoanOutcome> recover(RecoverRequest request) {
         return recover(request, null);
@@ -587,6 +732,18 @@ public abstract class Operations {
         return Invocation.write(() -> call.first(LoanOutcome.class));
     }
 
+    /** Closes a loan for an agreed payment, and waives the rest. */
+    public WriteResult<LoanOutcome> settleLoan(SettleLoanRequest request) {
+        return settleLoan(request, null);
+    }
+
+    /** Closes a loan for an agreed payment, and waives the rest. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<LoanOutcome> settleLoan(SettleLoanRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/loans/settle").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(LoanOutcome.class));
+    }
+
     /** Waives fees or penalties. */
     public WriteResult<LoanOutcome> waive(WaiveRequest request) {
         return waive(request, null);
@@ -595,6 +752,18 @@ public abstract class Operations {
     /** Waives fees or penalties. The approver and the audit log see <code>reason</code>. */
     public WriteResult<LoanOutcome> waive(WaiveRequest request, String reason) {
         Invocation call = new Invocation(transport, "POST", "/v1/loans/waive").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(LoanOutcome.class));
+    }
+
+    /** Waives interest or principal. */
+    public WriteResult<LoanOutcome> waiveDebt(WaiveDebtRequest request) {
+        return waiveDebt(request, null);
+    }
+
+    /** Waives interest or principal. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<LoanOutcome> waiveDebt(WaiveDebtRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/loans/waive_debt").request(request).reason(reason)
                 .statuses(List.of("status"), List.of("created", "exists"));
         return Invocation.write(() -> call.first(LoanOutcome.class));
     }
@@ -618,6 +787,177 @@ public abstract class Operations {
     public List<LoanSummary> lookupLoansToWatch() {
         Invocation call = new Invocation(transport, "GET", "/v1/loans-to-watch");
         return call.list(LoanSummary.class);
+    }
+
+    /** Adds a guarantor to a loan and places a hold on their savings. */
+    public WriteResult<AgreementOutcome> addGuarantee(AddGuaranteeRequest request) {
+        return addGuarantee(request, null);
+    }
+
+    /**
+     * Adds a guarantor to a loan and places a hold on their savings. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<AgreementOutcome> addGuarantee(AddGuaranteeRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/add_guarantee").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Repays a loan's overdue amount from the other members of its group. */
+    public WriteResult<AgreementOutcome> callGroup(CallGroupRequest request) {
+        return callGroup(request, null);
+    }
+
+    /**
+     * Repays a loan's overdue amount from the other members of its group. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<AgreementOutcome> callGroup(CallGroupRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/call_group").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Repays a loan's overdue amount from a guarantor's held savings. */
+    public WriteResult<AgreementOutcome> callGuarantee(CallGuaranteeRequest request) {
+        return callGuarantee(request, null);
+    }
+
+    /**
+     * Repays a loan's overdue amount from a guarantor's held savings. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<AgreementOutcome> callGuarantee(CallGuaranteeRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/call_guarantee").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Disburses a loan that is repaid by a share of each sale. */
+    public WriteResult<AgreementOutcome> disburseTakingsLoan(DisburseTakingsLoanRequest request) {
+        return disburseTakingsLoan(request, null);
+    }
+
+    /** Disburses a loan that is repaid by a share of each sale. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> disburseTakingsLoan(DisburseTakingsLoanRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/disburse_takings_loan").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Pledges a part of an item's value for a loan. */
+    public WriteResult<AgreementOutcome> pledgeCollateral(PledgeCollateralRequest request) {
+        return pledgeCollateral(request, null);
+    }
+
+    /** Pledges a part of an item's value for a loan. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> pledgeCollateral(PledgeCollateralRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/pledge_collateral").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Registers an item of collateral under its owner's account, or records a new valuation. */
+    public WriteResult<AgreementOutcome> putCollateral(PutCollateralRequest request) {
+        return putCollateral(request, null);
+    }
+
+    /**
+     * Registers an item of collateral under its owner's account, or records a new valuation. The approver and the audit log
+     * see <code>reason</code>.
+     */
+    public WriteResult<AgreementOutcome> putCollateral(PutCollateralRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/put_collateral").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Ends a pledge of collateral. */
+    public WriteResult<AgreementOutcome> releaseCollateral(ReleaseCollateralRequest request) {
+        return releaseCollateral(request, null);
+    }
+
+    /** Ends a pledge of collateral. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> releaseCollateral(ReleaseCollateralRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/release_collateral").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Ends a guarantee and its hold. */
+    public WriteResult<AgreementOutcome> releaseGuarantee(ReleaseGuaranteeRequest request) {
+        return releaseGuarantee(request, null);
+    }
+
+    /** Ends a guarantee and its hold. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> releaseGuarantee(ReleaseGuaranteeRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/release_guarantee").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Repays a takings loan from the borrower's balance. */
+    public WriteResult<AgreementOutcome> repayTakingsLoan(RepayTakingsLoanRequest request) {
+        return repayTakingsLoan(request, null);
+    }
+
+    /** Repays a takings loan from the borrower's balance. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> repayTakingsLoan(RepayTakingsLoanRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/repay_takings_loan").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Makes the borrower's group liable for a loan. */
+    public WriteResult<AgreementOutcome> secureByGroup(SecureByGroupRequest request) {
+        return secureByGroup(request, null);
+    }
+
+    /** Makes the borrower's group liable for a loan. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> secureByGroup(SecureByGroupRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/secure_by_group").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Sets how cover lowers the provisions of a loan product. */
+    public WriteResult<AgreementOutcome> setCoverPolicy(SetCoverPolicyRequest request) {
+        return setCoverPolicy(request, null);
+    }
+
+    /** Sets how cover lowers the provisions of a loan product. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> setCoverPolicy(SetCoverPolicyRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/set_cover_policy").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Sets the members of the joint-liability group that an account leads. */
+    public WriteResult<AgreementOutcome> setGroup(SetGroupRequest request) {
+        return setGroup(request, null);
+    }
+
+    /**
+     * Sets the members of the joint-liability group that an account leads. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<AgreementOutcome> setGroup(SetGroupRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/set_group").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
+    }
+
+    /** Writes off a takings loan. */
+    public WriteResult<AgreementOutcome> writeOffTakingsLoan(WriteOffTakingsLoanRequest request) {
+        return writeOffTakingsLoan(request, null);
+    }
+
+    /** Writes off a takings loan. The approver and the audit log see <code>reason</code>. */
+    public WriteResult<AgreementOutcome> writeOffTakingsLoan(WriteOffTakingsLoanRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/microfinance/write_off_takings_loan").request(request).reason(reason).notIdempotent()
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(AgreementOutcome.class));
     }
 
     /** The performance of each credit model. */
@@ -727,6 +1067,39 @@ public abstract class Operations {
     public Portfolio getPortfolio() {
         Invocation call = new Invocation(transport, "GET", "/v1/portfolio");
         return call.body(Portfolio.class);
+    }
+
+    /** Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends. */
+    public PortfolioQuality getPortfolioQuality() {
+        return getPortfolioQuality(GetPortfolioQualityRequest.builder().build());
+    }
+
+    /** Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends. */
+    public PortfolioQuality getPortfolioQuality(GetPortfolioQualityRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/portfolio/quality").request(request);
+        return call.body(PortfolioQuality.class);
+    }
+
+    /** How loans moved between buckets of days past due within a month. */
+    public RollRates getRollRates() {
+        return getRollRates(GetRollRatesRequest.builder().build());
+    }
+
+    /** How loans moved between buckets of days past due within a month. */
+    public RollRates getRollRates(GetRollRatesRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/portfolio/roll-rates").request(request);
+        return call.body(RollRates.class);
+    }
+
+    /** Arrears and write-offs of the loans first drawn in each month, by months on book. */
+    public VintageCurves getVintageCurves() {
+        return getVintageCurves(GetVintageCurvesRequest.builder().build());
+    }
+
+    /** Arrears and write-offs of the loans first drawn in each month, by months on book. */
+    public VintageCurves getVintageCurves(GetVintageCurvesRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/portfolio/vintages").request(request);
+        return call.body(VintageCurves.class);
     }
 
     /** Returns the current version of a loan product. */
@@ -974,6 +1347,12 @@ public abstract class Operations {
         return call.paged("transfers", Transfer.class);
     }
 
+    /** Loans that are repaid from takings, as of the business date. */
+    public TakingsLoan lookupTakingsLoan(BigInteger id) {
+        Invocation call = new Invocation(transport, "GET", "/v1/takings-loans/{}", id);
+        return call.body(TakingsLoan.class);
+    }
+
     /** Posts, reserves, or resolves one transfer. */
     public WriteResult<TransferOutcome> createTransfer(CreateTransferRequest request) {
         return createTransfer(request, null);
@@ -1038,5 +1417,39 @@ public abstract class Operations {
     public Turnovers getTurnover(GetTurnoverRequest request) {
         Invocation call = new Invocation(transport, "GET", "/v1/turnover").request(request);
         return call.body(Turnovers.class);
+    }
+
+    /** Lists the manual journal vouchers booked in a period. */
+    public VoucherList listVouchers(ListVouchersRequest request) {
+        Invocation call = new Invocation(transport, "GET", "/v1/vouchers").request(request);
+        return call.body(VoucherList.class);
+    }
+
+    /** Posts a manual journal voucher atomically; it always needs maker-checker approval. */
+    public WriteResult<VoucherOutcome> postVoucher(PostVoucherRequest request) {
+        return postVoucher(request, null);
+    }
+
+    /**
+     * Posts a manual journal voucher atomically; it always needs maker-checker approval. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<VoucherOutcome> postVoucher(PostVoucherRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/vouchers").request(request).reason(reason);
+        return Invocation.write(() -> call.body(VoucherOutcome.class));
+    }
+
+    /** Reverses all lines of a voucher; it always needs maker-checker approval. */
+    public WriteResult<VoucherOutcome> reverseVoucher(BigInteger id) {
+        return reverseVoucher(id, null);
+    }
+
+    /**
+     * Reverses all lines of a voucher; it always needs maker-checker approval. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<VoucherOutcome> reverseVoucher(BigInteger id, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/vouchers/{}/reverse", id).reason(reason);
+        return Invocation.write(() -> call.body(VoucherOutcome.class));
     }
 }

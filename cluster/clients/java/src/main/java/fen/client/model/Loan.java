@@ -18,11 +18,16 @@ import java.util.List;
  * @param annualCost The annualised cost, including all fees. May be null.
  * @param givenUp May be null.
  * @param givenUpOn May be null.
+ * @param margin The margin over the reference rate, in percentage points. It may be negative. May be null.
  * @param owedToday The part of <code>balances</code> that is owed today. May be null.
  * @param rate May be null.
  * @param ratePer May be null.
  * @param rateSince The date of the last change of the rate. May be null.
  * @param recovered May be null.
+ * @param referenceRate The reference of a floating rate, in percent a year. May be null.
+ * @param saleGain The price less the carrying amount before provisions. A loss is negative. May be null.
+ * @param salePrice The price for which the loan was sold. May be null.
+ * @param unearnedFee The amortised disbursement fees that are not income yet. May be null.
  * @param watchedUntil May be null.
  */
 public record Loan(
@@ -55,10 +60,15 @@ public record Loan(
         @Wire("annual_cost") BigDecimal annualCost,
         @Wire("given_up") ComponentAmounts givenUp,
         @Wire("given_up_on") LocalDate givenUpOn,
+        BigDecimal margin,
         @Wire("owed_today") ComponentAmounts owedToday,
         BigDecimal rate,
         @Wire("rate_per") RatePer ratePer,
         @Wire("rate_since") LocalDate rateSince,
         BigInteger recovered,
+        @Wire("reference_rate") BigDecimal referenceRate,
+        @Wire("sale_gain") BigInteger saleGain,
+        @Wire("sale_price") BigInteger salePrice,
+        @Wire("unearned_fee") BigInteger unearnedFee,
         @Wire("watched_until") LocalDate watchedUntil) {
 }

@@ -14,6 +14,7 @@ import java.util.List;
  * @param leftToLoans The fields that each loan specifies.
  * @param allocation May be null.
  * @param amortisation May be null.
+ * @param amortiseDisbursementFee Whether the disbursement fee is earned over the loan's term. May be null.
  * @param amountMax May be null.
  * @param amountMin May be null.
  * @param annualRate In percent per year; excludes <code>daily_rate</code>. May be null.
@@ -29,6 +30,7 @@ import java.util.List;
  * @param fees May be null.
  * @param firstDueOn May be null.
  * @param flatBase May be null.
+ * @param floating May be null.
  * @param funders At most 8. May be null.
  * @param grace May be null.
  * @param holidays May be null.
@@ -50,6 +52,7 @@ import java.util.List;
  * @param rateMax May be null.
  * @param rateMin May be null.
  * @param ratePer The period of <code>rate_min</code> and <code>rate_max</code>. May be null.
+ * @param repricing May be null.
  * @param rounding May be null.
  * @param settlementBearsInterestTo May be null.
  * @param settlementDayBearsInterest May be null.
@@ -67,6 +70,7 @@ public record LoanProduct(
         @Wire("left_to_loans") List<String> leftToLoans,
         Allocation allocation,
         Amortisation amortisation,
+        @Wire("amortise_disbursement_fee") Boolean amortiseDisbursementFee,
         @Wire("amount_max") BigInteger amountMax,
         @Wire("amount_min") BigInteger amountMin,
         @Wire("annual_rate") BigDecimal annualRate,
@@ -82,6 +86,7 @@ public record LoanProduct(
         Fees fees,
         @Wire("first_due_on") LocalDate firstDueOn,
         @Wire("flat_base") FlatBase flatBase,
+        FloatingRate floating,
         List<FunderShare> funders,
         Grace grace,
         Holidays holidays,
@@ -103,6 +108,7 @@ public record LoanProduct(
         @Wire("rate_max") BigDecimal rateMax,
         @Wire("rate_min") BigDecimal rateMin,
         @Wire("rate_per") RatePer ratePer,
+        Repricing repricing,
         Rounding rounding,
         @Wire("settlement_bears_interest_to") SettlementInterestEnd settlementBearsInterestTo,
         @Wire("settlement_day_bears_interest") Boolean settlementDayBearsInterest,

@@ -13,6 +13,7 @@ import java.util.Objects;
  * @param ledger The currency, as an ISO 4217 numeric code.
  * @param allocation May be null.
  * @param amortisation May be null.
+ * @param amortiseDisbursementFee Whether the disbursement fee is earned over the loan's term. May be null.
  * @param amountMax May be null.
  * @param amountMin May be null.
  * @param annualRate In percent per year; excludes <code>daily_rate</code>. May be null.
@@ -28,6 +29,7 @@ import java.util.Objects;
  * @param fees May be null.
  * @param firstDueOn May be null.
  * @param flatBase May be null.
+ * @param floating May be null.
  * @param funders At most 8. May be null.
  * @param grace May be null.
  * @param holidays May be null.
@@ -49,6 +51,7 @@ import java.util.Objects;
  * @param rateMax May be null.
  * @param rateMin May be null.
  * @param ratePer The period of <code>rate_min</code> and <code>rate_max</code>. May be null.
+ * @param repricing May be null.
  * @param rounding May be null.
  * @param settlementBearsInterestTo May be null.
  * @param settlementDayBearsInterest May be null.
@@ -63,6 +66,7 @@ public record PutProductRequest(
         long ledger,
         Allocation allocation,
         Amortisation amortisation,
+        @Wire("amortise_disbursement_fee") Boolean amortiseDisbursementFee,
         @Wire("amount_max") BigInteger amountMax,
         @Wire("amount_min") BigInteger amountMin,
         @Wire("annual_rate") BigDecimal annualRate,
@@ -78,6 +82,7 @@ public record PutProductRequest(
         Fees fees,
         @Wire("first_due_on") LocalDate firstDueOn,
         @Wire("flat_base") FlatBase flatBase,
+        FloatingRate floating,
         List<FunderShare> funders,
         Grace grace,
         Holidays holidays,
@@ -99,6 +104,7 @@ public record PutProductRequest(
         @Wire("rate_max") BigDecimal rateMax,
         @Wire("rate_min") BigDecimal rateMin,
         @Wire("rate_per") RatePer ratePer,
+        Repricing repricing,
         Rounding rounding,
         @Wire("settlement_bears_interest_to") SettlementInterestEnd settlementBearsInterestTo,
         @Wire("settlement_day_bears_interest") Boolean settlementDayBearsInterest,
@@ -118,6 +124,7 @@ public record PutProductRequest(
         private Long ledger;
         private Allocation allocation;
         private Amortisation amortisation;
+        private Boolean amortiseDisbursementFee;
         private BigInteger amountMax;
         private BigInteger amountMin;
         private BigDecimal annualRate;
@@ -133,6 +140,7 @@ public record PutProductRequest(
         private Fees fees;
         private LocalDate firstDueOn;
         private FlatBase flatBase;
+        private FloatingRate floating;
         private List<FunderShare> funders;
         private Grace grace;
         private Holidays holidays;
@@ -154,6 +162,7 @@ public record PutProductRequest(
         private BigDecimal rateMax;
         private BigDecimal rateMin;
         private RatePer ratePer;
+        private Repricing repricing;
         private Rounding rounding;
         private SettlementInterestEnd settlementBearsInterestTo;
         private Boolean settlementDayBearsInterest;
@@ -184,6 +193,12 @@ public record PutProductRequest(
 
         public Builder amortisation(Amortisation value) {
             this.amortisation = value;
+            return this;
+        }
+
+        /** Whether the disbursement fee is earned over the loan's term. */
+        public Builder amortiseDisbursementFee(boolean value) {
+            this.amortiseDisbursementFee = value;
             return this;
         }
 
@@ -263,6 +278,11 @@ public record PutProductRequest(
 
         public Builder flatBase(FlatBase value) {
             this.flatBase = value;
+            return this;
+        }
+
+        public Builder floating(FloatingRate value) {
+            this.floating = value;
             return this;
         }
 
@@ -376,6 +396,11 @@ public record PutProductRequest(
             return this;
         }
 
+        public Builder repricing(Repricing value) {
+            this.repricing = value;
+            return this;
+        }
+
         public Builder rounding(Rounding value) {
             this.rounding = value;
             return this;
@@ -421,12 +446,13 @@ public record PutProductRequest(
         public PutProductRequest build() {
             Objects.requireNonNull(id, "id is required");
             Objects.requireNonNull(ledger, "ledger is required");
-            return new PutProductRequest(id, ledger, allocation, amortisation, amountMax, amountMin, annualRate, autoDebit,
-                    classification, compensation, dailyRate, dayCount, downPaymentFrom, downPaymentPercent, drawsMax,
-                    dueDates, fees, firstDueOn, flatBase, funders, grace, holidays, inAdvance, interest, interestAccrual,
-                    interestOn, laterDraws, limits, line, partialCollection, penaltyMultiple, period, periods, periodsMax,
-                    periodsMin, prepayment, provisioning, rateMax, rateMin, ratePer, rounding, settlementBearsInterestTo,
-                    settlementDayBearsInterest, stages, stopped, subsidy, watch, writeOffAfterDays);
+            return new PutProductRequest(id, ledger, allocation, amortisation, amortiseDisbursementFee, amountMax,
+                    amountMin, annualRate, autoDebit, classification, compensation, dailyRate, dayCount, downPaymentFrom,
+                    downPaymentPercent, drawsMax, dueDates, fees, firstDueOn, flatBase, floating, funders, grace, holidays,
+                    inAdvance, interest, interestAccrual, interestOn, laterDraws, limits, line, partialCollection,
+                    penaltyMultiple, period, periods, periodsMax, periodsMin, prepayment, provisioning, rateMax, rateMin,
+                    ratePer, repricing, rounding, settlementBearsInterestTo, settlementDayBearsInterest, stages, stopped,
+                    subsidy, watch, writeOffAfterDays);
         }
     }
 }

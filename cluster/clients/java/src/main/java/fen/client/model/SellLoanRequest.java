@@ -12,12 +12,14 @@ import java.util.Objects;
  * @param loanId The loan.
  * @param owner The buyer.
  * @param effectiveOn Defaults to the business date. May be null.
+ * @param price The price; defaults to the loan's carrying amount. May be null.
  */
 public record SellLoanRequest(
         BigInteger id,
         @Wire("loan_id") BigInteger loanId,
         BigInteger owner,
-        @Wire("effective_on") LocalDate effectiveOn) {
+        @Wire("effective_on") LocalDate effectiveOn,
+        BigInteger price) {
     /** Starts with no field set. */
     public static Builder builder() {
         return new Builder();
@@ -29,6 +31,7 @@ public record SellLoanRequest(
         private BigInteger loanId;
         private BigInteger owner;
         private LocalDate effectiveOn;
+        private BigInteger price;
 
         private Builder() {}
 
@@ -56,12 +59,18 @@ public record SellLoanRequest(
             return this;
         }
 
+        /** The price; defaults to the loan's carrying amount. */
+        public Builder price(BigInteger value) {
+            this.price = value;
+            return this;
+        }
+
         /** Throws if a required field is not set. */
         public SellLoanRequest build() {
             Objects.requireNonNull(id, "id is required");
             Objects.requireNonNull(loanId, "loanId is required");
             Objects.requireNonNull(owner, "owner is required");
-            return new SellLoanRequest(id, loanId, owner, effectiveOn);
+            return new SellLoanRequest(id, loanId, owner, effectiveOn, price);
         }
     }
 }
