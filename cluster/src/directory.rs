@@ -29,7 +29,6 @@ mod split_abort;
 
 pub use balancer::BalancerChange;
 pub use change::DirectoryChange;
-pub use followed_split::SplitCopy;
 pub(crate) use followed_split::{COPY_INDEX, SplitEvent};
 pub use machine::DirectoryMachine;
 pub(crate) use machine::{
@@ -37,7 +36,7 @@ pub(crate) use machine::{
     registry_entry_batch_at, registry_entry_batch_by,
 };
 pub(crate) use node_removal::SINCE as LEAVING_SINCE;
-pub use site::{FollowedEntry, SiteChange, SiteFence, Standby, Takeover};
+pub use site::{FollowedEntry, SiteChange, SiteFence, SplitCopy, Standby, Takeover};
 pub use skipped::{Failure, SkippedCommand};
 pub use split_abort::SplitChange;
 

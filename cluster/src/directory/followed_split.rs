@@ -13,23 +13,12 @@
 //! A standby takes only these facts from the primary. They hold whether or not the primary's directory accepted the entry,
 //! and the standby chooses its own nodes.
 
-use super::{Directory, DirectoryChange, ShardEntry, ShardSplit, SplitChange, SplitOutcome};
+use super::{Directory, DirectoryChange, ShardEntry, ShardSplit, SplitChange, SplitCopy, SplitOutcome};
 use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::GroupId;
-use serde::{Deserialize, Serialize};
 
 /// The entry of a new shard's log that stands for the copy. Its own entries follow.
 pub(crate) const COPY_INDEX: u64 = 1;
-
-/// The origin of a shard that a split created.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
-pub struct SplitCopy {
-    /// The new shard.
-    pub(crate) group: u32,
-    pub(crate) parent: u32,
-    /// The last entry of the parent's log that the copy contains; 0 if an earlier release made the copy.
-    pub(crate) at: u64,
-}
 
 /// A step of a split, as the directory's log records it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

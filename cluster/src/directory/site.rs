@@ -9,7 +9,7 @@
 //! within [`PROMOTION_REQUEST_TTL_MS`]. This is separate from proposals, because proposals are part of the
 //! grants, which are replicated from the primary.
 
-use super::{Directory, SplitCopy};
+use super::Directory;
 use fen_access::{Mode, Operation, Principal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -109,6 +109,16 @@ pub struct FollowedEntry {
     pub(crate) stamp: u64,
     /// The entry's bytes, in hex.
     pub(crate) body: String,
+}
+
+/// The origin of a shard that a split created.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
+pub struct SplitCopy {
+    /// The new shard.
+    pub(crate) group: u32,
+    pub(crate) parent: u32,
+    /// The last entry of the parent's log that the copy contains; 0 if an earlier release made the copy.
+    pub(crate) at: u64,
 }
 
 /// A directory change for two-site operation.

@@ -9,8 +9,9 @@
 //! reader treats as corrupt. A missing key is an I/O error instead, so that no node appends to an archive that it cannot
 //! read. A directory may still hold unencrypted files from before it had a key; a bucket may not.
 
-use crate::bucket::{Bucket, open_bucket};
+use crate::bucket::Bucket;
 use crate::memory_file::{BufferedFile, Drafts, read_all};
+use crate::url::open_bucket;
 use crate::{KEY_FILE_VARIABLE, archive_keys, invalid_input, is_url, required_keys};
 use fen_encryption::Keys;
 use fen_encryption::keys::{SEAL_OVERHEAD_BYTES, is_sealed};

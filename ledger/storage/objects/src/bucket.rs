@@ -1,10 +1,8 @@
 //! The operations that Fen needs from a bucket.
 
-use crate::{SCHEME, invalid_input};
 use std::io;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::Arc;
 
 /// The objects below one prefix of a bucket. Paths are relative to that prefix. A missing object gives `NotFound`.
 pub trait Bucket: Send + Sync {
@@ -22,42 +20,4 @@ pub trait Bucket: Send + Sync {
     fn list(&self, directory: &Path) -> io::Result<Vec<String>>;
     /// Deletes an object. Succeeds if it does not exist.
     fn remove(&self, path: &Path) -> io::Result<()>;
-}
-
-/// Opens an `s3://bucket/prefix` URL. This validates the URL and the environment, and sends no request.
-pub fn open_bucket(url: &Path) -> io::Result<Arc<dyn Bucket>> {
-    let (name, prefix) = parse_url(url)?;
-    connect(name, prefix)
-}
-
-#[cfg(feature = "s3")]
-fn connect(name: &str, prefix: &str) -> io::Result<Arc<dyn Bucket>> {
-    let settings = crate::s3::S3Settings::read(&|variable| std::env::var(variable).ok())?;
-    Ok(Arc::new(crate::s3::S3Bucket::open(&settings, name, prefix)?))
-}
-
-#[cfg(not(feature = "s3"))]
-fn connect(_name: &str, _prefix: &str) -> io::Result<Arc<dyn Bucket>> {
-    Err(invalid_input(
-        "this program was built without support for s3:// URLs: install a package, or build it with `--features s3`",
-    ))
-}
-
-/// Returns the bucket's name and the prefix.
-pub(crate) fn parse_url(url: &Path) -> io::Result<(&str, &str)> {
-    let invalid = || {
-        invalid_input(
-            "write the URL as s3://BUCKET/PREFIX, with only letters, digits, '.', '_' and '-' between the slashes",
-        )
-    };
-    let rest =
-        url.to_str().and_then(|url| url.strip_prefix(SCHEME)).ok_or_else(invalid)?.trim_end_matches('/');
-    let is_valid = |part: &str| {
-        !["", ".", ".."].contains(&part)
-            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
-    };
-    if !rest.split('/').all(is_valid) {
-        return Err(invalid());
-    }
-    Ok(rest.split_once('/').unwrap_or((rest, "")))
 }

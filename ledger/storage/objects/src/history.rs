@@ -7,8 +7,9 @@
 //! **Invariants.** An upload is read back before it is reported complete, because the caller then deletes the original.
 //! An unreachable bucket looks like an unmounted disk: its segments are missing, and everything else works.
 
-use crate::bucket::{Bucket, open_bucket};
+use crate::bucket::Bucket;
 use crate::memory_file::{Drafts, read_all};
+use crate::url::open_bucket;
 use crate::{invalid_input, required_keys};
 use fen_encryption::Keys;
 use fen_encryption::keys::SEAL_OVERHEAD_BYTES;

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `archive_disk` | the log archive as a disk of whole, encrypted files |
 //! | `history` | a node's data directory whose old segments are in a bucket |
-//! | `bucket`, `s3` | the operations on a bucket, and their implementation with `object_store` |
+//! | `bucket`, `url`, `s3` | the operations on a bucket, and their implementation with `object_store` |
 //! | `probe` | checks that a location gives the guarantees that Fen needs |
 //!
 //! **Invariants.** The endpoint and the credentials come only from the standard `AWS_*` environment variables: there is
@@ -22,11 +22,13 @@ mod probe;
 mod s3;
 #[cfg(test)]
 mod tests;
+mod url;
 
 pub use archive_disk::{create_exclusive, open_archive};
-pub use bucket::{Bucket, open_bucket};
+pub use bucket::Bucket;
 pub use history::{has_history_url, set_history_url, with_remote_history};
 pub use probe::{check_mount, probe};
+pub use url::open_bucket;
 
 use fen_encryption::Keys;
 use std::io;

@@ -3,10 +3,11 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::archive_disk::{ArchiveBackend, ArchiveDisk};
-use crate::bucket::{Bucket, parse_url};
+use crate::bucket::Bucket;
 use crate::history::{HistoryBucket, HistoryDisk};
 use crate::memory_file::read_all;
 use crate::probe::bucket_mount;
+use crate::url::parse_url;
 use crate::{create_exclusive, probe};
 use fen_encryption::Keys;
 use fen_store::disk::{Disk, MemoryDisk};

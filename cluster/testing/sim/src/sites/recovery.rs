@@ -17,7 +17,7 @@ use crate::sim_cluster::SimCluster;
 use crate::trace::Trace;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
-use fen_book::Transfer;
+use fen_book::{Transfer, TransferFlags};
 use fen_cluster::backup::{self, RestorePoint};
 use fen_cluster::clock::ProposalClock as _;
 use fen_cluster::shard::ShardMachine;
@@ -228,9 +228,9 @@ impl TwoSiteRun {
         let mut real = books_of(&self.sites[0]).await;
         check_prefix(&recovered, &real)?;
         real.retain(|group, _| recovered.contains_key(group));
-        // Reservations still expire on a fenced site. Their records have no id.
+        // Reservations still expire on a fenced site.
         for records in real.values_mut() {
-            while records.pop_if(|record| record.id.is_zero()).is_some() {}
+            while records.pop_if(|record| record.flags.contains(TransferFlags::EXPIRY)).is_some() {}
         }
         check_prefix(&real, &recovered)
     }
