@@ -20,6 +20,7 @@ fn discount_is_earned_daily_after_a_split() {
         let (debtor, holder) = (find(0..CUSTOMERS, debtor_moves), find(100..200, !debtor_moves));
         let supplier = find(0..CUSTOMERS, !debtor_moves);
         let mut bank = Bank::new();
+        bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
         let bills = Account { id: holder, ledger: CNY, code: Code::new(9), ..Account::default() };
         bank.apply(0, book_kind::CREATE_ACCOUNTS, bills.as_bytes());
         bank.loans(None, r#"{"op":"day_end","through":"2025-12-31"}"#);
