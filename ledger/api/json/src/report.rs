@@ -7,13 +7,12 @@ pub mod feed;
 pub mod models;
 mod portfolio;
 mod queries;
-pub(crate) mod request;
 mod search;
 mod statement;
 
+pub use crate::report_request::{QueryParameter, ReportParameters};
 pub use portfolio::{PortfolioResponse, portfolio, portfolio_with_models};
 pub use queries::{Report, ReportAnswers, ReportRoute, ReportSubject, TypedReport, question};
-pub use request::{QueryParameter, ReportParameters};
 pub use search::{
     AccountPageResponse, TransferPageResponse, TurnoversResponse, account_page, transfer_page, turnover,
 };

@@ -2,7 +2,7 @@
 
 use super::operations::label;
 use crate::line::{Field, values};
-use crate::report::request::{QueryParameter, ReportParameters, ReportRequest};
+use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::terms::day;
 use crate::{FieldError, Json, Path, id, integer, parse_id, text, write_text};
 use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkOrder};

@@ -119,8 +119,14 @@ const _: () = assert!(size_of::<CaseRecord>() == 48);
 
 impl CaseRecord {
     /// Returns whether the loan had left the portfolio by the last month-end.
-    pub(super) fn has_ended(&self) -> bool {
+    fn has_left(&self) -> bool {
         self.month != 0 && self.state >= REPAID
+    }
+
+    /// Returns whether only a new loan event can make the loan count again. After a reassignment, its share of
+    /// its vintage still has to move.
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_left() && self.team == self.reported_team
     }
 
     fn lost(&self) -> i128 {
@@ -211,10 +217,10 @@ impl Contribution<'_> {
         }
         // A loan that is repaid early has nothing to collect later, so its remaining instalments count now.
         let was_undrawn = before.drawn == 0;
-        if was_undrawn || !before.has_ended() || !now.has_ended() {
+        if was_undrawn || !before.has_left() || !now.has_left() {
             self.add(now.team, (Measure::Due, 0), 0, (loan.due + loan.due_later).get());
         }
-        if before.month != 0 && !before.has_ended() {
+        if before.month != 0 && !before.has_left() {
             let detail = i32::from(before.state).saturating_mul(16).saturating_add(now.state.into());
             self.add(now.team, (Measure::Roll, detail), 1, before.principal.into());
         }
@@ -286,7 +292,7 @@ impl Month {
         has_baseline: bool,
     ) -> CaseRecord {
         let now = before.with_figures(loan, self);
-        if !now.has_ended() {
+        if !now.has_left() {
             contribution.balances(&now, loan.is_restructured);
         }
         if has_baseline {
