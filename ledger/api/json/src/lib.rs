@@ -39,6 +39,7 @@ pub mod receivables;
 pub mod records;
 pub mod reply;
 pub mod report;
+mod report_request;
 pub mod responses;
 pub mod terms;
 mod write;

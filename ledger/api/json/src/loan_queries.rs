@@ -3,7 +3,7 @@
 use crate::line::Field;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
 use crate::loans::{reschedule, write_reschedule};
-use crate::report::request::{QueryParameter, ReportParameters, ReportRequest};
+use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::responses::{Minor, ToResponse as _, responses};
 use crate::terms::{Fields, day};
 use crate::{FieldError, Json, Path, id};

@@ -8,7 +8,6 @@
 //! shards and merges their results.
 
 use super::models::{self, ModelReport};
-use super::request::{ReportParameters, ReportRequest};
 use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
 use crate::collections::{
     CollectionCase, DuesQuery, LoanFilter, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves,
@@ -21,6 +20,7 @@ use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
 use crate::receivables::ReceivableResponse;
 use crate::reply::{Document, to_json};
+use crate::report_request::{ReportParameters, ReportRequest};
 use crate::responses::HasSchema;
 use crate::{FieldError, Path, id, object, parse, required, text};
 use fen_book::loan::order::LoanId;
