@@ -276,6 +276,10 @@ pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> 
     }
     let (id, outcome) = payment::reverse(connection.as_ref(), &paid)?;
     let outcome = require_success(outcome)?;
+    if fen_book::voucher::is_voucher(&paid) {
+        let message = translate!("cli-voucher-reversed", id = print::id(paid.user_data_128));
+        return print_outcome(&outcome, &[("id", id)], &message, json);
+    }
     let formatted_amount = money(paid.ledger.get(), paid.amount.get());
     let message = translate!(
         "cli-transfer-paid-back-from",

@@ -10,3 +10,4 @@ cli-voucher-credit = credit
 cli-voucher-heading = Voucher { $id } of { $date }: { $narrative }
 cli-voucher-heading-reversed = Voucher { $id } of { $date }, reversed: { $narrative }
 cli-voucher-none = There are no vouchers in this period.
+cli-voucher-reversed = Reversed all lines of voucher { $id }.

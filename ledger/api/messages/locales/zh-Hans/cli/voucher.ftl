@@ -10,3 +10,4 @@ cli-voucher-credit = 贷方
 cli-voucher-heading = 凭证 { $id }，{ $date }：{ $narrative }
 cli-voucher-heading-reversed = 凭证 { $id }，{ $date }，已冲正：{ $narrative }
 cli-voucher-none = 该期间没有记账凭证。
+cli-voucher-reversed = 凭证 { $id } 已整笔冲正。
