@@ -30,6 +30,8 @@ pub(super) struct Concessions {
     pub(super) principal_expensed: Money,
     /// Whether a negotiated settlement closed the loan.
     pub(super) is_negotiated: bool,
+    /// The highest days past due at a waiver since the last repayment. A waiver does not end non-accrual.
+    pub(super) waived_days_past_due: u32,
 }
 
 impl Concessions {

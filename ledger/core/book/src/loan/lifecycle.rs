@@ -278,6 +278,12 @@ impl<'a> LoanLifecycle<'a> {
         self.mark_unpaid_rows(on);
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;
+        let is_repayment = matches!(event.kind, EventKind::Repay { .. } | EventKind::Prepay { .. });
+        if is_repayment
+            || (self.concessions.waived_days_past_due > 0 && self.outstanding().principal.is_zero())
+        {
+            self.concessions.waived_days_past_due = 0;
+        }
         match event.kind {
             EventKind::Disburse { amount } => effect.parts = self.disburse(amount, on)?,
             EventKind::Repay { amount, in_advance } => {

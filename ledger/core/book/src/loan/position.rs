@@ -39,7 +39,7 @@ pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Cla
         days_past_due: days,
         class: class.max(floor_class),
         stage: stage.max(floor_stage),
-        is_non_accrual: product.classes.is_non_accrual(days),
+        is_non_accrual: product.classes.is_non_accrual(state.days_in_default(as_of)),
     }
 }
 

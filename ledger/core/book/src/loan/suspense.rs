@@ -26,7 +26,7 @@ impl LoanLifecycle<'_> {
         if !self.event_behaviour.suspends_income_until_paid() || self.sold.is_some() {
             return;
         }
-        let days = self.days_past_due(on);
+        let days = self.days_in_default(on);
         for row in self.rows.iter().filter(|row| days > 0 && !row.is_settled()) {
             if row.due_on <= on {
                 raise(&mut self.interest_marks, row.key, days);
@@ -87,7 +87,7 @@ impl LoanLifecycle<'_> {
     }
 
     fn suspends_everything(&self, classes: &Classes, as_of: Day) -> bool {
-        classes.is_non_accrual(self.days_past_due(as_of)) && !self.is_paid_for()
+        classes.is_non_accrual(self.days_in_default(as_of)) && !self.is_paid_for()
     }
 
     /// Returns the interest of each row that is recognised by a day.

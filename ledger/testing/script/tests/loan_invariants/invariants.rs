@@ -146,7 +146,8 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
         // The ledger follows the scheduled principal, while a settlement follows the actual one.
         let saving = bank_share(step.product, settlement_saving(step.after));
         // A bullet loan's interest may still be fixed, and a settlement ends the interest on what it repaid.
-        let may_save_less = step.was_settled || step.product.terms.amortisation == Some(Amortisation::Bullet);
+        let is_settled = step.was_settled || view.outstanding.principal.is_zero();
+        let may_save_less = is_settled || step.product.terms.amortisation == Some(Amortisation::Bullet);
         let saving_min = if may_save_less { 0 } else { saving };
         let is_equal = (saving_min - tolerance..=saving + tolerance).contains(&(booked - shown));
         require!(is_equal, "interest: shown {shown}, ledger {booked}, saved by advance payments {saving}");

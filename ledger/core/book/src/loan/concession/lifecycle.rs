@@ -44,11 +44,23 @@ impl LoanLifecycle<'_> {
             if kind == DebtKind::Interest {
                 return Err(LoanStatus::ExceedsOwed);
             }
+            // Advance payments may already cover the rest, and would then pay interest that is never earned.
+            if rest <= self.principal_in_advance(on) && rest >= self.payoff(on) {
+                return Err(LoanStatus::WaiverMustLeavePrincipal);
+            }
             self.amend(effect, |state| state.waive_future_principal(rest, on))?;
         }
         effect.parts[component] += amount;
         self.watch_after_concession(on, days_past_due);
+        self.concessions.waived_days_past_due = self.concessions.waived_days_past_due.max(days_past_due);
         Ok(())
+    }
+
+    /// Returns the days past due that decide on non-accrual. Arrears that were waived count until the next
+    /// repayment.
+    pub(crate) fn days_in_default(&self, as_of: Day) -> u32 {
+        let (days, waived) = (self.days_past_due(as_of), self.concessions.waived_days_past_due);
+        if waived > days && self.outstanding().principal.is_positive() { waived } else { days }
     }
 
     /// Waives principal that is not due yet, in a row of its own, and recalculates the instalments.
@@ -89,7 +101,7 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::LoanSold);
         }
         let on = effect.on;
-        let (payoff, days_past_due) = (self.payoff(on), self.days_past_due(on));
+        let (payoff, days_past_due) = (self.payoff(on), self.days_in_default(on));
         if payment > payoff {
             return Err(LoanStatus::ExceedsOwed);
         }
