@@ -190,7 +190,7 @@ impl Planner<'_> {
         if state.sold.is_some() {
             return Err(Status::LoanSold);
         }
-        let days_past_due = state.days_past_due(self.loans.today());
+        let days_past_due = state.days_in_default(self.loans.today());
         if self.loans.behaviour.rejects_draws_in_non_accrual()
             && self.loans.product_of(loan).classes.is_non_accrual(days_past_due)
         {
