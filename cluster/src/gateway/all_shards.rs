@@ -322,7 +322,7 @@ impl Gateway {
 
     async fn find_transfers(&self, ids: wire::Ids, call: &Call) -> Result<wire::Transfers, ServeError> {
         let directory = self.context.router.directory();
-        if !call.allows_replica_reads && directory.shards.len() > 1 {
+        if !call.allows_replica_reads && directory.may_have_clearing() {
             let ids: Vec<TransferId> =
                 ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
             let found =

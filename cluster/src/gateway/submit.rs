@@ -51,7 +51,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         match &directory.shards[..] {
             [] => Err(not_bootstrapped()),
-            [only] => {
+            [only] if !directory.may_have_clearing() => {
                 let (bytes, leader) = self.submit_to(GroupId(only.group), kind_number, records, call).await?;
                 Ok((bytes, Some(leader)))
             }

@@ -18,7 +18,7 @@ use tonic::Request;
 const NODES: u64 = 3;
 const SHARDS: u32 = 6;
 const BATCH_TRANSFERS: u64 = 8;
-const BATCH_INTERVAL: Duration = Duration::from_millis(40);
+const BATCH_INTERVAL: Duration = Duration::from_millis(250);
 const CROSS_SHARD_PPM: u64 = 200_000;
 /// The longest that a batch may take.
 const PAUSE_MAX: Duration = Duration::from_secs(1);

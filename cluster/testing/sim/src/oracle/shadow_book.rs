@@ -126,7 +126,11 @@ impl LogRecorder {
             if apply(&mut book, entry_batch, &mut replayed, &mut GrantReader::default()).is_err() {
                 break;
             }
-            has_released |= replayed.iter().any(|replayed| replayed.kind == split_command::kind::RELEASE);
+            has_released |= replayed.iter().any(|replayed| {
+                // The body starts with the new shard's number. An earlier split may have been abandoned.
+                replayed.kind == split_command::kind::RELEASE
+                    && replayed.body.starts_with(&shard.to_le_bytes())
+            });
         }
         if book.shard().applied().get() != applied {
             self.trace
