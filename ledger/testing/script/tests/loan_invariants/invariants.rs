@@ -258,7 +258,10 @@ fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
         // Months have 28 to 31 days, and a holiday moves a due date without changing a whole period.
         let slack = if step.product.holidays.is_some() { interest(view, balance, 4) } else { 0 } + ROUNDING;
         let is_enough = charged >= interest(view, balance_min, days) * 90 / 100 - slack;
-        let is_not_more = row.from <= view.as_of || charged <= expected * 110 / 100 + slack;
+        // A waiver whose own day accrues leaves the interest up to today in an instalment that starts tomorrow.
+        let starts_tomorrow = view.as_of.plus_days(1) == Some(row.from);
+        let earlier_days = if starts_tomorrow { row.interest_settled.or_zero().get() } else { 0 };
+        let is_not_more = row.from <= view.as_of || charged - earlier_days <= expected * 110 / 100 + slack;
         require!(is_enough && is_not_more, "{}: {charged} for {days} days, not about {expected}", row.due_on);
         balance -= row.principal_scheduled();
         balance_min -= accruing(row);
