@@ -268,6 +268,12 @@ impl Directory {
         self.groups().last().map_or(0, |shard| shard.group).max(self.given_up) + 1
     }
 
+    /// Returns whether transfers may pass through clearing accounts. A split converts some reservations even if
+    /// it is abandoned and leaves a single shard.
+    pub(crate) fn may_have_clearing(&self) -> bool {
+        self.next_shard() > 2
+    }
+
     /// Returns all shards, including one that is being created.
     pub fn groups(&self) -> impl Iterator<Item = &ShardEntry> {
         self.shards.iter().chain(self.active_split().map(|shard_split| &shard_split.shard))
