@@ -75,8 +75,8 @@ class Release:
 def install(release: Release) -> None:
     """Installs the chart, and upgrades it before and after the cluster is initialised."""
     plane = release.plane
-    release.helm("install", "fen", str(CHART), "--create-namespace", "--set", f"{CLUSTER},image.tag=1,zones.enabled=true")
-    release.wait_for_tags("1", "1", "1")
+    release.helm("install", "fen", str(CHART), "--create-namespace", "--set", f"{CLUSTER},image.tag=v1,zones.enabled=true")
+    release.wait_for_tags("v1", "v1", "v1")
     expect(set(release.items(f"{CORE}/persistentvolumeclaims")) == {f"data-{pod}" for pod in PODS}, "each pod has a volume")
     release.upgrade("hosts={fen.example}")
     expect(set(release.items(JOBS)) == {"fen-found-2"}, "an upgrade keeps initialising an uninitialised cluster")
@@ -95,13 +95,13 @@ def rolling_update(release: Release) -> None:
         release.report(pod, ready=pod != "fen-0")
     release.wait_for_available(2)
     before = release.items(f"{CORE}/pods")["fen-2"]["metadata"]["uid"]
-    release.upgrade("image.tag=2")
+    release.upgrade("image.tag=v2")
     expect(not release.items(JOBS), "an initialised cluster is not initialised again")
-    release.plane.wait("the update pauses", lambda: release.is_update_paused() or release.tags() != ["1", "1", "1"])
+    release.plane.wait("the update pauses", lambda: release.is_update_paused() or release.tags() != ["v1", "v1", "v1"])
     expect(release.items(f"{CORE}/pods").get("fen-2", {}).get("metadata", {}).get("uid") == before, "an update keeps a quorum")
     release.report("fen-0", ready=True)
-    for pod, tags in (("fen-2", "112"), ("fen-1", "122"), ("fen-0", "222")):
-        release.wait_for_tags(*tags)
+    for pod, tags in (("fen-2", "v1 v1 v2"), ("fen-1", "v1 v2 v2"), ("fen-0", "v2 v2 v2")):
+        release.wait_for_tags(*tags.split())
         release.report(pod, ready=True)
     release.wait_for_available(3)
 
@@ -110,10 +110,10 @@ def roll_back(release: Release) -> None:
     """Rolls back an image that does not start. The other pods keep running."""
     before = [release.items(f"{CORE}/pods")[pod]["metadata"]["uid"] for pod in PODS[:2]]
     release.upgrade("image.tag=broken")
-    release.wait_for_tags("2", "2", "broken")
+    release.wait_for_tags("v2", "v2", "broken")
     release.report("fen-2", ready=False, running=False)
     release.helm("rollback", "fen")
-    release.wait_for_tags("2", "2", "2")
+    release.wait_for_tags("v2", "v2", "v2")
     release.report("fen-2", ready=True)
     expect([release.items(f"{CORE}/pods")[pod]["metadata"]["uid"] for pod in PODS[:2]] == before, "a rollback restarts one pod")
 
