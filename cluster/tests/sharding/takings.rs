@@ -43,6 +43,9 @@ async fn sales_and_reversals_from_another_shard_change_the_loan_alike() {
     run(&mut twins, r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created").await;
     run(&mut twins, disburse(vendor), "created").await;
     run(&mut twins, disburse(buyer), "loan_exists").await;
+    let as_ordinary = twins.sharded.client.execute(r#"{"op":"lookup_loans","ids":[400]}"#).await.unwrap();
+    assert!(as_ordinary.contains(r#""results":[null]"#), "{as_ordinary}");
+    run(&mut twins, r#"{"op":"repay","id":9,"loan_id":400,"amount":1}"#.to_owned(), "loan_not_found").await;
     run(&mut twins, guarantee(vendor, neighbour), "created").await;
     let rejected = twins.sharded.send(&Request::Json(guarantee(vendor, buyer))).await.unwrap();
     assert_eq!(rejected, ["party_on_another_shard"]);

@@ -101,7 +101,10 @@ impl Description {
             ("array", _) => json!([self.sample(&schema["items"])]),
             ("boolean", _) => json!(true),
             // 156 is also a currency.
-            ("integer", _) => json!(schema["maximum"].as_u64().unwrap_or(u64::MAX).min(156)),
+            ("integer", _) => {
+                let minimum = schema["minimum"].as_u64().unwrap_or(0);
+                json!(schema["maximum"].as_u64().unwrap_or(u64::MAX).min(minimum.max(156)))
+            }
             (_, Some("id" | "minor-units")) => json!("7"),
             (_, Some("date")) => json!("2026-04-01"),
             (_, None) if schema.get("pattern").is_some() => json!("0f".repeat(32)),

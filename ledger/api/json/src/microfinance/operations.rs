@@ -4,8 +4,10 @@ use crate::fields::parse_each;
 use crate::terms::{Fields, day, percent};
 use crate::write::append;
 use crate::{FieldError, Json, Path, id, integer, list, money, text};
+use fen_book::loan::money::MONEY_MAX;
 use fen_book::microfinance::{
-    CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, TakingsTerms,
+    CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, MicrofinanceStatus,
+    TakingsTerms,
 };
 use fen_book::operations::WriteOperation as Op;
 use fen_book::{AccountId, Amount};
@@ -83,6 +85,10 @@ fn terms(fields: &Fields) -> Result<TakingsTerms, FieldError> {
     }
     let terms = divisor.map_or(terms, |divisor| terms.with_minimum_divisor(divisor));
     match terms.first_contradiction() {
+        Some(MicrofinanceStatus::YearlyTakingsOutOfRange) if terms.yearly_takings.get() <= MONEY_MAX => {
+            let reason = "conflicts with amount and share: repayment would take more than 30,000 days";
+            Err(fields.path_of("yearly_takings").error(reason))
+        }
         Some(status) => Err(fields.path_of(status.field()).error(status.reason())),
         None => Ok(terms),
     }

@@ -63,10 +63,11 @@ fn fineract_schedules_for_360_and_365_days() {
 }
 
 /// Payments of 50.00 every day cost 1.00106781^365 - 1 = 47.63 % a year. At half that pace, the same rate applies
-/// to two days: 1.00106781^182.5 - 1 = 21.50 %.
+/// to two days: 1.00106781^182.5 - 1 = 21.50 %. Halfway, the projection pays the rest daily, for which a
+/// floating-point internal rate of return gives 21.53 %.
 #[test]
 fn annual_cost_follows_the_actual_pace() {
-    for (days_per_payment, expected) in [(1, 4_763_u64), (2, 2_150)] {
+    for (days_per_payment, halfway, at_end) in [(1, 4_763_u64, 4_763), (2, 2_153, 2_150)] {
         let mut bank = Bank::new(product(), [VENDOR]);
         assert_eq!(bank.disburse(VENDOR, LOAN, fineract(360)), "created");
         let view = bank.book.takings_loan(LOAN).unwrap();
@@ -76,6 +77,7 @@ fn annual_cost_follows_the_actual_pace() {
             bank.pay(CASH, VENDOR, 27_778);
             if number % 100 == 0 {
                 let cost = bank.book.takings_loan(LOAN).unwrap().annual_cost.unwrap().hundredths();
+                let expected = if number == 100 { halfway } else { at_end };
                 assert!(cost.abs_diff(expected) <= 1, "{cost} after {number} payments");
             }
         }
