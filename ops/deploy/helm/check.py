@@ -21,9 +21,9 @@ import sys
 import tempfile
 import threading
 import time
-import tomllib
 from pathlib import Path
 
+import tomllib
 from pods import RENDERED, Files, Net, Pod, documents
 
 CHART = Path(__file__).parent
@@ -73,7 +73,8 @@ VALUES = [
 
 def rendered(values: list[str]) -> str:
     """Renders the manifests that `helm install` or `upgrade` would apply."""
-    command = ["helm", "template", "fen", str(CHART), "--namespace", "bank", "--kube-version", "1.31.0", "--set", CLUSTER, *values]
+    command = ["helm", "template", "fen", str(CHART), "--namespace", "bank", "--kube-version", "1.31.0"]
+    command += ["--set", CLUSTER, *values]
     output = subprocess.run(command, capture_output=True, text=True, check=False)
     if output.returncode != 0:
         raise SystemExit(f"{' '.join(command)}: {output.stderr}")

@@ -50,7 +50,8 @@ class ControlPlane:
         subprocess.run([*command.split(), *files], check=True, capture_output=True)
         manager_token = secrets.token_hex(16)
         users = {self.token: "test", manager_token: "system:kube-controller-manager"}
-        (self.directory / "tokens.csv").write_text("".join(f"{token},{user},{user},system:masters\n" for token, user in users.items()))
+        lines = (f"{token},{user},{user},system:masters\n" for token, user in users.items())
+        (self.directory / "tokens.csv").write_text("".join(lines))
         cluster = {"server": f"https://127.0.0.1:{self.port}", "certificate-authority": str(self.certificate)}
         kubeconfig = {
             "apiVersion": "v1",
@@ -97,7 +98,8 @@ class ControlPlane:
         self.spawn("kube-apiserver", server)
         self.wait("the API server is ready", self.is_ready)
         kubeconfig = self.directory / "manager.kubeconfig"
-        self.spawn("kube-controller-manager", {"kubeconfig": kubeconfig, "controllers": CONTROLLERS, "leader-elect": "false", "secure-port": 0})
+        manager = {"kubeconfig": kubeconfig, "controllers": CONTROLLERS, "leader-elect": "false", "secure-port": 0}
+        self.spawn("kube-controller-manager", manager)
 
     def stop(self) -> None:
         """Kills the programs. Their data is temporary."""
