@@ -133,10 +133,18 @@ impl Gateway {
                 indexes.entry(*group).or_default().push(index);
             }
         }
-        let documents = self.fetch_documents(ids, indexes, report_of, call).await?;
+        let documents = self.fetch_documents(ids, indexes.clone(), report_of, call).await?;
         // An object that exists but is not on its shard is being moved by a split.
-        let has_moved =
-            ids.iter().zip(&documents).any(|(id, found)| found.is_none() && shards.contains_key(id));
+        for group_indexes in indexes.values_mut() {
+            group_indexes.retain(|index| documents[*index].is_none());
+        }
+        indexes.retain(|_, missing| !missing.is_empty());
+        let mut has_moved = !indexes.is_empty();
+        if has_moved && kind == IdKind::Loan {
+            // Ordinary and takings loans share their ids, and only this report covers both kinds.
+            let loans = self.fetch_documents(ids, indexes.clone(), Report::LoanSecurity, call).await?;
+            has_moved = indexes.values().flatten().any(|index| loans[*index].is_none());
+        }
         if has_moved && !call.allows_replica_reads { Err(ServeError::Busy) } else { Ok(vec![documents]) }
     }
 
