@@ -20,7 +20,7 @@ use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::measure::{disk_bytes, process_cpu, ratio, resident, to_f64};
 use crate::run_dir::RunDir;
-use bank::{Bank, DAYS_PER_YEAR};
+use bank::{AgingBank, DAYS_PER_YEAR};
 use fen_ledger::{Ledger, Options};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -75,7 +75,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
     };
     let days = u64::from(plan.years) * DAYS_PER_YEAR;
     progress.step("days without a restart", days);
-    let (mut bank, path) = (Bank::new(plan), directory.path().join("continuous"));
+    let (mut bank, path) = (AgingBank::new(plan), directory.path().join("continuous"));
     let ledger = plan.open(&path)?;
     bank.open_accounts(&ledger)?;
     report.resident_bytes_without_loans = resident().current;
@@ -87,7 +87,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
     drop(ledger);
 
     progress.step("days with a restart each year", days);
-    let (mut bank, path) = (Bank::new(plan), directory.path().join("restarted"));
+    let (mut bank, path) = (AgingBank::new(plan), directory.path().join("restarted"));
     let mut ledger = plan.open(&path)?;
     bank.open_accounts(&ledger)?;
     for year in &mut report.years {
@@ -117,7 +117,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
 }
 
 fn measure_year(
-    bank: &mut Bank,
+    bank: &mut AgingBank,
     ledger: &Ledger,
     path: &Path,
     progress: &dyn ProgressWatch,

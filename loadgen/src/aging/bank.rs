@@ -40,7 +40,7 @@ enum IdRole {
     WriteOff = 3,
 }
 
-pub(super) struct Bank {
+pub(super) struct AgingBank {
     borrowers: u64,
     has_random_ids: bool,
     /// The number of days that are closed.
@@ -55,7 +55,7 @@ fn date(day: u64) -> BusinessDate {
     BusinessDate::new(FIRST_DAY.saturating_add(i32::try_from(day).unwrap_or(i32::MAX)))
 }
 
-impl Bank {
+impl AgingBank {
     pub(super) fn new(plan: &AgingPlan) -> Self {
         let (borrowers, has_random_ids) = (plan.loans, plan.has_random_ids);
         Self { borrowers, has_random_ids, day: 0, disbursed: 0, written_off: 0, problems: Vec::new() }

@@ -37,7 +37,7 @@ pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn Tiered); 8];
 
 /// The next piece of work of a sweep. The numbers are the pages at which to continue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Stage {
+pub(crate) enum SweepStage {
     Index,
     Loans(usize),
     Facts(usize),
@@ -53,7 +53,7 @@ pub(crate) enum Stage {
 pub(crate) struct Retirement {
     pub(crate) storage: Option<Arc<Storage>>,
     /// `None` unless a sweep is running, which requires the checkpoint of the last freeze.
-    pub(crate) stage: Option<Stage>,
+    pub(crate) stage: Option<SweepStage>,
     /// The business date on which a sweep last left nothing to retire.
     pub(crate) swept_on: Option<Day>,
     /// The business date on which the running sweep began, unless it has deferred work.
@@ -104,7 +104,7 @@ impl Retirement {
         for (number, table) in tables {
             table.attach(&storage, number);
         }
-        (self.storage, self.stage, self.sweeping_on) = (Some(storage), Some(Stage::Index), None);
+        (self.storage, self.stage, self.sweeping_on) = (Some(storage), Some(SweepStage::Index), None);
     }
 
     /// Prepares empty tables to be restored from a checkpoint without its retired records.

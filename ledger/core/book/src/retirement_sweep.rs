@@ -5,7 +5,7 @@
 //! receivables.
 
 use crate::book::Book;
-use crate::retirement::{PageSource, RETIREMENT_DAYS, Stage, TieredTables, encode_layouts};
+use crate::retirement::{PageSource, RETIREMENT_DAYS, SweepStage, TieredTables, encode_layouts};
 use crate::tables::Table;
 use fen_terms::Day;
 use std::sync::Arc;
@@ -73,39 +73,47 @@ impl Book {
             if self.retirement.stage.is_none() {
                 self.retirement.swept_on = self.retirement.sweeping_on;
             }
-            if stage == Stage::Index {
+            if stage == SweepStage::Index {
                 break;
             }
         }
         self.retirement.stage.is_some()
     }
 
-    fn advance_sweep(&mut self, stage: Stage, horizon: Day) -> Option<Stage> {
+    fn advance_sweep(&mut self, stage: SweepStage, horizon: Day) -> Option<SweepStage> {
         let register = &mut self.loans.register;
         match stage {
-            Stage::Index => Some(if self.index_step(horizon) { Stage::Index } else { Stage::Loans(0) }),
-            Stage::Loans(page) => {
+            SweepStage::Index => {
+                Some(if self.index_step(horizon) { SweepStage::Index } else { SweepStage::Loans(0) })
+            }
+            SweepStage::Loans(page) => {
                 let recorded_through = self.collections.recorded_through();
                 Some(
                     self.loans
                         .retire_page(page, horizon, recorded_through)
-                        .map_or(Stage::Facts(0), Stage::Loans),
+                        .map_or(SweepStage::Facts(0), SweepStage::Loans),
                 )
             }
-            Stage::Facts(page) => Some(register.retire_facts(page).map_or(Stage::Cases(0), Stage::Facts)),
-            Stage::Cases(page) => {
-                Some(self.collections.retire_cases(&self.loans, page).map_or(Stage::Events(0), Stage::Cases))
+            SweepStage::Facts(page) => {
+                Some(register.retire_facts(page).map_or(SweepStage::Cases(0), SweepStage::Facts))
             }
-            Stage::Events(page) => {
-                Some(register.retire_events(page).map_or(Stage::Decisions(0), Stage::Events))
+            SweepStage::Cases(page) => Some(
+                self.collections
+                    .retire_cases(&self.loans, page)
+                    .map_or(SweepStage::Events(0), SweepStage::Cases),
+            ),
+            SweepStage::Events(page) => {
+                Some(register.retire_events(page).map_or(SweepStage::Decisions(0), SweepStage::Events))
             }
-            Stage::Decisions(page) => {
-                Some(self.decisions.retire_page(page).map_or(Stage::Claims(0), Stage::Decisions))
+            SweepStage::Decisions(page) => {
+                Some(self.decisions.retire_page(page).map_or(SweepStage::Claims(0), SweepStage::Decisions))
             }
-            Stage::Claims(page) => {
-                Some(self.receivables.retire_claims(page).map_or(Stage::Assignments(0), Stage::Claims))
+            SweepStage::Claims(page) => Some(
+                self.receivables.retire_claims(page).map_or(SweepStage::Assignments(0), SweepStage::Claims),
+            ),
+            SweepStage::Assignments(page) => {
+                self.receivables.retire_assignments(page).map(SweepStage::Assignments)
             }
-            Stage::Assignments(page) => self.receivables.retire_assignments(page).map(Stage::Assignments),
         }
     }
 

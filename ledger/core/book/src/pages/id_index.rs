@@ -51,7 +51,7 @@ struct Leaf {
 }
 
 #[derive(Default)]
-struct Level {
+struct LeafLevel {
     /// The leaves by their first entry.
     leaves: BTreeMap<Entry, Leaf>,
     /// The first entry of the leaf that was compacted last. Leaves take turns.
@@ -67,7 +67,7 @@ struct Filter {
 /// See the module documentation.
 #[derive(Default)]
 pub(crate) struct IdIndex {
-    levels: Vec<Level>,
+    levels: Vec<LeafLevel>,
     highest: u128,
     /// The number of pages ever used, and those among them that may be overwritten.
     pages: u32,
@@ -163,9 +163,9 @@ impl IdIndex {
         self.write_leaves(0, entries);
     }
 
-    fn level(&mut self, depth: usize) -> &mut Level {
+    fn level(&mut self, depth: usize) -> &mut LeafLevel {
         if self.levels.len() <= depth {
-            self.levels.resize_with(depth + 1, Level::default);
+            self.levels.resize_with(depth + 1, LeafLevel::default);
         }
         &mut self.levels[depth]
     }
@@ -173,7 +173,7 @@ impl IdIndex {
     /// Moves one leaf out of a level that has too many. Returns `false` if there is no such level.
     pub(crate) fn compact_step(&mut self) -> bool {
         let capacities = core::iter::successors(Some(FAN_OUT), |capacity| capacity.checked_mul(FAN_OUT));
-        let is_full = |(level, capacity): (&Level, usize)| level.leaves.len() > capacity;
+        let is_full = |(level, capacity): (&LeafLevel, usize)| level.leaves.len() > capacity;
         let Some(depth) = self.levels.iter().zip(capacities).position(is_full) else { return false };
         let level = &self.levels[depth];
         let next = level.leaves.range((Bound::Excluded(level.cursor), Bound::Unbounded)).next();
@@ -291,7 +291,7 @@ impl IdIndex {
             return None;
         }
         for _ in 0..reader.u16()? {
-            let mut level = Level { cursor: reader.index_entry()?, ..Level::default() };
+            let mut level = LeafLevel { cursor: reader.index_entry()?, ..LeafLevel::default() };
             for _ in 0..reader.u32()? {
                 let first = reader.index_entry()?;
                 let leaf = Leaf { last: reader.index_entry()?, page: reader.u32()?, len: reader.u16()? };

@@ -16,9 +16,9 @@ type LargeTable = TieredTable<Large, { per_page::<Large>() }>;
 const TABLE: Table = Table::LoanRecords;
 
 #[derive(Clone, Default)]
-struct Checkpoint(BTreeMap<(u16, u32), Arc<Vec<u8>>>);
+struct StoredPages(BTreeMap<(u16, u32), Arc<Vec<u8>>>);
 
-impl PageSource for Checkpoint {
+impl PageSource for StoredPages {
     fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, String> {
         Ok(self.0.get(&(table, page)).map(|bytes| Vec::clone(bytes)))
     }
@@ -28,7 +28,7 @@ impl PageSource for Checkpoint {
     }
 }
 
-impl Checkpoint {
+impl StoredPages {
     fn storage(&self) -> Arc<Storage> {
         Arc::new(Storage::new(Arc::new(self.clone())))
     }
@@ -76,7 +76,7 @@ fn fed(table: &LargeTable) -> Vec<u8> {
 #[test]
 fn eviction_changes_no_record_checkpoint_or_digest() {
     let (mut table, mut plain, mut checkpoint) =
-        (LargeTable::new(), LargeTable::new(), Checkpoint::default());
+        (LargeTable::new(), LargeTable::new(), StoredPages::default());
     let mut most_evicted = 0;
     for round in 0..14 {
         for _ in 0..5 {
@@ -107,7 +107,7 @@ fn eviction_changes_no_record_checkpoint_or_digest() {
 
 #[test]
 fn stored_index_finds_every_slot_of_every_id() {
-    let (mut table, mut checkpoint) = (LargeTable::new(), Checkpoint::default());
+    let (mut table, mut checkpoint) = (LargeTable::new(), StoredPages::default());
     let mut model: BTreeMap<u128, Vec<u64>> = BTreeMap::new();
     let mut layout = checkpoint.take(&mut table, |_| {});
     let mut slot = 0_u64;

@@ -5,7 +5,7 @@
 //! blocks      256 entries each: fingerprints, record numbers counted from the run's first
 //! filter      the filter's lines
 //! directory   segments, entries, spans of ids, ends and first fingerprints of the blocks, spans by class
-//! trailer     the directory's offset, first segment, format, magic    40 bytes
+//! trailer     the directory's offset, first segment, reader's format, magic    40 bytes
 //! ```
 //!
 //! As in a segment, every section has a crc32c over its position and bytes.
@@ -23,8 +23,11 @@ use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-/// The format version that this release writes, and the newest that it reads.
-const FORMAT: u32 = 1;
+/// The format version that this release writes in the header, and the newest that it reads.
+const FORMAT: u32 = 2;
+/// The oldest format whose readers understand these files. It is in the trailer, where readers check it. Format 2
+/// only appends the spans by class to the directory, so a node can still be rolled back.
+const READER_FORMAT_MIN: u32 = 1;
 const MAGIC: [u8; 8] = *b"FEN-RUNS";
 const HEADER_BYTES: u64 = 16;
 pub(super) const TRAILER_BYTES: usize = 40;
@@ -164,7 +167,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         self.buffer.extend_from_slice(&start.to_le_bytes());
         self.buffer.extend_from_slice(&length.to_le_bytes());
         self.buffer.extend_from_slice(&first.to_le_bytes());
-        self.buffer.extend_from_slice(&FORMAT.to_le_bytes());
+        self.buffer.extend_from_slice(&READER_FORMAT_MIN.to_le_bytes());
         let checksum = crc32c::crc32c(&self.buffer[begin..]);
         self.buffer.extend_from_slice(&checksum.to_le_bytes());
         self.buffer.extend_from_slice(&[0; 4]);
