@@ -28,6 +28,7 @@ period = { unit = "month", every = 1 }
 amortisation = "equal_principal"
 interest_accrual = "per_period"
 day_count = "30/360"
+penalty_multiple = "0"
 """
 # Each borrower's account, name and amount, and the day before the disbursement.
 LOANS = [("1001", WANG, "12000.00", "2026-01-14"), ("1002", LI, "6000.00", "2026-02-19"), ("1003", ZHAO, "6000.00", "2026-03-01")]

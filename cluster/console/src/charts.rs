@@ -115,11 +115,11 @@ fn to_i128(number: usize) -> i128 {
 }
 
 /// The start and width of a label's column, in hundredths.
-type Column = (i128, i128);
+type LabelColumn = (i128, i128);
 
 /// Returns the column of each label. Dates are placed in proportion to the time between them, in columns as
 /// wide as the shortest interval. Other labels are evenly spaced.
-fn column_bounds(labels: &[String]) -> Vec<Column> {
+fn column_bounds(labels: &[String]) -> Vec<LabelColumn> {
     let days: Option<Vec<i128>> =
         labels.iter().map(|label| Day::parse(label).map(|day| i128::from(day.number()))).collect();
     let days = days.filter(|days| days.is_sorted_by(|earlier, later| earlier < later));
@@ -131,7 +131,7 @@ fn column_bounds(labels: &[String]) -> Vec<Column> {
 }
 
 /// Selects the labels to show, so that they are far enough apart not to overlap.
-fn labelled_columns(columns: &[Column]) -> Vec<usize> {
+fn labelled_columns(columns: &[LabelColumn]) -> Vec<usize> {
     // The margin allows for rounding in the columns' positions.
     let distance_min = WIDTH * 100 / to_i128(LABELS_MAX) - 100;
     let mut shown: Vec<usize> = Vec::new();
@@ -240,7 +240,7 @@ fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
 
 /// Renders the x-axis labels: a subset if there are many, or all of them on two lines if there are a few long
 /// ones.
-fn x_axis(chart: &Chart<'_>, bounds: &[Column]) -> Markup {
+fn x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
     let labels = axis_labels(chart.labels, &labelled_columns(bounds));
     let char_count: usize = labels.iter().map(|(_, label)| label.chars().count()).sum();
     let uses_two_lines =
@@ -258,7 +258,12 @@ fn x_axis(chart: &Chart<'_>, bounds: &[Column]) -> Markup {
 }
 
 /// Renders a series as a line. If it is the only series, the area under it is shaded.
-fn curve(chart: &Chart<'_>, bounds: &[Column], (index, series): (usize, &Series), scale: Scale) -> Markup {
+fn curve(
+    chart: &Chart<'_>,
+    bounds: &[LabelColumn],
+    (index, series): (usize, &Series),
+    scale: Scale,
+) -> Markup {
     let line = path(bounds, series, scale);
     let column = |index: usize| bounds.get(index).copied().unwrap_or_default();
     let (first, last) = (column(0), column(series.values.len().min(bounds.len()).saturating_sub(1)));
@@ -271,7 +276,7 @@ fn curve(chart: &Chart<'_>, bounds: &[Column], (index, series): (usize, &Series)
     }
 }
 
-fn path(bounds: &[Column], series: &Series, scale: Scale) -> String {
+fn path(bounds: &[LabelColumn], series: &Series, scale: Scale) -> String {
     let mut out = String::new();
     for (index, (value, (x, width))) in series.values.iter().zip(bounds).enumerate() {
         let pen = if index == 0 { 'M' } else { 'L' };
@@ -282,7 +287,7 @@ fn path(bounds: &[Column], series: &Series, scale: Scale) -> String {
 }
 
 /// Renders the bars of one series.
-fn columns(chart: &Chart<'_>, bounds: &[Column], series: usize, scale: Scale, shape: Shape) -> Markup {
+fn columns(chart: &Chart<'_>, bounds: &[LabelColumn], series: usize, scale: Scale, shape: Shape) -> Markup {
     let (series_count, class) = (to_i128(chart.series.len().max(1)), format!("bar s{}", series % COLOURS));
     html! {
         @for (index, (x, width)) in bounds.iter().copied().enumerate() {

@@ -11,6 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// Creates a ledger in which loan 5, of 12,000.00 at 12 %, has missed its instalment of 1,066.19 on 2 April.
+/// Ten days of penalty interest on its principal, 946.19 at 18 %, bring the arrears to 1,070.92.
 fn bank_with_arrears() -> Arc<Ledger> {
     let ledger = bank();
     let connection: &dyn Connection = &*ledger;
@@ -70,7 +71,7 @@ async fn loan_is_quoted_partly_waived_and_settled() {
 async fn work_list_filters_and_rejects_invalid_input() {
     let mut collector = Browser::for_ledger(bank_with_arrears());
     let list = collector.open("/console/collections?range=1-30&product=102").await;
-    assert_shows(&list, &["Matching loans: 1", "1,066.19"]);
+    assert_shows(&list, &["Matching loans: 1", "1,070.92"]);
     for query in ["range=31-60", "product=103", "officer=nobody"] {
         let page = collector.open(&format!("/console/collections?{query}")).await;
         assert_shows(&page, &["No loans match this selection."]);
@@ -192,7 +193,7 @@ async fn guarantor_pays_the_arrears_when_called() {
     let guaranteed = submit_and_follow(&mut officer, &security, add, &guarantee("1002")).await;
     for _resubmission in 0..2 {
         submit_and_follow(&mut officer, &guaranteed, "/console/microfinance/call_guarantee", &[]).await;
-        assert_eq!(balance(&ledger, 1002), 500_000 - 106_619);
+        assert_eq!(balance(&ledger, 1002), 500_000 - 107_092);
     }
 }
 

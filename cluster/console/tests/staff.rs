@@ -8,6 +8,7 @@ use fen_console::{Embedded, Logins, routes};
 use fen_customers::CustomerStore;
 use fen_ledger::{AccountId, Ledger, Timestamp};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// Creates a ledger with a cash account, two customers (1001 holds 1,000.00) and a loan product.
 pub fn bank() -> Arc<Ledger> {
@@ -304,7 +305,9 @@ async fn payment_file_is_previewed_approved_and_reported() {
     let mut file = submit_and_follow(&mut teller, &file, &action, &[("by", "bo")]).await;
     let file_url = action.trim_end_matches("/release").to_owned();
     // The file is processed in the background.
-    while !file.visible_text().contains("State Done") {
+    let deadline = Instant::now() + Duration::from_mins(1);
+    while !file.visible_text().contains("Status Done") {
+        assert!(Instant::now() < deadline, "{}", file.visible_text());
         tokio::task::yield_now().await;
         file = teller.open(&file_url).await;
         assert!(!file.visible_text().contains("Processing stopped"), "{}", file.visible_text());

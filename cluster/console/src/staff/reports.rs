@@ -41,7 +41,7 @@ pub(super) fn routes() -> Router<Site> {
 
 /// The reports that share the page and its filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Report {
+enum RiskReport {
     Quality,
     RollRates,
     Vintages,
@@ -50,9 +50,9 @@ enum Report {
 async fn page(session: Session, query: PageQuery) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
     let all = [
-        (Report::Quality, "", strings.quality),
-        (Report::RollRates, "roll-rates", strings.roll_rates),
-        (Report::Vintages, "vintages", strings.vintage_curves),
+        (RiskReport::Quality, "", strings.quality),
+        (RiskReport::RollRates, "roll-rates", strings.roll_rates),
+        (RiskReport::Vintages, "vintages", strings.vintage_curves),
     ];
     let found = all.into_iter().find(|(_, name, _)| *name == query_param(&query, "report"));
     let (report, name, _) = found.ok_or_else(Error::no_page)?;
@@ -86,13 +86,13 @@ async fn page(session: Session, query: PageQuery) -> PageResult {
 /// Runs and renders a report. `key` identifies the request in the cache.
 async fn render(
     session: &Session,
-    report: Report,
+    report: RiskReport,
     request: PortfolioQuery,
     key: String,
 ) -> Result<Markup, Error> {
     let (by, freshness) = (request.by, Freshness::UntilChanged);
     Ok(match report {
-        Report::Quality => {
+        RiskReport::Quality => {
             let found = session.sum(key, freshness, move |books| {
                 let history = PortfolioQuery { by: GroupBy::Total, months: CHART_MONTHS, ..request.clone() };
                 Ok((collections::quality(books, request.clone())?, collections::quality(books, history)?))
@@ -101,12 +101,12 @@ async fn render(
                 quality::render(by, groups, history)
             })
         }
-        Report::RollRates => {
+        RiskReport::RollRates => {
             let found =
                 session.sum(key, freshness, move |books| collections::roll_rates(books, request.clone()));
             show::cached_aggregate("report", &found.await?, |rates| roll_rates::render(by, rates))
         }
-        Report::Vintages => {
+        RiskReport::Vintages => {
             let found =
                 session.sum(key, freshness, move |books| collections::vintage_curves(books, request.clone()));
             show::cached_aggregate("report", &found.await?, |curves| vintages::render(by, curves))

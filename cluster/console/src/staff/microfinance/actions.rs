@@ -2,7 +2,7 @@
 //!
 //! Each form carries its subject in hidden fields, so a rejected one is rendered again without a query.
 
-use super::commands::{COMMANDS, Command, Submission};
+use super::commands::{COMMANDS, MicrofinanceForm, SubmittedFields};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
@@ -28,39 +28,39 @@ const SUBJECT_FIELDS: [&str; 6] =
     ["account_id", "loan_id", "guarantor_account_id", "owner_account_id", "collateral_id", "product_id"];
 
 /// A visible field: its name, its label, its type, and its initial value or `None` if it is optional.
-type Field = (&'static str, &'static str, FieldKind, Option<&'static str>);
+type VisibleField = (&'static str, &'static str, FieldKind, Option<&'static str>);
 
 /// The hidden fields of a form, or the initial values of visible ones.
 pub(super) type Subject<'a> = &'a [(&'static str, String)];
 
 /// Returns a command's title and its explanation.
-fn texts(command: Command) -> (&'static str, &'static str) {
+fn texts(command: MicrofinanceForm) -> (&'static str, &'static str) {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
     match command {
-        Command::Disburse => (strings.disburse_takings, strings.disburse_takings_help),
-        Command::Repay => (staff.repay, strings.repay_takings_help),
-        Command::WriteOff => (staff.write_off, strings.write_off_takings_help),
-        Command::AddGuarantee => (strings.add_guarantor, strings.add_guarantor_help),
-        Command::ReleaseGuarantee => (strings.release_guarantee, ""),
-        Command::CallGuarantee => (strings.call_guarantee, strings.call_guarantee_help),
-        Command::PutCollateral => (strings.put_collateral, strings.put_collateral_help),
-        Command::PledgeCollateral => (strings.pledge_collateral, strings.pledge_collateral_help),
-        Command::ReleaseCollateral => (strings.release_collateral, ""),
-        Command::SetGroup => (strings.set_group, strings.set_group_help),
-        Command::SecureByGroup => (strings.secure_by_group, strings.secure_by_group_help),
-        Command::CallGroup => (strings.call_group, strings.call_group_help),
-        Command::SetCoverPolicy => (strings.set_cover_policy, strings.set_cover_policy_help),
+        MicrofinanceForm::Disburse => (strings.disburse_takings, strings.disburse_takings_help),
+        MicrofinanceForm::Repay => (staff.repay, strings.repay_takings_help),
+        MicrofinanceForm::WriteOff => (staff.write_off, strings.write_off_takings_help),
+        MicrofinanceForm::AddGuarantee => (strings.add_guarantor, strings.add_guarantor_help),
+        MicrofinanceForm::ReleaseGuarantee => (strings.release_guarantee, ""),
+        MicrofinanceForm::CallGuarantee => (strings.call_guarantee, strings.call_guarantee_help),
+        MicrofinanceForm::PutCollateral => (strings.put_collateral, strings.put_collateral_help),
+        MicrofinanceForm::PledgeCollateral => (strings.pledge_collateral, strings.pledge_collateral_help),
+        MicrofinanceForm::ReleaseCollateral => (strings.release_collateral, ""),
+        MicrofinanceForm::SetGroup => (strings.set_group, strings.set_group_help),
+        MicrofinanceForm::SecureByGroup => (strings.secure_by_group, strings.secure_by_group_help),
+        MicrofinanceForm::CallGroup => (strings.call_group, strings.call_group_help),
+        MicrofinanceForm::SetCoverPolicy => (strings.set_cover_policy, strings.set_cover_policy_help),
     }
 }
 
-fn fields(command: Command) -> Vec<Field> {
+fn fields(command: MicrofinanceForm) -> Vec<VisibleField> {
     use FieldKind::{Count, Date, Decimal, Id, Sum, Text};
     const REQUIRED: Option<&str> = Some("");
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
     let amount = ("amount", staff.amount, Sum, REQUIRED);
     let item = ("collateral_id", strings.item_number, Id, REQUIRED);
     match command {
-        Command::Disburse => vec![
+        MicrofinanceForm::Disburse => vec![
             ("product_id", staff.product, Id, REQUIRED),
             amount,
             ("fee", strings.fixed_fee, Sum, REQUIRED),
@@ -71,28 +71,28 @@ fn fields(command: Command) -> Vec<Field> {
             ("yearly_takings", strings.yearly_takings, Sum, None),
             ("sale_code", strings.sale_code, Count, None),
         ],
-        Command::Repay => vec![amount],
-        Command::WriteOff => vec![("reason", staff.reason, Text, None)],
-        Command::AddGuarantee => {
+        MicrofinanceForm::Repay => vec![amount],
+        MicrofinanceForm::WriteOff => vec![("reason", staff.reason, Text, None)],
+        MicrofinanceForm::AddGuarantee => {
             vec![("guarantor_account_id", strings.guarantor_account, Id, REQUIRED), amount]
         }
-        Command::PutCollateral => {
+        MicrofinanceForm::PutCollateral => {
             vec![item, ("kind", staff.kind, Text, REQUIRED), ("value", strings.valuation, Sum, REQUIRED)]
         }
-        Command::PledgeCollateral => {
+        MicrofinanceForm::PledgeCollateral => {
             vec![item, amount, ("owner_account_id", strings.owner_account, Id, None)]
         }
-        Command::SetGroup => vec![("members", strings.member_accounts, Text, None)],
-        Command::SetCoverPolicy => vec![
+        MicrofinanceForm::SetGroup => vec![("members", strings.member_accounts, Text, None)],
+        MicrofinanceForm::SetCoverPolicy => vec![
             ("guarantee", strings.guarantee_weight, Decimal, REQUIRED),
             ("collateral", strings.collateral_weight, Decimal, REQUIRED),
             ("group", strings.group_weight, Decimal, REQUIRED),
         ],
-        Command::ReleaseGuarantee
-        | Command::CallGuarantee
-        | Command::ReleaseCollateral
-        | Command::SecureByGroup
-        | Command::CallGroup => Vec::new(),
+        MicrofinanceForm::ReleaseGuarantee
+        | MicrofinanceForm::CallGuarantee
+        | MicrofinanceForm::ReleaseCollateral
+        | MicrofinanceForm::SecureByGroup
+        | MicrofinanceForm::CallGroup => Vec::new(),
     }
 }
 
@@ -116,7 +116,7 @@ pub(super) async fn product_choices(session: &Session) -> Vec<(String, String)> 
 
 fn form(
     session: &Session,
-    command: Command,
+    command: MicrofinanceForm,
     subject: Subject<'_>,
     products: &[(String, String)],
     input: FormInput<'_>,
@@ -128,7 +128,10 @@ fn form(
         .collect();
     let given =
         |name: &str| subject.iter().find(|(field, _)| *field == name).map(|(_, value)| value.as_str());
-    let is_destructive = matches!(command, Command::WriteOff | Command::CallGuarantee | Command::CallGroup);
+    let is_destructive = matches!(
+        command,
+        MicrofinanceForm::WriteOff | MicrofinanceForm::CallGuarantee | MicrofinanceForm::CallGroup
+    );
     let body = html! {
         @if !help.is_empty() { p.quiet { (help) } }
         @for (name, value) in subject {
@@ -153,7 +156,7 @@ fn form(
 /// Renders the forms that the user may submit, as a row of actions.
 pub(super) fn offered(
     session: &Session,
-    commands: &[Command],
+    commands: &[MicrofinanceForm],
     subject: Subject<'_>,
     products: &[(String, String)],
 ) -> Markup {
@@ -165,7 +168,7 @@ pub(super) fn offered(
 }
 
 /// Renders a form without fields behind a confirmation, for a row of a table.
-pub(super) fn row_action(session: &Session, command: Command, subject: Subject<'_>) -> Markup {
+pub(super) fn row_action(session: &Session, command: MicrofinanceForm, subject: Subject<'_>) -> Markup {
     html! { @if session.may(command.operation().permission()) {
         (layout::confirmation(texts(command).0, &form(session, command, subject, &[], FormInput::default())))
     } }
@@ -173,30 +176,39 @@ pub(super) fn row_action(session: &Session, command: Command, subject: Subject<'
 
 /// Renders the form that sets how cover lowers a product's provisions.
 pub(in crate::staff) fn cover_policy_form(session: &Session, product: &str) -> Markup {
-    layout::content(&offered(session, &[Command::SetCoverPolicy], &[("product_id", product.to_owned())], &[]))
+    layout::content(&offered(
+        session,
+        &[MicrofinanceForm::SetCoverPolicy],
+        &[("product_id", product.to_owned())],
+        &[],
+    ))
 }
 
 /// Returns the page that shows the result of a command.
-fn result_page(command: Command, account: u128, loan: u128, product: u128) -> String {
+fn result_page(command: MicrofinanceForm, account: u128, loan: u128, product: u128) -> String {
     match command {
-        Command::Disburse if loan == 0 => {
+        MicrofinanceForm::Disburse if loan == 0 => {
             format!("/console/customers/{}", fen_workflows::customer::of(account))
         }
-        Command::Disburse | Command::Repay | Command::WriteOff => format!("/console/loans/{}", id(loan)),
-        Command::PutCollateral | Command::SetGroup => format!("/console/accounts/{}/security", id(account)),
-        Command::SetCoverPolicy => format!("/console/products/{product}"),
-        Command::AddGuarantee
-        | Command::ReleaseGuarantee
-        | Command::CallGuarantee
-        | Command::PledgeCollateral
-        | Command::ReleaseCollateral
-        | Command::SecureByGroup
-        | Command::CallGroup => format!("/console/loans/{}/security", id(loan)),
+        MicrofinanceForm::Disburse | MicrofinanceForm::Repay | MicrofinanceForm::WriteOff => {
+            format!("/console/loans/{}", id(loan))
+        }
+        MicrofinanceForm::PutCollateral | MicrofinanceForm::SetGroup => {
+            format!("/console/accounts/{}/security", id(account))
+        }
+        MicrofinanceForm::SetCoverPolicy => format!("/console/products/{product}"),
+        MicrofinanceForm::AddGuarantee
+        | MicrofinanceForm::ReleaseGuarantee
+        | MicrofinanceForm::CallGuarantee
+        | MicrofinanceForm::PledgeCollateral
+        | MicrofinanceForm::ReleaseCollateral
+        | MicrofinanceForm::SecureByGroup
+        | MicrofinanceForm::CallGroup => format!("/console/loans/{}/security", id(loan)),
     }
 }
 
 /// Explains a microfinance rejection, with the label of its field if the form shows that field.
-fn explain(command: Command, status: MicrofinanceStatus) -> FormError {
+fn explain(command: MicrofinanceForm, status: MicrofinanceStatus) -> FormError {
     let messages = MessageCatalog::current();
     if let Some(translated) = messages.language.by_code("cli-status", status.name()) {
         return FormError::of(status.field(), translated);
@@ -212,11 +224,11 @@ fn explain(command: Command, status: MicrofinanceStatus) -> FormError {
 /// Sends a command. Returns the loan that it concerns, if any, and a confirmation message.
 fn send(
     books: &dyn Connection,
-    command: Command,
-    mut submission: Submission,
+    command: MicrofinanceForm,
+    mut submission: SubmittedFields,
 ) -> Result<(u128, String), ActionError> {
     let (messages, account) = (MessageCatalog::current(), submission.account.get());
-    if command != Command::SetCoverPolicy {
+    if command != MicrofinanceForm::SetCoverPolicy {
         let missing = || FormError::of("", fill!(messages.staff.no_account, account = show::name(account)));
         submission.ledger = books.account(submission.account)?.ok_or_else(missing)?.ledger.get();
     }
@@ -244,7 +256,8 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
         return Ok(page);
     }
     let fields = posted.raw_fields().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-    let submission = Submission { id: posted.id()?, account: AccountId::new(account), ledger: 0, fields };
+    let submission =
+        SubmittedFields { id: posted.id()?, account: AccountId::new(account), ledger: 0, fields };
     let result = run_action(session, move |books| send(books, command, submission)).await;
     if let Err(error) = &result
         && let Some(pending_approval) = attach_reason(session, error, posted.text("reason")).await
@@ -258,8 +271,11 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
         }
         Err(error) => {
             let subject = SUBJECT_FIELDS.map(|field| (field, posted.text(field).to_owned()));
-            let products =
-                if command == Command::Disburse { product_choices(session).await } else { Vec::new() };
+            let products = if command == MicrofinanceForm::Disburse {
+                product_choices(session).await
+            } else {
+                Vec::new()
+            };
             let form = form(session, command, &subject, &products, FormInput::resubmitted(&posted, &error));
             Ok(rejected(session, texts(command).0, &back, &error, &form))
         }

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// The operations that have a form.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Command {
+pub(super) enum MicrofinanceForm {
     Disburse,
     Repay,
     WriteOff,
@@ -32,23 +32,23 @@ pub(super) enum Command {
 }
 
 /// Each command with its operation, whose name is also the last part of the form's address.
-pub(super) const COMMANDS: [(Command, Operation); 13] = [
-    (Command::Disburse, Operation::DisburseTakingsLoan),
-    (Command::Repay, Operation::RepayTakingsLoan),
-    (Command::WriteOff, Operation::WriteOffTakingsLoan),
-    (Command::AddGuarantee, Operation::AddGuarantee),
-    (Command::ReleaseGuarantee, Operation::ReleaseGuarantee),
-    (Command::CallGuarantee, Operation::CallGuarantee),
-    (Command::PutCollateral, Operation::PutCollateral),
-    (Command::PledgeCollateral, Operation::PledgeCollateral),
-    (Command::ReleaseCollateral, Operation::ReleaseCollateral),
-    (Command::SetGroup, Operation::SetGroup),
-    (Command::SecureByGroup, Operation::SecureByGroup),
-    (Command::CallGroup, Operation::CallGroup),
-    (Command::SetCoverPolicy, Operation::SetCoverPolicy),
+pub(super) const COMMANDS: [(MicrofinanceForm, Operation); 13] = [
+    (MicrofinanceForm::Disburse, Operation::DisburseTakingsLoan),
+    (MicrofinanceForm::Repay, Operation::RepayTakingsLoan),
+    (MicrofinanceForm::WriteOff, Operation::WriteOffTakingsLoan),
+    (MicrofinanceForm::AddGuarantee, Operation::AddGuarantee),
+    (MicrofinanceForm::ReleaseGuarantee, Operation::ReleaseGuarantee),
+    (MicrofinanceForm::CallGuarantee, Operation::CallGuarantee),
+    (MicrofinanceForm::PutCollateral, Operation::PutCollateral),
+    (MicrofinanceForm::PledgeCollateral, Operation::PledgeCollateral),
+    (MicrofinanceForm::ReleaseCollateral, Operation::ReleaseCollateral),
+    (MicrofinanceForm::SetGroup, Operation::SetGroup),
+    (MicrofinanceForm::SecureByGroup, Operation::SecureByGroup),
+    (MicrofinanceForm::CallGroup, Operation::CallGroup),
+    (MicrofinanceForm::SetCoverPolicy, Operation::SetCoverPolicy),
 ];
 
-impl Command {
+impl MicrofinanceForm {
     pub(super) fn operation(self) -> Operation {
         let found = COMMANDS.into_iter().find(|(command, _)| *command == self);
         found.expect("every command is listed").1
@@ -56,7 +56,7 @@ impl Command {
 }
 
 /// A submitted form.
-pub(super) struct Submission {
+pub(super) struct SubmittedFields {
     /// The form's id, which is the idempotency key of a payment and determines the id of a new loan.
     pub(super) id: u128,
     pub(super) account: AccountId,
@@ -64,7 +64,7 @@ pub(super) struct Submission {
     pub(super) fields: BTreeMap<String, String>,
 }
 
-impl Submission {
+impl SubmittedFields {
     fn text(&self, field: &str) -> &str {
         self.fields.get(field).map_or("", |text| text.trim())
     }
@@ -125,40 +125,42 @@ impl Submission {
         Ok(MicrofinanceAction::Disburse { loan_id, product_id: self.number("product_id")?, terms })
     }
 
-    pub(super) fn action(&self, command: Command) -> Result<MicrofinanceAction, ActionError> {
+    pub(super) fn action(&self, command: MicrofinanceForm) -> Result<MicrofinanceAction, ActionError> {
         use MicrofinanceAction as Action;
         let (id, loan, item) = (self.id, || self.number("loan_id"), || self.number("collateral_id"));
         let (guarantor, amount) = (|| self.party("guarantor_account_id"), || self.amount("amount"));
         Ok(match command {
-            Command::Disburse => self.disbursement()?,
-            Command::Repay => Action::Repay { id, loan_id: loan()?, amount: amount()? },
-            Command::WriteOff => Action::WriteOff { loan_id: loan()? },
-            Command::AddGuarantee => {
+            MicrofinanceForm::Disburse => self.disbursement()?,
+            MicrofinanceForm::Repay => Action::Repay { id, loan_id: loan()?, amount: amount()? },
+            MicrofinanceForm::WriteOff => Action::WriteOff { loan_id: loan()? },
+            MicrofinanceForm::AddGuarantee => {
                 Action::AddGuarantee { loan_id: loan()?, guarantor: guarantor()?, amount: amount()? }
             }
-            Command::ReleaseGuarantee => {
+            MicrofinanceForm::ReleaseGuarantee => {
                 Action::ReleaseGuarantee { loan_id: loan()?, guarantor: guarantor()? }
             }
-            Command::CallGuarantee => Action::CallGuarantee { id, loan_id: loan()?, guarantor: guarantor()? },
-            Command::PutCollateral => {
+            MicrofinanceForm::CallGuarantee => {
+                Action::CallGuarantee { id, loan_id: loan()?, guarantor: guarantor()? }
+            }
+            MicrofinanceForm::PutCollateral => {
                 let kind = CollateralKind::ALL.iter().copied().find(|kind| kind.name() == self.text("kind"));
                 let kind =
                     kind.ok_or_else(|| FormError::of("kind", MessageCatalog::current().staff.choose))?;
                 Action::PutCollateral { collateral_id: item()?, kind, value: self.amount("value")? }
             }
-            Command::PledgeCollateral => Action::PledgeCollateral {
+            MicrofinanceForm::PledgeCollateral => Action::PledgeCollateral {
                 loan_id: loan()?,
                 owner: self.owner()?,
                 collateral_id: item()?,
                 amount: amount()?,
             },
-            Command::ReleaseCollateral => {
+            MicrofinanceForm::ReleaseCollateral => {
                 Action::ReleaseCollateral { loan_id: loan()?, owner: self.owner()?, collateral_id: item()? }
             }
-            Command::SetGroup => Action::SetGroup { members: self.members()? },
-            Command::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
-            Command::CallGroup => Action::CallGroup { id, loan_id: loan()? },
-            Command::SetCoverPolicy => {
+            MicrofinanceForm::SetGroup => Action::SetGroup { members: self.members()? },
+            MicrofinanceForm::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
+            MicrofinanceForm::CallGroup => Action::CallGroup { id, loan_id: loan()? },
+            MicrofinanceForm::SetCoverPolicy => {
                 let (guarantee, collateral) = (self.percent("guarantee")?, self.percent("collateral")?);
                 let policy = CoverPolicy { guarantee, collateral, group: self.percent("group")? };
                 Action::SetCoverPolicy { product_id: self.number("product_id")?, policy }

@@ -1,7 +1,7 @@
 //! The security of a loan, and the collateral, guarantees and group of an account.
 
 use super::actions::{collateral_kind, offered, row_action};
-use super::commands::Command;
+use super::commands::MicrofinanceForm;
 use crate::components::facts;
 use crate::error::Error;
 use crate::i18n::fill;
@@ -54,10 +54,10 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         (strings.group_leader, leader.map(account_of).unwrap_or_default()),
         (strings.called_from_group, html! { @if leader.is_some() { (amount(security.group_called)) } }),
     ];
-    let mut commands = vec![Command::AddGuarantee, Command::PledgeCollateral];
+    let mut commands = vec![MicrofinanceForm::AddGuarantee, MicrofinanceForm::PledgeCollateral];
     match leader {
-        None => commands.push(Command::SecureByGroup),
-        Some(_) if security.overdue.0 > 0 => commands.push(Command::CallGroup),
+        None => commands.push(MicrofinanceForm::SecureByGroup),
+        Some(_) if security.overdue.0 > 0 => commands.push(MicrofinanceForm::CallGroup),
         Some(_) => {}
     }
     let body = html! {
@@ -97,8 +97,8 @@ fn guarantors(session: &Session, security: &LoanSecurityResponse) -> Markup {
                 .map(|sum| html! { (money(security.ledger, sum.0)) }),
         );
         cells.push(html! { div.toolbar {
-            @if security.overdue.0 > 0 { (row_action(session, Command::CallGuarantee, &subject)) }
-            (row_action(session, Command::ReleaseGuarantee, &subject))
+            @if security.overdue.0 > 0 { (row_action(session, MicrofinanceForm::CallGuarantee, &subject)) }
+            (row_action(session, MicrofinanceForm::ReleaseGuarantee, &subject))
         } });
         cells
     };
@@ -125,7 +125,7 @@ fn pledges(session: &Session, security: &LoanSecurityResponse) -> Markup {
             account_of(pledge.owner_account_id),
             html! { (money(security.ledger, pledge.amount.0)) },
             html! { (money(security.ledger, pledge.cover.0)) },
-            row_action(session, Command::ReleaseCollateral, &subject),
+            row_action(session, MicrofinanceForm::ReleaseCollateral, &subject),
         ]
     };
     list(&columns, &security.pledges.iter().map(row).collect::<Vec<_>>())
@@ -158,8 +158,8 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
     let body = html! {
         p { (staff.account) " " (show::account(account)) " · " (currency(ledger)) }
         (layout::content(&html! {
-            (offered(&session, &[Command::PutCollateral], &subject[..1], &[]))
-            @if is_leader { (offered(&session, &[Command::SetGroup], &subject, &[])) }
+            (offered(&session, &[MicrofinanceForm::PutCollateral], &subject[..1], &[]))
+            @if is_leader { (offered(&session, &[MicrofinanceForm::SetGroup], &subject, &[])) }
         }))
         h2 { (strings.collateral) }
         (register(&session, ledger, &security.collateral))

@@ -1,7 +1,7 @@
 //! The page of a loan that is repaid from takings, and a customer's list of such loans.
 
 use super::actions::{offered, product_choices};
-use super::commands::Command;
+use super::commands::MicrofinanceForm;
 use crate::components::{Tone, badge, facts, meter};
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn, items};
@@ -74,9 +74,9 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
         (staff.written_off_total, unless_zero(loan.written_off)),
         (staff.recovered, unless_zero(loan.recovered)),
     ];
-    let commands: &[Command] = match loan.state.as_str() {
-        "active" => &[Command::Repay, Command::WriteOff],
-        "written_off" => &[Command::Repay],
+    let commands: &[MicrofinanceForm] = match loan.state.as_str() {
+        "active" => &[MicrofinanceForm::Repay, MicrofinanceForm::WriteOff],
+        "written_off" => &[MicrofinanceForm::Repay],
         _ => &[],
     };
     let subject = [("account_id", id(loan.account_id.0)), ("loan_id", id(loan.id.0))];
@@ -137,7 +137,7 @@ pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Ac
         Ok(loans)
     });
     let found = found.await;
-    let may_lend = session.may(Command::Disburse.operation().permission());
+    let may_lend = session.may(MicrofinanceForm::Disburse.operation().permission());
     let products = if may_lend { product_choices(session).await } else { Vec::new() };
     html! {
         @match &found {
@@ -148,7 +148,7 @@ pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Ac
             @let number = id(account.id.get());
             @if accounts.len() > 1 { h3 { (session.messages().staff.account) " " (show::name(account.id.get())) } }
             (layout::content(&html! {
-                (offered(session, &[Command::Disburse], &[("account_id", number.clone())], &products))
+                (offered(session, &[MicrofinanceForm::Disburse], &[("account_id", number.clone())], &products))
                 a href=(format!("/console/accounts/{number}/security")) { (strings.account_security) }
             }))
         }

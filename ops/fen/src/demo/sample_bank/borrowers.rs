@@ -66,7 +66,7 @@ const OFFICERS: [(&str, &str); 5] = [
 ];
 
 /// A loan product with monthly instalments.
-pub(super) struct Product {
+pub(super) struct SampleProduct {
     pub(super) id: u128,
     pub(super) annual_percent: u128,
     pub(super) months: u128,
@@ -74,10 +74,10 @@ pub(super) struct Product {
     yuan_min: u128,
 }
 
-pub(super) static PRODUCTS: [Product; 3] = [
-    Product { id: 1, annual_percent: 18, months: 12, yuan_min: 10_000 },
-    Product { id: 2, annual_percent: 14, months: 24, yuan_min: 30_000 },
-    Product { id: 3, annual_percent: 21, months: 6, yuan_min: 8_000 },
+pub(super) static PRODUCTS: [SampleProduct; 3] = [
+    SampleProduct { id: 1, annual_percent: 18, months: 12, yuan_min: 10_000 },
+    SampleProduct { id: 2, annual_percent: 14, months: 24, yuan_min: 30_000 },
+    SampleProduct { id: 3, annual_percent: 21, months: 6, yuan_min: 8_000 },
 ];
 
 /// A customer, by zero-based index.
@@ -117,7 +117,7 @@ impl Customer {
         FIRST_LOAN + u128::from(self.0)
     }
 
-    pub(super) fn product(self) -> &'static Product {
+    pub(super) fn product(self) -> &'static SampleProduct {
         &PRODUCTS[[0, 0, 1, 0, 2][self.0 as usize % 5]]
     }
 
@@ -133,7 +133,7 @@ impl Customer {
 
     /// Returns what the borrower sets aside each week, in fen: slightly more than the instalments need.
     pub(super) fn weekly_income(self) -> u128 {
-        let Product { annual_percent, months, .. } = self.product();
+        let SampleProduct { annual_percent, months, .. } = self.product();
         let instalment = self.principal() / months + self.principal() * annual_percent / 2_100;
         instalment / 400 * 100
     }
