@@ -61,7 +61,11 @@ async fn retired_loans_survive_every_copy_of_a_shard() {
     }
     for node in [1, 2] {
         let config = std::fs::read_to_string(nodes.config(node)).unwrap();
-        std::fs::write(nodes.config(node), config + "[archive]\ndirectory = \"archive\"\n").unwrap();
+        std::fs::write(
+            nodes.config(node),
+            config + "[archive]\ndirectory = \"archive\"\nevery_seconds = 1\n",
+        )
+        .unwrap();
     }
     std::fs::create_dir(nodes.directory().join("archive")).unwrap();
     nodes.start(1);
