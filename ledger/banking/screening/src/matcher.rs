@@ -60,14 +60,16 @@ pub fn verify_payee(entered: &str, account_holder: &str) -> PayeeMatch {
 
 /// Returns the similarity of two spans, unless they are different words. Initials are not considered.
 pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
+    if !one.words.is_power_of_two() && !other.words.is_power_of_two() {
+        return (one.spelling.text == other.spelling.text).then_some(EQUAL - JOINED);
+    }
     let is_variant = one.variant_group.is_some() && one.variant_group == other.variant_group;
     let similarity = one.spelling.similarity(&other.spelling).max(is_variant.then_some(VARIANT))?;
-    match (one.words.count_ones(), other.words.count_ones()) {
-        (1, 1) => Some(similarity),
-        // A long string allows many edits, so joined words must be closer, and two groups must be equal.
-        (1, _) | (_, 1) => (similarity >= 880).then_some(similarity - JOINED),
-        _ => (similarity == EQUAL).then_some(similarity - JOINED),
+    if one.words.is_power_of_two() && other.words.is_power_of_two() {
+        return Some(similarity);
     }
+    // A long string allows many edits, so joined words must be closer.
+    (similarity >= 880).then_some(similarity - JOINED)
 }
 
 /// The words that have a partner so far, as a bit mask for each name, and the sums for their mean similarity.
@@ -130,7 +132,7 @@ impl Pairing {
 /// Returns the penalty for the words that have no partner.
 fn word_penalty(names: [&Name; 2], paired: [u32; 2]) -> u32 {
     let is_organisation = names[0].is_organisation || names[1].is_organisation;
-    let shared = (0..2).map(|side| names[side].significant_words(paired[side])).max().unwrap_or(0);
+    let shared = (0..2).map(|side| names[side].significant_words(paired[side])).min().unwrap_or(0);
     let has_more = |side: usize| names[side].roles_of(!paired[side]).any(|role| role != WordRole::Particle);
     let cost = |role: WordRole| match role {
         WordRole::Particle => SLIGHT,

@@ -77,11 +77,7 @@ fn split(name: &str) -> Vec<RawWord> {
             let text =
                 if character >= '\u{ac00}' { letters.replace("eo", "o").replace("eu", "u") } else { letters };
             words.extend([RawWord { text, lacks_vowels: false }, RawWord::default()]);
-        } else if character == '\u{644}'
-            && word.text.is_empty()
-            && index > 0
-            && characters[index - 1] == '\u{627}'
-        {
+        } else if character == '\u{644}' && word.text == "a" && characters[..index].ends_with(&['\u{627}']) {
             // The Arabic article is written together with its noun.
             "al".clone_into(&mut word.text);
             word.lacks_vowels = false;
@@ -92,10 +88,13 @@ fn split(name: &str) -> Vec<RawWord> {
                 continue;
             }
             word.lacks_vowels |= matches!(character, '\u{590}'..='\u{6ff}' | '\u{900}'..='\u{dff}');
-            // An alif that begins a word is silent here, so that the article can be recognised.
-            if character != '\u{627}' || !word.text.is_empty() {
-                word.text.push_str(&letters);
-            }
+            // Alif and ayin carry the vowel with which a word begins.
+            let is_initial_vowel = word.text.is_empty()
+                && matches!(
+                    character,
+                    '\u{5d0}' | '\u{5e2}' | '\u{622}' | '\u{623}' | '\u{625}' | '\u{627}' | '\u{639}'
+                );
+            word.text.push_str(if is_initial_vowel { "a" } else { &letters });
         } else if !is_silent && !is_abbreviation {
             words.push(RawWord::default());
         }
@@ -175,7 +174,7 @@ fn spans_of(words: &[RawWord]) -> Vec<WordSpan> {
                 full.clone_into(&mut text);
             }
             let variant_group = dictionary::variant_group(&text).filter(|_| length == 1);
-            let spelling = Spelling::new(text, joined.iter().any(|word| word.lacks_vowels));
+            let spelling = Spelling::new(text, joined.iter().any(|word| word.lacks_vowels), length > 1);
             spans.push(WordSpan { words: ((1 << length) - 1) << first, spelling, variant_group });
         }
     }

@@ -59,12 +59,17 @@ struct IndexedSpan {
     occurrences: Vec<(usize, u32)>,
 }
 
+/// Positions in the table of spans.
+type SpanIndex = HashMap<Vec<u8>, Vec<usize>>;
+
 /// An index of sanctions lists. It can be shared between threads.
 pub struct Screener {
     lists: Vec<SanctionsList>,
     names: Vec<IndexedName>,
     spans: Vec<IndexedSpan>,
-    spans_by_key: HashMap<Vec<u8>, Vec<usize>>,
+    single_by_key: SpanIndex,
+    joined_by_key: SpanIndex,
+    joined_by_text: SpanIndex,
 }
 
 fn keys_of(span: &WordSpan) -> impl Iterator<Item = &[u8]> {
@@ -96,15 +101,25 @@ impl Screener {
                 }));
             }
         }
-        let (mut spans, mut spans_by_key) = (Vec::new(), HashMap::<Vec<u8>, Vec<usize>>::new());
+        let mut spans = Vec::new();
+        let [mut single_by_key, mut joined_by_key, mut joined_by_text] = <[SpanIndex; 3]>::default();
         let mut known = HashMap::new();
         for (name_index, indexed) in names.iter().enumerate() {
             for span in &indexed.name.spans {
                 let identity =
                     (&span.spelling.text, span.spelling.lacks_vowels, span.words.is_power_of_two());
                 let index = *known.entry(identity).or_insert_with(|| {
+                    let by_key = if span.words.is_power_of_two() {
+                        &mut single_by_key
+                    } else {
+                        joined_by_text
+                            .entry(span.spelling.text.clone().into_bytes())
+                            .or_default()
+                            .push(spans.len());
+                        &mut joined_by_key
+                    };
                     for key in keys_of(span) {
-                        spans_by_key.entry(key.to_vec()).or_default().push(spans.len());
+                        by_key.entry(key.to_vec()).or_default().push(spans.len());
                     }
                     spans.push(IndexedSpan { span: span.clone(), occurrences: Vec::new() });
                     spans.len() - 1
@@ -112,7 +127,7 @@ impl Screener {
                 spans[index].occurrences.push((name_index, span.words));
             }
         }
-        Ok(Self { lists, names, spans, spans_by_key })
+        Ok(Self { lists, names, spans, single_by_key, joined_by_key, joined_by_text })
     }
 
     /// Returns the lists. Their hashes identify the input of every decision.
@@ -135,8 +150,14 @@ impl Screener {
     }
 
     fn similar_spans(&self, span: &WordSpan) -> Vec<usize> {
-        let mut found: Vec<usize> =
-            keys_of(span).filter_map(|key| self.spans_by_key.get(key)).flatten().copied().collect();
+        let lookup =
+            |index: &SpanIndex| keys_of(span).filter_map(|key| index.get(key)).flatten().copied().collect();
+        let mut found: Vec<usize> = lookup(&self.single_by_key);
+        if span.words.is_power_of_two() {
+            found.extend(lookup(&self.joined_by_key));
+        } else {
+            found.extend(self.joined_by_text.get(span.spelling.text.as_bytes()).into_iter().flatten());
+        }
         found.sort_unstable();
         found.dedup();
         found.retain(|index| span_similarity(span, &self.spans[*index].span).is_some());

@@ -3,7 +3,7 @@
 //! A word has a *sound*, in which each common digraph is one letter, and one or more *skeletons*, which keep only
 //! the classes of its consonants. Two words are similar if their skeletons differ in at most one consonant and
 //! the weighted edit distance of their sounds is small for their length. Arabic, Hebrew and Indic scripts omit vowels, so
-//! words in those scripts are compared by skeleton alone.
+//! a word in those scripts matches any word that adds only vowels to it.
 //!
 //! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
 
@@ -207,6 +207,39 @@ fn distance(one: &[u8], other: &[u8]) -> u32 {
     costs[costs.len() - 1]
 }
 
+/// Returns whether a word that is written without short vowels can be pronounced as `spoken`.
+fn can_be_read_as(written: &[u8], spoken: &[u8]) -> bool {
+    let readings = |letter: u8| -> &[u8] {
+        match letter {
+            b'a' => b"eiou",
+            b'i' => b"ej",
+            b'w' => b"uov",
+            b'v' => b"uob",
+            b'b' => b"pv",
+            b'f' => b"vp",
+            b'p' => b"f",
+            b'j' | b'k' => b"g",
+            b'h' | b'S' => b"C",
+            b's' => b"S",
+            b'Z' => b"dz",
+            _ => b"",
+        }
+    };
+    // Element `n` tells whether the first `n` written letters can be read as the spoken letters so far.
+    let mut reached = vec![false; written.len() + 1];
+    reached[0] = true;
+    for &sound in spoken {
+        for count in (0..=written.len()).rev() {
+            let letter = count.checked_sub(1).map(|last| written[last]);
+            let is_read = letter.is_some_and(|letter| letter == sound || readings(letter).contains(&sound));
+            reached[count] =
+                (is_read && reached[count - 1]) || (count > 0 && is_vowel(sound) && reached[count]);
+        }
+    }
+    // A final "h" is often silent.
+    reached[written.len()] || (written.ends_with(b"h") && reached[written.len() - 1])
+}
+
 /// Returns whether two words look like the male and the female form of a name: Mario and Maria, Ivanov and Ivanova.
 fn differ_in_gender(one: &str, other: &str) -> bool {
     let is_pair = |female: &str, male: &str| {
@@ -216,11 +249,13 @@ fn differ_in_gender(one: &str, other: &str) -> bool {
 }
 
 impl Spelling {
-    pub(crate) fn new(text: String, lacks_vowels: bool) -> Self {
+    /// Prepares a word. Several words that are joined get no keys for a missing consonant, which keeps the index small.
+    pub(crate) fn new(text: String, lacks_vowels: bool, is_joined: bool) -> Self {
         let sound = sound_of(&text, lacks_vowels);
         let skeletons = skeletons_of(&sound);
         let mut keys = skeletons.clone();
-        for skeleton in skeletons.iter().filter(|skeleton| skeleton.len() >= FUZZY_SKELETON_MIN) {
+        for skeleton in skeletons.iter().filter(|skeleton| !is_joined && skeleton.len() >= FUZZY_SKELETON_MIN)
+        {
             keys.extend(
                 (0..skeleton.len()).map(|index| [&skeleton[..index], &skeleton[index + 1..]].concat()),
             );
@@ -241,17 +276,16 @@ impl Spelling {
             return Some(EQUAL);
         }
         if self.lacks_vowels != other.lacks_vowels {
-            let starts_with_vowel = |word: &Self| word.sound.first().is_some_and(|letter| is_vowel(*letter));
             let (written, spoken) = if self.lacks_vowels { (self, other) } else { (other, self) };
-            // The transliteration of an initial vowel can be empty, so only its presence is evidence.
-            let is_possible =
-                !starts_with_vowel(written) || starts_with_vowel(spoken) || spoken.sound.starts_with(b"j");
             let is_shared = self.skeletons.iter().any(|skeleton| other.skeletons.contains(skeleton));
-            return (is_possible && is_shared).then_some(SAME_CONSONANTS);
+            return (is_shared && can_be_read_as(&written.sound, &spoken.sound)).then_some(SAME_CONSONANTS);
         }
         // Pinyin is a standard, and different Chinese names often differ by one letter.
         if self.is_pinyin && other.is_pinyin {
             return None;
+        }
+        if self.lacks_vowels {
+            return (self.sound == other.sound).then_some(SAME_SOUND);
         }
         let (shorter, longer) =
             (self.sound.len().min(other.sound.len()), self.sound.len().max(other.sound.len()));
