@@ -216,6 +216,8 @@ def work(browser: Browser, arguments: argparse.Namespace, language: str) -> None
     with logged_in(browser, arguments, language, bank) as clerk:
         morning(clerk, names)
         afternoon(clerk, names)
+    if arguments.short and language != "en-US":
+        return
     with logged_in(browser, arguments, language, collector.bank) as clerk:
         collector.collectors_day(clerk)
         collector.month_end(clerk)
@@ -225,6 +227,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("fen", help="the path of fen")
     parser.add_argument("--pictures", action="store_true", help="save screenshots of every task")
+    parser.add_argument("--short", action="store_true", help="run the collector's day and the month-end only in English")
     arguments, _others = parser.parse_known_args()
     chromium = shutil.which("chromium") or sys.exit("chromium is not installed: apt-get install chromium")
     SCREENSHOTS.mkdir(parents=True, exist_ok=True)

@@ -60,7 +60,7 @@ async fn loan_is_quoted_partly_waived_and_settled() {
     let loan = officer.open("/console/loans/5").await;
     let waiver = [("kind", "interest"), ("amount", "120.00")];
     let waived = submit_and_follow(&mut officer, &loan, "/console/loans/5/waive_debt", &waiver).await;
-    assert_shows(&waived, &["Past due 946.19"]);
+    assert_shows(&waived, &["Past due 950.92"]);
     let settled =
         submit_and_follow(&mut officer, &waived, "/console/loans/5/settle", &[("amount", "9,000.00")]).await;
     assert_shows(&settled, &["Settlement amount now: 0.00.", "closed"]);

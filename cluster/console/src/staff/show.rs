@@ -237,7 +237,7 @@ pub(super) fn cached_aggregate<T>(id: &str, sum: &CachedSum<T>, render: impl FnO
                 } }))
                 noscript { meta http-equiv="refresh" content="2"; }
             } @else if seconds > 1 {
-                p.quiet { (fill!(strings.calculated_ago, seconds)) }
+                p.quiet.age { (fill!(strings.calculated_ago, seconds)) }
             }
             @if let Some((value, _)) = &sum.value_with_age { (render(value)) }
         }

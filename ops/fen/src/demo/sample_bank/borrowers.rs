@@ -58,11 +58,11 @@ const STREETS: [&str; 4] = ["Market Street", "Harbour Road", "Temple Lane", "Sta
 
 /// Each loan officer and their branch.
 const OFFICERS: [(&str, &str); 5] = [
-    ("anna", "Old Town"),
-    ("bo", "Old Town"),
-    ("chen", "Harbour"),
-    ("dara", "Harbour"),
-    ("emil", "North Market"),
+    ("Anna", "Old Town"),
+    ("Bo", "Old Town"),
+    ("Chen", "Harbour"),
+    ("Dara", "Harbour"),
+    ("Emil", "North Market"),
 ];
 
 /// A loan product with monthly instalments.
@@ -139,13 +139,14 @@ impl Customer {
     }
 
     /// Returns the weeks after the disbursement in which the borrower has no income. One in 25 never pays again,
-    /// and about one in six catches up after a bad month or two. The first ten borrowers always pay.
+    /// and about one in four catches up after a few bad months. The first ten borrowers always pay.
     pub(super) fn bad_weeks(self) -> Range<u32> {
         let first = 3 + self.draw(5, 26);
         match self.0 {
             0..10 => 0..0,
+            13 => 4..u32::MAX,
             index if index % 25 == 11 => first..u32::MAX,
-            _ if self.draw(6, 6) == 0 => first..first + 5 + self.draw(7, 9),
+            _ if self.draw(6, 4) == 0 => first..first + 7 + self.draw(7, 9),
             _ => 0..0,
         }
     }
