@@ -229,7 +229,7 @@ fn slices(
         TableColumn::Text(head),
         TableColumn::Number(strings.loans),
         TableColumn::Number(strings.principal),
-        TableColumn::Number(strings.share),
+        TableColumn::OptionalNumber(strings.share),
         TableColumn::OptionalNumber(strings.provisions),
     ];
     let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();

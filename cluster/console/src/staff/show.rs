@@ -283,7 +283,9 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
             @if let Some(paid_component) = paid_component { ": " (paid_component) }
         }
     } else if let Some(posting) = fen_ledger::deposit_posting(transfer) {
-        html! { (display_term(posting)) }
+        let paid_component =
+            [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(component);
+        html! { (display_term(posting)) @if let Some(paid_component) = paid_component { ": " (paid_component) } }
     } else if let Some(event) = fen_ledger::receivable_posting(transfer) {
         html! { (strings.receivable) " " (id(transfer.user_data_128)) " " (display_term(event)) }
     } else {
