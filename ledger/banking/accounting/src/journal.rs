@@ -141,6 +141,29 @@ struct JournalTally {
 /// corrupt, or the journal does not agree with the trial balance.
 pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal, AccountingError> {
     ensure_closed(books, day)?;
+    let (mut tally, has_clearing) = read_day(books, chart, day, true)?;
+    let opening = day.plus_days(-1).map(|before| totals(books, before)).transpose()?.unwrap_or_default();
+    let closing = totals(books, day)?;
+    // Until a cluster is upgraded to behaviour version 6, its trial balance counts both records of a
+    // cross-shard transfer, and so does its journal.
+    if has_clearing
+        && tally.check_against(&opening, &closing, false).is_err()
+        && let Ok((unpaired, _)) = read_day(books, chart, day, false)
+        && unpaired.check_against(&opening, &closing, false).is_ok()
+    {
+        tally = unpaired;
+    }
+    tally.check_against(&opening, &closing, has_clearing)?;
+    Ok(DayJournal { day, entries: tally.into_entries(chart) })
+}
+
+/// Sums a day's postings. Also returns whether it has tried to pair any records of cross-shard transfers.
+fn read_day(
+    books: &dyn Connection,
+    chart: &Chart,
+    day: Day,
+    pairs_legs: bool,
+) -> Result<(JournalTally, bool), AccountingError> {
     let period = Period::Booked { first: date(day), last: date(day) };
     let request = ExportRequest { period, ..ExportRequest::default() };
     let (mut tally, mut legs, mut after) = (JournalTally::default(), UnpairedLegs::default(), None);
@@ -150,7 +173,8 @@ pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal
             return Err(AccountingError::Corrupt(page.errors.join("; ")));
         }
         let postings = page.lines.iter().map(|(_, line)| line.record).filter(is_posting);
-        let records: Vec<Transfer> = postings.filter_map(|record| legs.pair(record)).collect();
+        let records: Vec<Transfer> =
+            postings.filter_map(|record| if pairs_legs { legs.pair(record) } else { Some(record) }).collect();
         tally.add_all(books, chart, day, &records)?;
         after = page.next;
         if after.is_none() {
@@ -159,9 +183,7 @@ pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal
     }
     let has_clearing = legs.has_seen_any;
     tally.add_all(books, chart, day, &legs.into_rest())?;
-    let opening = day.plus_days(-1).map(|before| totals(books, before)).transpose()?.unwrap_or_default();
-    tally.check_against(&opening, &totals(books, day)?, has_clearing)?;
-    Ok(DayJournal { day, entries: tally.into_entries(chart) })
+    Ok((tally, has_clearing))
 }
 
 /// Returns the totals of the trial balance at the end of a day.
