@@ -157,6 +157,12 @@ fn build_api_docs() -> Result<(), ExitCode> {
 fn install() -> Result<(), ExitCode> {
     install_kafka_client()?;
     install_browser()?;
+    // The checks of the systemd units and of the Helm chart run these programs.
+    for (program, package) in [("systemd-analyze", "systemd"), ("openssl", "openssl")] {
+        if command(program).arg("--help").output().is_err() {
+            install_packages(&[package])?;
+        }
+    }
     clients::install_toolchains()
 }
 

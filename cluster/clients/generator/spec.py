@@ -157,6 +157,10 @@ class Api:
             is_idempotent=source["x-fen-idempotent"],
             is_event=is_event,
         )
+        # If the request has an `id` of its own, the path's is named after its collection.
+        if operation.request and any(one.name == "id" for one in operation.request.fields):
+            owner = snake(path.split("/")[2]).removesuffix("s")
+            operation.arguments = [replace(one, name=f"{owner}_id") if one.name == "id" else one for one in operation.arguments]
         self._find_statuses(operation)
         if paging := source.get("x-fen-paging"):
             assert (paging["cursor"], paging["next"]) == ("after", "next"), f"{name}: the libraries know no other cursor"

@@ -179,9 +179,9 @@ func (client *Client) Remind(ctx context.Context, request RemindRequest, options
 }
 
 // AddContactNote: Stores a collector's note; erasing the customer also erases it.
-func (client *Client) AddContactNote(ctx context.Context, id Uint128, request AddContactNoteRequest, options ...WriteOption) (WriteResult[CustomerChange], error) {
+func (client *Client) AddContactNote(ctx context.Context, customer_id Uint128, request AddContactNoteRequest, options ...WriteOption) (WriteResult[CustomerChange], error) {
 	route := route{method: "POST", path: "/v1/customers/{}/contact-notes", result: "body"}
-	args := invocation{arguments: []any{id}, request: request, options: options}
+	args := invocation{arguments: []any{customer_id}, request: request, options: options}
 	return write[CustomerChange](ctx, client, route, args)
 }
 

@@ -211,10 +211,10 @@ export abstract class Operations {
   }
 
   /** Stores a collector's note; erasing the customer also erases it. */
-  addContactNote(id: bigint, request: models.AddContactNoteRequest, options: WriteOptions = {}): Promise<WriteResult<models.CustomerChange>> {
+  addContactNote(customer_id: bigint, request: models.AddContactNoteRequest, options: WriteOptions = {}): Promise<WriteResult<models.CustomerChange>> {
     return this.#calls.write(
       { method: "POST", path: "/v1/customers/{}/contact-notes", result: "body", request: "AddContactNoteRequest", response: "CustomerChange" },
-      { pathArguments: [id], request, options },
+      { pathArguments: [customer_id], request, options },
     );
   }
 

@@ -555,7 +555,7 @@ class AsyncOperations(ABC):
 
     async def add_contact_note(
         self,
-        id: Id,
+        customer_id: Id,
         *,
         id: Id,
         on: datetime.date,
@@ -573,7 +573,7 @@ class AsyncOperations(ABC):
         """
         invocation = Invocation(
             Route("POST", "/v1/customers/{}/contact-notes", "body"),
-            arguments=(id,),
+            arguments=(customer_id,),
             request=models.AddContactNoteRequest(
                 id=id, on=on, loan_id=loan_id, author=author, text=text
             ),

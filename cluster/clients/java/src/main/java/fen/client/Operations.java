@@ -249,16 +249,16 @@ public abstract class Operations {
     }
 
     /** Stores a collector's note; erasing the customer also erases it. */
-    public WriteResult<CustomerChange> addContactNote(BigInteger id, AddContactNoteRequest request) {
-        return addContactNote(id, request, null);
+    public WriteResult<CustomerChange> addContactNote(BigInteger customerId, AddContactNoteRequest request) {
+        return addContactNote(customerId, request, null);
     }
 
     /**
      * Stores a collector's note; erasing the customer also erases it. The approver and the audit log see
      * <code>reason</code>.
      */
-    public WriteResult<CustomerChange> addContactNote(BigInteger id, AddContactNoteRequest request, String reason) {
-        Invocation call = new Invocation(transport, "POST", "/v1/customers/{}/contact-notes", id).request(request).reason(reason);
+    public WriteResult<CustomerChange> addContactNote(BigInteger customerId, AddContactNoteRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/customers/{}/contact-notes", customerId).request(request).reason(reason);
         return Invocation.write(() -> call.body(CustomerChange.class));
     }
 
