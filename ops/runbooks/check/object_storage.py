@@ -90,7 +90,7 @@ class Drill:
             return bytes(response.read())
 
     def objects(self, path: str) -> list[str]:
-        found = []
+        found: list[str] = []
         for entry in json.loads(self.filer(f"{path}/?limit=10000")).get("Entries") or []:
             name = entry["FullPath"].removeprefix("/buckets/")
             found += self.objects(name) if entry["Mode"] >> 31 else [name]
