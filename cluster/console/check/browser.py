@@ -147,9 +147,9 @@ class Session:
 
     def save_for_manual(self, path: Path) -> None:
         """Saves a small screenshot for the manual."""
-        self.page.set_viewport_size({"width": 1200, "height": 760})
+        self.page.set_viewport_size({"width": 1280, "height": 860})
         self.page.screenshot(path=path)
-        Image.open(path).convert("RGB").quantize(64).save(path, optimize=True)
+        Image.open(path).convert("RGB").save(path, optimize=True)
         self.page.set_viewport_size({"width": WIDTHS["desk"], "height": 900})
 
     def expect_confirmation(self) -> None:
