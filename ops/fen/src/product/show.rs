@@ -6,6 +6,7 @@ use crate::ids::id;
 use clap::Args;
 use fen_book::loan::product::Product;
 use fen_json::product_reply::{Term, TermSource, terms};
+use fen_terms::{Currency, Money};
 use serde_json::Value;
 use std::fmt::Write as _;
 
@@ -54,7 +55,11 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 /// loan sets.
 fn to_toml(product: &Product) -> String {
     let mut out = format!("id = \"{}\"\nledger = {}\n", product.id, product.ledger.get());
-    let terms = terms(product);
+    let mut terms = terms(product);
+    let decimals = Currency::from_number(product.ledger.get()).map_or(0, Currency::decimals);
+    for term in &mut terms {
+        add_decimal_points(term, decimals);
+    }
     let terms_from = |source: TermSource| terms.iter().filter(move |term| term.source == source);
     let mut append =
         |text: std::fmt::Arguments<'_>| out.write_fmt(text).expect("writing to a string cannot fail");
@@ -70,6 +75,20 @@ fn to_toml(product: &Product) -> String {
         append(format_args!("# {}\n", describe_per_loan_term(term)));
     }
     out
+}
+
+/// Writes a term's amounts in major units, which is the form that cannot be misread.
+fn add_decimal_points(term: &mut Term, decimals: u8) {
+    for path in super::AMOUNTS {
+        let mut names = path.split('.');
+        let is_this_term = names.next() == Some(term.name);
+        let value = term.value.as_mut().filter(|_| is_this_term);
+        if let Some(amount) = value.and_then(|value| names.try_fold(value, |value, name| value.get_mut(name)))
+            && let Some(minor) = amount.as_str().and_then(|digits| digits.parse::<u128>().ok())
+        {
+            *amount = Value::from(Money::new(minor).display(decimals).to_string());
+        }
+    }
 }
 
 /// Describes a term that each loan sets, and what applies if a loan omits it.
@@ -111,11 +130,12 @@ mod tests {
     #[test]
     fn output_round_trips_as_a_product_file() {
         let fields = json!({"id": "102", "ledger": 156, "rate_max": "24", "rate_per": "year", "auto_debit": true,
-            "period": {"unit": "month", "every": 1}, "limits": {"regions": [31, 32]}});
+            "period": {"unit": "month", "every": 1}, "limits": {"regions": [31, 32], "exposure": "500000"}});
         let product = parse_product(&fields).unwrap();
         let text = to_toml(&product);
         let reparsed: toml::Table = text.parse().unwrap();
         assert_eq!(parse_product(&serde_json::to_value(reparsed).unwrap()), Some(product), "{text}");
+        assert!(text.contains("exposure = \"5000.00\""), "{text}");
         for line in ["rate_per = \"year\"", "penalty_multiple = \"1.5\"", "# periods or due_dates (one must"]
         {
             assert!(text.contains(line), "{line} in {text}");
