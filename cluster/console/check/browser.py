@@ -291,7 +291,7 @@ def check_without_javascript(session: Session) -> None:
     page.goto(session.home + "/console/")
     page.get_by_role("link", name="Menu").click()
     page.get_by_role("link", name="Customers", exact=True).click()
-    page.locator("main input[type=search]").fill("1006")
+    page.locator("main input[type=search]").fill("1008")
     page.locator("main").get_by_role("button", name="Search").click()
     page.locator("main a[href^='/console/loans/']").first.click()
     form = page.locator("form[action$='/repay']")
