@@ -452,7 +452,9 @@ impl CommandFacts for ShardLedger {
             } else {
                 order.loan_id
             };
-            loans.loan(id, accounts).map(|loan| loans.product_of(&loan).id)
+            // Collections also apply to takings loans, which are not in the loan register.
+            let of_case = || self.shard.book().collections().case(id).map(|case| case.product_id);
+            loans.loan(id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case)
         } else {
             Some(specified_product)
         };
