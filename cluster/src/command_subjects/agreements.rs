@@ -6,7 +6,6 @@ use fen_access::Operation;
 use fen_access::check::EventAttributes;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::home::{Home, home};
-use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
@@ -38,8 +37,10 @@ pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFac
     let account_ledger = facts.ledger_of(order.account_id).get();
     let assignment = order.act.receivable().and_then(|receivable| receivable.act.passing());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
-    let product = product_of_agreement(&order.act).map(|product| control_account(product, Role::Principal));
-    let ledgers = holders.chain(product).map(|account| facts.ledger_of(account).get());
+    // A named product decides the currency, whatever the event is.
+    let event = LoanOrder { id: 0, loan_id: 0, effective_on: order.effective_on, act: LoanAction::WriteOff };
+    let of_product = product_of_agreement(&order.act).map(|id| facts.loan_ledger_and_product(&event, id).0);
+    let ledgers = holders.map(|account| facts.ledger_of(account).get()).chain(of_product);
     ledgers.fold(account_ledger, |known, next| if known == 0 { next } else { known })
 }
 
