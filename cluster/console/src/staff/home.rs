@@ -40,7 +40,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     let redirect = |page: &str| Ok(Redirect::to(page).into_response());
     let body = match job {
         BankJob::Auditor => return redirect("/console/audit"),
-        BankJob::Supervisor => return redirect("/console/dashboard"),
+        BankJob::Supervisor => return redirect("/console/portfolio"),
         BankJob::Operator => crate::operators::overview(&session).await?,
         BankJob::Teller => teller(&session).await?,
         BankJob::CreditOfficer => credit(&session).await?,
