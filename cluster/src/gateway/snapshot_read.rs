@@ -109,7 +109,10 @@ impl Gateway {
         let Some(cut) = cut else {
             let mut parts = self.query_all_as(&query, call).await?;
             // Until the upgrade, every node reports the same lines, whichever release it runs.
-            if Behaviour::new(self.context.router.directory().behaviour).reads_consistent_cuts() {
+            // A day that was closed before it keeps its figures.
+            let directory = self.context.router.directory();
+            let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.gross_clearing_through);
+            if Behaviour::new(directory.behaviour).reads_consistent_cuts() && !is_final {
                 net_clearing_accounts(&mut parts);
             }
             return Ok(parts);

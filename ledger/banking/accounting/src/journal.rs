@@ -10,7 +10,7 @@
 
 mod cross_shard;
 
-use crate::balances::{BalanceSource, is_posting};
+use crate::balances::{BalanceSource, accounts, is_posting};
 use crate::chart::Chart;
 use crate::days::{date, ensure_closed};
 use crate::error::AccountingError;
@@ -19,6 +19,7 @@ use crate::statements::chart_index;
 use crate::sum::DebitsAndCredits;
 use cross_shard::UnpairedLegs;
 use fen_book::AccountId;
+use fen_book::clearing::is_clearing;
 use fen_connection::Connection;
 use fen_ledger::export::ExportRequest;
 use fen_ledger::{Period, Total, Transfer};
@@ -144,17 +145,31 @@ pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal
     let (mut tally, has_clearing) = read_day(books, chart, day, true)?;
     let opening = day.plus_days(-1).map(|before| totals(books, before)).transpose()?.unwrap_or_default();
     let closing = totals(books, day)?;
-    // Until a cluster is upgraded to behaviour version 6, its trial balance counts both records of a
-    // cross-shard transfer, and so does its journal.
-    if has_clearing
-        && tally.check_against(&opening, &closing, false).is_err()
-        && let Ok((unpaired, _)) = read_day(books, chart, day, false)
-        && unpaired.check_against(&opening, &closing, false).is_ok()
-    {
-        tally = unpaired;
+    if let Err(mismatch) = tally.check_against(&opening, &closing, false) {
+        // On a day that was closed before behaviour version 6, the trial balance counts both records of a
+        // cross-shard transfer, and so does the journal.
+        if has_clearing
+            && let Ok((unpaired, _)) = read_day(books, chart, day, false)
+            && unpaired.check_against(&opening, &closing, false).is_ok()
+        {
+            tally = unpaired;
+        } else if has_clearing || has_clearing_accounts(books, &opening)? {
+            tally.check_against(&opening, &closing, true)?;
+        } else {
+            return Err(mismatch);
+        }
     }
-    tally.check_against(&opening, &closing, has_clearing)?;
     Ok(DayJournal { day, entries: tally.into_entries(chart) })
+}
+
+/// Returns whether the totals include clearing accounts, which the trial balance of the next day may net.
+fn has_clearing_accounts(books: &dyn Connection, totals: &CodeTotals) -> Result<bool, AccountingError> {
+    for (ledger, code) in totals.keys().filter(|(_, code)| *code == CLEARING_CODE) {
+        if accounts(books, *ledger, *code)?.iter().any(|account| is_clearing(account.id)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Sums a day's postings. Also returns whether it has tried to pair any records of cross-shard transfers.
