@@ -191,6 +191,10 @@ pub struct Directory {
     /// The last day that is closed, or is being closed, on every shard.
     #[serde(default)]
     pub closed_through: Option<i32>,
+    /// The last day that was closed before behaviour version 6. Up to that day, the trial balance and the journal
+    /// keep the entries of the clearing accounts, because the bank may have posted them already.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) gross_clearing_through: Option<i32>,
     /// The access control state.
     #[serde(default, skip_serializing_if = "Access::is_empty")]
     pub access: Access,

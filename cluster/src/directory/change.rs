@@ -272,6 +272,10 @@ impl Directory {
                 Ok(())
             }
             DirectoryChange::Behave { version } => {
+                let nets_clearing = |version| fen_book::Behaviour::new(version).reads_consistent_cuts();
+                if nets_clearing(version) && !nets_clearing(self.behaviour) {
+                    self.gross_clearing_through = self.closed_through;
+                }
                 self.behaviour = self.behaviour.max(version);
                 Ok(())
             }
