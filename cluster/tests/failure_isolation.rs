@@ -67,7 +67,9 @@ pub(crate) async fn send(
     read.await.unwrap_or_else(|_| panic!("{command} exceeded its timeout")).unwrap();
     let (head, body) = response.split_once("\r\n\r\n").unwrap();
     if head.starts_with("HTTP/1.1 200") {
-        return Ok(serde_json::from_str::<Value>(body).unwrap()["results"][0].take());
+        // A list, such as an account's loans of one kind, may be empty.
+        let response: Value = serde_json::from_str(body).unwrap();
+        return Ok(response["results"].as_array().unwrap().first().cloned().unwrap_or_default());
     }
     assert!(head.contains("fen-error-code: shard_unavailable"), "{command}: {response}");
     Err(head.lines().find_map(|line| line.strip_prefix("fen-shard: ")).unwrap().parse().unwrap())
