@@ -129,9 +129,9 @@ impl Page {
         fields.collect()
     }
 
-    /// Returns the form with the given action.
+    /// Returns the form that posts to the given action. A filter may have the same address.
     pub fn form(&self, action: &str) -> &str {
-        let mut forms = self.text.split("<form").skip(1);
+        let mut forms = self.text.split("<form").skip(1).filter(|form| !form.starts_with(" method=\"get\""));
         let form =
             forms.find(|form| form.split('>').next().unwrap().contains(&format!("action=\"{action}\"")));
         form.unwrap_or_else(|| panic!("no form with action {action}: {}", self.text))
