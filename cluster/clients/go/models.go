@@ -1954,7 +1954,7 @@ type LoanSecurity struct {
 	// The part of the principal that the product exempts from provisioning.
 	Recognised BigAmount `json:"recognised"`
 
-	// The reduction of the provision that the last day-end posted.
+	// The posted reduction of the provision.
 	ProvisionRelief BigAmount `json:"provision_relief"`
 
 	Guarantees []Guarantee `json:"guarantees"`

@@ -2582,7 +2582,7 @@ export interface LoanSecurity {
   coverage: Decimal | null;
   /** The part of the principal that the product exempts from provisioning. */
   recognised: bigint;
-  /** The reduction of the provision that the last day-end posted. */
+  /** The posted reduction of the provision. */
   provision_relief: bigint;
   guarantees: Guarantee[];
   pledges: Pledge[];

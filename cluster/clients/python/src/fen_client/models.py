@@ -2649,7 +2649,7 @@ class LoanSecurity:
     recognised: Amount
     """The part of the principal that the product exempts from provisioning."""
     provision_relief: Amount
-    """The reduction of the provision that the last day-end posted."""
+    """The posted reduction of the provision."""
     guarantees: list[Guarantee]
     pledges: list[Pledge]
     group_leader_account_id: Id | None

@@ -12,7 +12,7 @@ import java.util.List;
  * @param secured The guarantors' held savings plus the cover from collateral.
  * @param coverage The secured amount in percent of the principal. May be null.
  * @param recognised The part of the principal that the product exempts from provisioning.
- * @param provisionRelief The reduction of the provision that the last day-end posted.
+ * @param provisionRelief The posted reduction of the provision.
  * @param groupLeaderAccountId May be null.
  * @param groupCalled The amount that the group has paid.
  */
