@@ -76,15 +76,21 @@ impl Gateway {
             ledger: product.ledger.get(),
             command: HEXLOWER.encode(&command),
         };
-        let directory = self.directory_supporting(product.needs(), call).await?;
-        let is_known = directory.product(product.id) == Some(&entry);
+        let mut directory = self.directory_supporting(product.needs(), call).await?;
         if let Some(status) = product_rejection(&directory, product) {
             return Ok(result_of(status.name()));
         }
         let accounts = Role::ALL.iter().map(|role| control_account(product.id, *role).get());
         if directory.product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
-            return Ok(result_of(ProductStatus::ControlAccountExists.name()));
+            // The accounts may be those of an earlier version that this node's copy of the directory lacks.
+            directory = self.context.router.latest_directory(call.deadline).await?;
+            let is_new = directory.product(product.id).is_none();
+            let collision = is_new.then_some(ProductStatus::ControlAccountExists);
+            if let Some(status) = collision.or_else(|| product_rejection(&directory, product)) {
+                return Ok(result_of(status.name()));
+            }
         }
+        let is_known = directory.product(product.id) == Some(&entry);
         // Checked first so that no approval is requested for an invalid or already active product.
         self.register_product(&entry, (!is_known).then_some(CommandContent::Product(product)), call).await?;
         let status = if is_known { ProductStatus::Exists } else { ProductStatus::Created };

@@ -29,9 +29,8 @@ fn repricing(json: &Json, path: &Path) -> Result<Repricing, FieldError> {
     let rate = match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
         (Some(annual), None) => Rate::annual(annual),
         (None, Some(daily)) => Rate::daily(daily),
-        (Some(_), Some(_)) | (None, None) => {
-            return Err(path.error("must have either annual_rate or daily_rate"));
-        }
+        (Some(_), Some(_)) => return Err(fields.path_of("daily_rate").error("conflicts with annual_rate")),
+        (None, None) => return Err(fields.path_of("annual_rate").error("is required without daily_rate")),
     };
     Ok(Repricing { rate, from: fields.required("from", day)? })
 }
