@@ -75,6 +75,16 @@ pub(crate) async fn send(
     Err(head.lines().find_map(|line| line.strip_prefix("fen-shard: ")).unwrap().parse().unwrap())
 }
 
+/// The operations that end a loan or a deposit, or need it to have ended. They run last, so that the others take effect.
+const CLOSING_OPERATIONS: [WriteOperation; 6] = [
+    WriteOperation::ChargeOff,
+    WriteOperation::WriteOff,
+    WriteOperation::Recover,
+    WriteOperation::Sell,
+    WriteOperation::Settle,
+    WriteOperation::CloseDeposit,
+];
+
 /// A customer with the objects that the examples in the operation table refer to.
 struct Customer {
     number: u128,
@@ -170,8 +180,10 @@ impl Customer {
     /// take turns, so that each also has to find the objects without its cache.
     async fn run_local_requests(&self, cluster: &TestCluster) -> Vec<String> {
         let mut outcomes = Vec::new();
-        let operations = WriteOperation::ALL.iter().filter(|operation| !is_bank_wide(**operation));
-        let mut requests: Vec<Value> = operations.map(|operation| self.example(*operation)).collect();
+        let mut operations = WriteOperation::ALL.to_vec();
+        operations.retain(|operation| !is_bank_wide(*operation));
+        operations.sort_by_key(|operation| CLOSING_OPERATIONS.contains(operation));
+        let mut requests: Vec<Value> = operations.iter().map(|operation| self.example(*operation)).collect();
         requests.extend(
             self.reports().into_iter().filter(|(_, is_global)| !is_global).map(|(request, _)| request),
         );
