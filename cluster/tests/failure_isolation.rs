@@ -80,8 +80,8 @@ const CLOSING_OPERATIONS: [WriteOperation; 6] = [
     WriteOperation::ChargeOff,
     WriteOperation::WriteOff,
     WriteOperation::Recover,
-    WriteOperation::Sell,
-    WriteOperation::Settle,
+    WriteOperation::SellLoan,
+    WriteOperation::SettleLoan,
     WriteOperation::CloseDeposit,
 ];
 
