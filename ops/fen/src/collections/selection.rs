@@ -1,4 +1,4 @@
-//! What the commands of `fen collections` share: the selection of loans, and borrowers' contact details.
+//! Shared parts of the `fen collections` commands: the selection of loans, and borrowers' contact details.
 
 use crate::exit::Failure;
 use crate::ids::{id, person};

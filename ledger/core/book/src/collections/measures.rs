@@ -1,4 +1,4 @@
-//! What one loan contributes to a month's totals.
+//! The contribution of one loan to the totals of a month.
 //!
 //! Balances come from the loan as it is. Flows are the difference from its [`CaseRecord`], which holds its
 //! figures at the previous month-end. A loan without a record is either new, so that everything about it is a

@@ -181,7 +181,7 @@ pub struct Figure {
     pub group: String,
     /// The last day of the month, or `None` for the current month to date.
     pub month_end: Option<Day>,
-    /// What is totalled.
+    /// The measure that the amounts are totals of.
     pub measure: Measure,
     /// The bucket, transition or vintage; see [`Measure`].
     pub detail: i32,

@@ -1,4 +1,4 @@
-//! What collections and portfolio reports read from a loan, whether it is compact or folded.
+//! The loan data that collections and portfolio reports read, for either in-memory form of a loan.
 
 use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;

@@ -104,7 +104,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Fixes the interest of an instalment's days before `until`, from which day it accrues anew.
+    /// Fixes the interest of an instalment's days before `until`, the day on which accrual restarts.
     pub(super) fn close_accrued_days(&mut self, index: usize, until: Day, interest: Money) {
         let Some(row) = self.rows.get_mut(index) else { return };
         self.accrued_since.entry(row.key).or_insert(row.from);

@@ -110,7 +110,7 @@ fn of_takings(loan: &TakingsSummary) -> Captured {
     }
 }
 
-/// What the test knows about a loan from the commands that it sent.
+/// The expected state of a loan, derived from the commands that the test sent.
 #[derive(Clone)]
 pub(super) struct Known {
     pub(super) drawn_on: Day,
