@@ -1,0 +1,3 @@
+//! The `fen-interbank` program. See the library's documentation.
+
+fn main() {}
