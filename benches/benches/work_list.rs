@@ -1,13 +1,24 @@
-//! Measures one page of the work list on one core when every loan is overdue, and the day-end that records
-//! a month-end. `FEN_LOANS` sets the number of loans, one million by default.
+//! Measures a microlender's daily work on one core, with no disk writes.
+//!
+//! - `work_list`: one page when every loan is overdue, and the day-end that records a month-end. `FEN_LOANS`
+//!   sets the number of loans, one million by default.
+//! - `takings`: commands of 1,024 sales with and without takings loans, and of 1,024 ordinary repayments for
+//!   comparison. Each cycles through 102,400 customers.
 
-use criterion::{Criterion, SamplingMode, criterion_group, criterion_main};
-use fen_benches::loans::{Bank, date};
-use fen_book::Behaviour;
+use criterion::{Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
+use fen_benches::loans::{Bank, ORDERS, date};
 use fen_book::collections::{LoanFilter, Overdue, WorkOrder};
-use std::time::Instant;
+use fen_book::{Behaviour, BusinessDate};
+use std::ops::Range;
+use std::time::{Duration, Instant};
 
 const PAGE_LOANS: usize = 50;
+
+/// The number of customers who receive sales or repay. The bank has as many others.
+const CUSTOMERS: u64 = 100 * ORDERS;
+
+/// The number of passes over the customers before the bank is replaced, so that no loan is fully repaid.
+const PASSES: u64 = 4;
 
 fn work_list(criterion: &mut Criterion) {
     let configured = std::env::var("FEN_LOANS").ok().and_then(|text| text.parse().ok());
@@ -39,5 +50,72 @@ fn work_list(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, work_list);
+/// Creates a bank, has `lend` disburse its loans on 1 March, and closes the days up to the first due date.
+fn bank_with(lend: fn(&mut Bank)) -> Bank {
+    let mut bank = Bank::new(false);
+    bank.book.behave(Behaviour::NEWEST);
+    bank.open(0..2 * CUSTOMERS);
+    bank.close(BusinessDate::new(date(0).get() - 1));
+    lend(&mut bank);
+    bank.close(date(30));
+    bank
+}
+
+fn lend_by_instalments(bank: &mut Bank) {
+    for first in (0..CUSTOMERS / ORDERS).map(|command| command * ORDERS) {
+        let body = bank.disbursement(first..first + ORDERS, date(0));
+        bank.execute_all(&body);
+    }
+}
+
+fn time_sales(bank: &mut Bank, customers: Range<u64>) -> Duration {
+    let sales = bank.sales(customers);
+    let started = Instant::now();
+    bank.post_all(&sales);
+    started.elapsed()
+}
+
+fn time_repayments(bank: &mut Bank, customers: Range<u64>) -> Duration {
+    let body = bank.repayment(customers, date(31));
+    let started = Instant::now();
+    bank.execute_all(&body);
+    started.elapsed()
+}
+
+/// A name, the bank's loans, and a function that times one command.
+type Workload = (&'static str, fn(&mut Bank), fn(&mut Bank, Range<u64>) -> Duration);
+
+fn takings(criterion: &mut Criterion) {
+    let workloads: [Workload; 4] = [
+        ("transfer in a bank without takings loans", |_| {}, time_sales),
+        (
+            "transfer beside takings loans",
+            |bank| bank.lend_against_takings(CUSTOMERS..2 * CUSTOMERS),
+            time_sales,
+        ),
+        ("sale that repays a takings loan", |bank| bank.lend_against_takings(0..CUSTOMERS), time_sales),
+        ("ordinary repayment", lend_by_instalments, time_repayments),
+    ];
+    let mut group = criterion.benchmark_group("takings");
+    group.throughput(Throughput::Elements(ORDERS)).sampling_mode(SamplingMode::Flat).sample_size(20);
+    // Criterion counts only the timed part, and replacing the bank takes far longer.
+    group.warm_up_time(Duration::from_millis(100)).measurement_time(Duration::from_millis(400));
+    for (name, lend, time) in workloads {
+        let (mut bank, mut sent) = (None, 0_u64);
+        let mut run_command = || {
+            if sent.is_multiple_of(CUSTOMERS * PASSES) {
+                bank = None;
+            }
+            let first = sent % CUSTOMERS;
+            sent += ORDERS;
+            time(bank.get_or_insert_with(|| bank_with(lend)), first..first + ORDERS)
+        };
+        group.bench_function(name, |bencher| {
+            bencher.iter_custom(|rounds| (0..rounds).map(|_| run_command()).sum::<Duration>());
+        });
+    }
+    group.finish();
+}
+
+criterion_group!(benches, work_list, takings);
 criterion_main!(benches);

@@ -4,12 +4,15 @@
 //! of equal principal, at 0.02 to 0.05 % a day. Borrower `n` is a pure function of `n`. Full journal chunks
 //! are discarded immediately, as if sealed.
 
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
+use fen_book::microfinance::{MicrofinanceAction, TakingsTerms};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Book, BusinessDate, Code, Command, CreateTransferStatus,
     EVENTS_MAX, LedgerCode, Prefetch, Reply, Timestamp, Transfer, TransferId,
@@ -101,7 +104,7 @@ impl Bank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock += command.stamp_count() as u64;
+        self.clock += self.book.stamp_count(command) as u64;
         let reply = self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing());
         let full: Vec<u32> = self.book.tail().full_chunks().map(|chunk| chunk.number).collect();
         for number in full {
@@ -203,10 +206,61 @@ impl Bank {
             });
         }
         for batch in spent.chunks(EVENTS_MAX) {
-            let Reply::Transfers(outcomes) = self.apply(&Command::CreateTransfers(batch)) else {
-                panic!("expected a Transfers reply")
+            self.post_all(batch);
+        }
+    }
+
+    /// Posts transfers, all of which must succeed.
+    pub fn post_all(&mut self, transfers: &[Transfer]) {
+        let Reply::Transfers(outcomes) = self.apply(&Command::CreateTransfers(transfers)) else {
+            panic!("expected a Transfers reply")
+        };
+        assert!(outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created));
+    }
+
+    /// Returns a sale of 5.00 to 25.00 for each customer.
+    pub fn sales(&mut self, numbers: impl Iterator<Item = u64>) -> Vec<Transfer> {
+        let sales = numbers.map(|number| {
+            self.last_id += 1;
+            Transfer {
+                id: TransferId::new(self.last_id),
+                debit_account_id: SHOP,
+                credit_account_id: AccountId::new(customer(number) | 1),
+                amount: Amount::new(500 + self.last_id % 2_001),
+                ledger: YUAN,
+                code: DEPOSIT,
+                ..Transfer::default()
+            }
+        });
+        sales.collect()
+    }
+
+    /// Lends each customer 10,000.00 for a fee of 1,400.00, repaid by 13 % of their sales.
+    pub fn lend_against_takings(&mut self, numbers: Range<u64>) {
+        let terms = TakingsTerms {
+            amount: Amount::new(1_000_000),
+            fee: Amount::new(140_000),
+            share: Percent::new(13, 1).expect("the share is a valid percentage"),
+            final_on: Day::from_ymd(2027, 9, 1).expect("1 September 2027 is a valid date"),
+            minimum: Amount::new(63_333),
+            period_days: 60,
+            yearly_takings: Amount::ZERO,
+            year_days: 365,
+            sale_code: 0,
+        };
+        for number in numbers {
+            let action =
+                MicrofinanceAction::Disburse { loan_id: customer(number) | 3, product_id: PRODUCT, terms };
+            let order = AgreementOrder {
+                account_id: AccountId::new(customer(number) | 1),
+                effective_on: BusinessDate::default(),
+                act: AgreementAction::Microfinance(action),
             };
-            assert!(outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created));
+            let body = AgreementCommand::Orders(vec![order]).encode();
+            let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&body)) else {
+                panic!("expected an Agreements reply")
+            };
+            assert_eq!(outcomes[0].status, AgreementStatus::Created);
         }
     }
 
